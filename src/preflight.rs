@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use swarm_collect::{Secret, StackFile, Target};
-use swarm_diagnosis::judge::{Diagnosis, Member};
+use swarm_diagnosis::judge::{Cause, Diagnosis, Member};
 use swarm_diagnosis::judged;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::request::{self, ExtraFacts};
@@ -15,7 +15,7 @@ use swarm_facts::join::Resolution;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{FactGroup, GapReason, Host, Snapshot};
 use swarm_model::step;
-use swarm_model::{Severity, Step, shell_quote};
+use swarm_model::{Finding, Severity, Step, Subject, shell_quote};
 use swarm_os::input;
 use swarm_terminal::error::ExpectedError;
 
@@ -37,12 +37,42 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     let is_whole = !preflight.stack.offline;
     let asked = ExtraFacts { join: join.clone(), stack, clocks: false };
     let (snapshot, mut diagnosis) = examine(preflight, policy, asked).await?;
+    if snapshot.stack.peek().is_some() {
+        set_aside_running_services(&mut diagnosis);
+    }
     if is_whole && diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
         let token = join.and_then(|join| join.token).filter(|_| preflight.join.show_token);
         let token = token.as_ref().map_or(MASKED, |token| token.0.trim());
         diagnosis.next = deploy.map_or_else(|| next(&snapshot, token), |step| vec![step]);
     }
     Ok(diagnosis)
+}
+
+/// Turns the faults of running services into notes. They do not stop a deployment, which may well be their repair.
+fn set_aside_running_services(diagnosis: &mut Diagnosis) {
+    const MAX_NOTES: usize = 3;
+    let judges_swarm = |id: &str| {
+        swarm_checks::built_in()
+            .any(|check| check.meta.id == id && !check.meta.needs.contains(&FactGroup::Stack))
+    };
+    let is_of_running =
+        |finding: &Finding| matches!(finding.subject, Subject::Service(_)) && judges_swarm(&finding.check);
+    let (aside, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut diagnosis.findings)
+        .into_iter()
+        .partition(|cause| cause.findings().all(is_of_running));
+    diagnosis.verdicts.retain(|verdict| {
+        let is_in = |causes: &[Cause]| {
+            causes.iter().flat_map(Cause::findings).any(|finding| finding.check == verdict.check)
+        };
+        let is_open_for_services = verdict.is_open()
+            && judges_swarm(&verdict.check)
+            && verdict.open().all(|(subject, _)| matches!(subject, Subject::Service(_)));
+        is_in(&kept) || !(is_in(&aside) || is_open_for_services)
+    });
+    for cause in aside.iter().filter(|cause| cause.severity() == Severity::Error).take(MAX_NOTES) {
+        diagnosis.notes.push(format!("before this deployment, {}", cause.finding.summary));
+    }
+    diagnosis.findings = kept;
 }
 
 async fn examine(

@@ -1,9 +1,15 @@
+use swarm_catalogue::Kind;
+use swarm_catalogue::claim::Writer;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::{ApiClient, PROGRAMS};
 use swarm_facts::service::Service;
 use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Step, Target};
+use swarm_model::tasks::exit_output::explained;
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step, Subject,
+    Target,
+};
 
 check! {
     /// A service uses the Docker API in a version that the engine no longer accepts.
@@ -12,6 +18,7 @@ check! {
     /// Engine 29.0 to 29.2 accept API 1.44 and later, 29.3 and later accept 1.40. Images that request an older version get
     /// "client version 1.24 is too old. Minimum supported API version is 1.44": a Traefik without routes answers 404 for
     /// every name, a Portainer shows no environment, and updates by Watchtower stop. The service itself keeps running.
+    /// A plain container that serves the swarm is reported if it keeps logging that error.
     ///
     /// ## How to fix it
     /// Update the image to a version that negotiates the API version. Until then `"min-api-version": "1.24"` in the
@@ -24,8 +31,8 @@ check! {
     /// Source: moby `daemon/config/config.go` (`defaultMinAPIVersion`); traefik#12253, portainer#12936, watchtower#2122.
     "engine/api-version-too-old": Warning, "a service uses an API version that the engine rejects";
     healthy "the engine accepts the API versions of all services";
-    needs Version, Services, DaemonJson;
-    explains Proxy;
+    needs Version, Services, DaemonJson, Connections;
+    explains Proxy, Working;
     for each Host: run
 }
 
@@ -34,6 +41,7 @@ type Api = (u16, u16);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let version = host.version.get()?;
+    report_containers(host, &version.engine, ctx, out);
     let Some(minimum) = api(&version.min_api) else { return Ok(()) };
     let services = match ctx.snapshot.services.get() {
         Ok(services) => services,
@@ -56,6 +64,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     Ok(())
+}
+
+/// Plain containers have no specification in the swarm, so their output has to show it.
+fn report_containers(host: &Host, engine: &str, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Ok(clients) = host.clients.get() else { return };
+    for client in clients.iter().filter(|client| client.service.is_empty()) {
+        let mut known =
+            client.repeated.chunks(1).filter_map(|line| explained(line, Writer::Running, ctx.errors));
+        let Some(cause) = known.find(|cause| cause.error.is(Kind::ApiTooOld)) else { continue };
+        let name = &client.name;
+        let summary = format!(
+            "the container {name} uses a version of the Docker API that is too old for engine {engine}"
+        );
+        out.report(
+            Subject::Service(name.clone()),
+            summary,
+            Evidence::value(clients, format!("{name}: {}", cause.line)),
+        )
+        .severity(Severity::Error)
+        .confidence(Confidence::Medium)
+        .known_error(&cause.error)
+        .remedy(remedy!("engine/update-container-image", host, name));
+    }
 }
 
 /// The version in the environment, with which Docker's client library does not negotiate.

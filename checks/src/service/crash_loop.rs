@@ -9,6 +9,7 @@ use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::exit_output::{Explained, is_killed, unhealthy};
 use swarm_model::tasks::health_output::{Cause, health_output};
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
+use swarm_model::tasks::{Purpose, purpose};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
     Step, Subject, Target,
@@ -29,6 +30,7 @@ check! {
     /// ## When it is wrong
     /// A program that is meant to exit belongs into a job, or into a service with `--restart-condition none`. Kills from outside,
     /// such as `docker rm -f`, are a warning once all tasks have run for 90 s. A task that ended with its engine or its host does not count.
+    /// Neither do clean exits at least 20 s apart, if the service has no port, client or health check: they are taken for a schedule.
     ///
     /// Source: swarmkit `agent/exec/controller.go`, moby `daemon/cluster/executor/container/errors.go`.
     "service/crash-loop": Error, "the program of the service exits again and again";
@@ -172,7 +174,7 @@ fn deaths<'a>(
         } else {
             MAX_CRASH_LIFETIME.as_secs()
         };
-        exited(service, task) && life(task) <= most && ended_by(task, service, ctx) != EndedBy::Shutdown
+        exited(service, task, ctx) && life(task) <= most && ended_by(task, service, ctx) != EndedBy::Shutdown
     };
     // Between two exits a container may fail to start at all, for example when memory is short.
     let deaths: Vec<&Task> = slot.ended().filter(|task| !never_started(task)).take_while(young).collect();
@@ -204,9 +206,9 @@ fn is_explained(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool 
 }
 
 /// Whether the program itself exited, and is meant to run.
-fn exited(service: &Service, task: &Task) -> bool {
-    let always = !service.job && service.restart == RestartCondition::Any;
-    shows(Kind::ProgramEnded, &task.error) || (task.state == TaskState::Complete && always)
+fn exited(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
+    let has_to_run = || service.restart == RestartCondition::Any && purpose(service, ctx) == Purpose::Run;
+    shows(Kind::ProgramEnded, &task.error) || (task.state == TaskState::Complete && has_to_run())
 }
 
 /// The start of the summary, and how the task ended, as it precedes "4 times".

@@ -111,12 +111,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 Some(server),
             ) => ("", server.name),
             (_, Some(server)) => (trace.caller.name, server.name),
+            (PathFailure::NoSuchName(None), None) => {
+                (trace.caller.service.and_then(Service::stack).unwrap_or(""), trace.dependency.host.as_str())
+            }
             (_, None) => (trace.caller.name, trace.dependency.host.as_str()),
         };
         let at = *reported.entry((client, to)).or_insert(out.found.len());
         if at == out.found.len() {
             complete(report(trace, fault, ctx, out).severity(severity), trace, ctx);
-        } else if let Some(first) = out.found.get_mut(at).filter(|_| client.is_empty()) {
+        } else if let Some(first) = out.found.get_mut(at).filter(|_| client != trace.caller.name) {
             first.also_affects(Subject::Service(trace.caller.name.to_owned()));
         }
         let finding = &mut out.found[at];

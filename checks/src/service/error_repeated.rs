@@ -1,22 +1,23 @@
 use super::reasons::{reason, refusing, with_reason};
+use super::serving::{Relayed, known_cause, remedy_for, without_time};
 use swarm_catalogue::Kind;
-use swarm_catalogue::claim::Writer;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::{Client, Failure};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::listening::sockets;
 use swarm_model::paths::{ClientService, Trace, callers};
-use swarm_model::tasks::exit_output::{Explained, explained, last_error};
-use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject, Target};
+use swarm_model::tasks::exit_output::{Explained, is_error};
+use swarm_model::{CheckContext, CheckResult, Confidence, Finding, Findings, Severity, Subject, Target};
 
 check! {
-    /// A task runs, and writes the same known error again and again.
+    /// A task, or a plain container that serves the swarm, writes the same known error again and again.
     ///
     /// ## Why it matters
     /// A program that retries instead of exiting stays at 1/1 while it does no work: its password is refused, or it may not use the
-    /// socket of the engine. The check knows the same errors as `service/crash-loop`, and wants three in five minutes.
+    /// socket of the engine. The check knows the same errors as `service/crash-loop` and `explain`, and wants three in five minutes.
     /// It is an error where the program cannot reach what it needs, or where its clients keep failing too; then once is enough. An error that
-    /// is not known is an info, unless the task missed its database at its start.
+    /// is not known is an info, unless the task missed its database at its start. An error that comes from a database leads to
+    /// that database, its last update and its volume.
     ///
     /// ## How to fix it
     /// Correct what the line names.
@@ -34,7 +35,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
-    let tasks = callers.iter().filter_map(|it| Some((it, it.read?.0))).filter(|(it, _)| !it.is_plain());
+    let tasks = callers.iter().filter_map(|it| Some((it, it.read?.0)));
     let mut tasks: Vec<_> =
         tasks.filter(|(_, it)| !it.repeated.is_empty() || !it.errors.is_empty()).collect();
     tasks.sort_by_key(|(caller, client)| (caller.name, client.repeated.is_empty()));
@@ -43,13 +44,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut explained = Vec::new();
     for (caller, client) in &tasks {
         let Some((cause, is_repeated)) = known_error(caller, client, ctx) else { continue };
-        let failing: Vec<_> = repeating().filter(|(other, _)| needs(other, caller.name, ctx)).collect();
+        let failing: Vec<_> = repeating()
+            .filter(|(other, _)| !cause.error.is(Kind::Lasting) && needs(other, caller.name, ctx))
+            .collect();
         let lasts = cause.error.is(Kind::PrivateFile);
-        if !is_repeated && !lasts && failing.is_empty() {
+        let is_lasting = cause.error.is(Kind::Lasting);
+        if !is_repeated && !lasts && !is_lasting && failing.is_empty() {
             continue;
         }
         let name = caller.name;
         let (state, shown) = match is_repeated {
+            _ if is_lasting => ("has logged an error", format!("{}: {}", client.name, cause.line)),
             true => ("keeps failing", repeated(client)),
             false if lasts => {
                 ("runs without a file that it refuses", format!("{}: {}", client.name, cause.line))
@@ -66,19 +71,29 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let why = with_reason(&cause, found.as_ref().map(|it| it.clause.as_str()));
         let summary = format!("{name} {state}{}", swarm_model::phrase::because(&why));
         let finding = out.report(Subject::Service(name.to_owned()), summary, caller.evidence(shown));
-        let own = || {
-            cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), ctx)
-        };
         finding
             .confidence(Confidence::Medium)
             .known_error(&cause.error)
-            .remedy(found.map_or_else(own, |it| it.remedy));
+            .remedy(found.map_or_else(|| remedy_for(&cause, caller, ctx), |it| it.remedy));
         if let Some(server) = caller.service.and_then(|service| refusing(&cause, service, ctx)) {
             finding.needs_service(server);
         }
         // Other errors may be about single requests.
         if lasts || is_explained || cause.error.row.condition.is_some() {
             finding.severity(Severity::Error);
+        } else if cause.is_general() && cause.error.row.check.is_some() && !is_lasting {
+            // The check that the row names has the facts, and decides how bad it is.
+            finding.severity(Severity::Info);
+        }
+        if is_repeated
+            && !has_reason
+            && !is_own(&cause)
+            && let Some(relayed) = Relayed::find(cause.line, caller, ctx)
+        {
+            follow_to_server(finding, &relayed, caller, ctx);
+            if relayed.echo.is_some() {
+                finding.severity(Severity::Error);
+            }
         }
         for (other, client) in failing {
             finding.with(other.evidence(repeated(client))).severity(Severity::Error);
@@ -95,6 +110,32 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Adds the server from which the error comes, unless the client has changed since the server did.
+fn follow_to_server<'a>(
+    finding: &mut Finding,
+    relayed: &Relayed<'a>,
+    caller: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) {
+    let Some(remedy) = finding.remedy.take_if(|_| relayed.is_newer_than(caller)) else { return };
+    let (lead, server) = (relayed.lead(remedy, ctx), &relayed.server.name);
+    finding.summary += &lead.clause;
+    finding
+        .remedy(lead.remedy)
+        .with_all(relayed.echo.map(|line| caller.evidence(format!("{server}: {line}"))));
+    if relayed.is_certain() {
+        finding.needs_service(server);
+    }
+}
+
+/// Whether the error is about the container's own files or limits.
+fn is_own(cause: &Explained<'_>) -> bool {
+    matches!(
+        cause.error.row.kind,
+        Some(Kind::OwnResource | Kind::Underscore | Kind::PrivateFile | Kind::ReadOnly | Kind::NoSpace)
+    )
+}
+
 /// An error that is not known is an info, unless the task began with a failed connection to a server that answers now.
 fn unknown_error<'a>(
     caller: &ClientService<'a>,
@@ -102,16 +143,31 @@ fn unknown_error<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let (name, Some(line)) = (caller.name, last_error(&client.repeated)) else { return };
+    let (name, Some(line)) = (caller.name, client.repeated.iter().rfind(|line| is_error(line))) else {
+        return;
+    };
     let subject = Subject::Service(name.to_owned());
-    let Some((server, failure)) = missed_at_start(caller, ctx) else {
-        out.report(
-            subject,
-            format!("{name} keeps writing an error: {line}"),
-            caller.evidence(repeated(client)),
-        )
-        .severity(Severity::Info)
-        .remedy(remedy!("service/read-output", Target::AnyManager, name));
+    let read_log = if caller.is_plain() {
+        remedy!("service/read-container-output", caller.node(), name)
+    } else {
+        remedy!("service/read-output", Target::AnyManager, name)
+    };
+    let relayed = Relayed::find(line, caller, ctx).filter(Relayed::is_certain);
+    let has_reason = relayed.as_ref().is_some_and(|relayed| {
+        relayed.is_newer_than(caller) && relayed.lead(read_log.clone(), ctx).is_reason
+    });
+    let Some((server, failure)) = missed_at_start(caller, ctx).filter(|_| !has_reason) else {
+        let summary = format!("{name} keeps writing an error: {}", without_time(line));
+        let finding = out.report(subject, summary, caller.evidence(repeated(client)));
+        finding.severity(Severity::Info).remedy(read_log);
+        if let Some(relayed) = relayed {
+            follow_to_server(finding, &relayed, caller, ctx);
+            if has_reason {
+                finding
+                    .severity(if relayed.lacks_data { Severity::Error } else { Severity::Warning })
+                    .confidence(Confidence::Medium);
+            }
+        }
         return;
     };
     let summary = format!(
@@ -130,6 +186,7 @@ fn missed_at_start<'a, 'c>(
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'c Failure)> {
     const START_WINDOW: SignedDuration = SignedDuration::from_secs(20);
+    const SAME_DEPLOYMENT: SignedDuration = SignedDuration::from_secs(5);
     let (client, _) = caller.read?;
     let tasks = ctx.snapshot.tasks.get().ok()?;
     let task = tasks.iter().find(|task| task.container.as_ref() == Some(&client.container))?;
@@ -139,6 +196,11 @@ fn missed_at_start<'a, 'c>(
         let server = trace
             .server
             .filter(|it| trace.fault.is_none() && it.service.is_some_and(|it| is_stateful(&it.image)))?;
+        // A server that was deployed well after the client has interrupted it, and not delayed its start.
+        let deployed = ctx.tasks_of(server.service?).filter_map(|task| task.created).min()?;
+        if deployed.duration_since(task.since?) > SAME_DEPLOYMENT {
+            return None;
+        }
         (failure.at?.duration_since(task.since?) <= START_WINDOW).then_some((server.name, failure))
     })
 }
@@ -153,17 +215,13 @@ fn known_error<'a>(
     client: &'a Client,
     ctx: &CheckContext<'_>,
 ) -> Option<(Explained<'a>, bool)> {
-    let is_own = |cause: &Explained<'_>| {
-        [Kind::OwnResource, Kind::Underscore, Kind::PrivateFile, Kind::ReadOnly, Kind::NoSpace]
-            .into_iter()
-            .any(|kind| cause.error.is(kind))
-    };
     // A database logs the errors of its clients.
-    let repeated = explained(&client.repeated, Writer::Running, ctx.errors)
-        .filter(|it| is_own(it) || !is_database(caller, ctx));
+    let repeated =
+        known_cause(&client.repeated, caller, ctx).filter(|it| is_own(it) || !is_database(caller, ctx));
     let once = || {
         client.errors.iter().find_map(|line| {
-            explained(std::slice::from_ref(line), Writer::Running, ctx.errors).filter(is_own)
+            known_cause(std::slice::from_ref(line), caller, ctx)
+                .filter(|cause| is_own(cause) || cause.error.is(Kind::Lasting))
         })
     };
     repeated.map(|it| (it, true)).or_else(|| Some((once()?, false)))

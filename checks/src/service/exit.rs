@@ -43,7 +43,11 @@ impl<'a> Exit<'a> {
     pub(super) fn known(&self) -> Option<String> {
         let reason = self.reason.as_ref().map(|it| it.clause.clone());
         let reason = reason.or_else(|| self.needed.as_ref()?.state());
-        Some(with_reason(self.cause.as_ref()?, reason.as_deref()))
+        let cause = self.cause.as_ref()?;
+        // A general row leaves out the details, such as the file or the value.
+        let quote =
+            if cause.is_general() { format!("; its last error: {}", cause.line) } else { String::new() };
+        Some(with_reason(cause, reason.as_deref()) + &quote)
     }
 
     /// Whether the specifications confirm what the program wrote, so that its next task will end the same way.
@@ -87,8 +91,9 @@ impl<'a> Exit<'a> {
         let Self { service, container, is_killed, cause, needed, reason, update } = self;
         let name = &service.name;
         // The place in a file says more than a row without a command.
-        let is_vague =
-            cause.as_ref().is_some_and(|it| it.error.row.kind.is_none() && it.error.row.commands.is_empty());
+        let is_vague = cause.as_ref().is_some_and(|it| {
+            it.is_general() || it.error.row.kind.is_none() && it.error.row.commands.is_empty()
+        });
         let way_back = update.as_ref().filter(|it| is_vague && it.is_cause).map(|_| roll_back(service).steps);
         let of_cause = || {
             let remedy =

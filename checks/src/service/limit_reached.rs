@@ -1,8 +1,10 @@
 use super::serving::{describe_gauge, raise, state};
 use std::collections::BTreeSet;
+use swarm_facts::connection::sockets;
+use swarm_facts::service::is_meant;
 use swarm_facts::usage::Resource;
 use swarm_facts::{Gap, Host};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Role, Severity, Subject};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Role, Severity, Subject, freshness};
 
 check! {
     /// A running task is at its limit of processes, open files or CPU time, or has filled /dev/shm or another tmpfs.
@@ -10,6 +12,7 @@ check! {
     /// ## Why it matters
     /// The task keeps running, but it cannot start a worker, accept a connection or write a file. A CPU limit only slows it down, which
     /// may be its purpose, so that is an info. So is a process that was killed at the memory limit, because the kernel does not say when.
+    /// The other limits are an error if the task repeats an error, if its clients fail, or if a server has no descriptor left.
     ///
     /// ## How to fix it
     /// Raise the limit. If the task reaches the new one too, it has a leak or too much work.
@@ -25,7 +28,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let all = host.usage.get()?;
     let mut reported = BTreeSet::new();
     for usage in all.iter() {
@@ -50,8 +53,23 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             finding.on_nodes([host.name.clone()]).remedy(raise(name, gauge));
             if matches!(gauge.resource, Resource::Cpu | Resource::Memory) {
                 finding.severity(Severity::Info).role = Role::NONE;
+            } else if usage.is_overloaded || does_damage(name, &gauge.resource, host, ctx) {
+                finding.severity(Severity::Error);
             }
         }
     }
     Ok(())
+}
+
+/// Whether the service, or a client of it on this node, is seen to fail.
+fn does_damage(name: &str, resource: &Resource, host: &Host, ctx: &CheckContext<'_>) -> bool {
+    host.clients.items().iter().any(|client| {
+        if client.service == name {
+            let accepts_nothing = *resource == Resource::Files && sockets(&client.listeners).next().is_some();
+            return accepts_nothing || !client.repeated.is_empty();
+        }
+        let to_service = client.dependencies.iter().filter(|server| is_meant(&server.host, name));
+        let mut failures = to_service.filter_map(|server| server.failure.as_ref());
+        failures.any(|failure| failure.earlier >= 2 && ctx.age_of(failure.at) <= freshness::CONTINUOUS)
+    })
 }

@@ -2,7 +2,7 @@ use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::placement::has_to_run;
 use swarm_model::remedies::restart_policy::without_limit;
-use swarm_model::tasks::ending::{EndedBy, ended_by};
+use swarm_model::tasks::purpose::{Purpose, purpose, was_meant_to_go_on};
 use swarm_model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
@@ -30,8 +30,6 @@ check! {
     for each Cluster: run
 }
 
-/// After this much work a program is probably not meant to exit.
-const MIN_SERVER_LIFETIME: SignedDuration = SignedDuration::from_mins(5);
 /// How soon after a change of a service its tasks are created.
 const UPDATE_GRACE: SignedDuration = SignedDuration::from_secs(5);
 
@@ -45,13 +43,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let needs_it = |node| has_to_run(service, node) && task.node.as_ref() == Some(&node.id);
             service.replicas.is_some() || nodes.iter().any(needs_it)
         };
-        if !is_short || ctx.age_of(service.updated) <= UPDATE_GRACE {
+        if !is_short
+            || ctx.age_of(service.updated) <= UPDATE_GRACE
+            || purpose(service, ctx) == Purpose::Repeat
+        {
             continue;
         }
         let found = not_replaced(service, ctx)
             .into_iter()
             .filter(is_wanted)
-            .filter(|task| serves(service, task, ctx))
+            .filter(|task| was_meant_to_go_on(service, task, ctx))
             .find_map(|task| Some((task, Reason::of(service, task)?)));
         let Some((task, reason)) = found else { continue };
         let name = &service.name;
@@ -72,23 +73,6 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         finding.remedy(without_limit(service).not_automatic(may_be_job));
     }
     Ok(())
-}
-
-/// Whether the task was meant to go on.
-fn serves(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
-    let life = seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
-    let is_checked = service.health_test.len() > 1;
-    let by_policy = match service.restart {
-        RestartCondition::None => false,
-        RestartCondition::OnFailure => {
-            task.state != TaskState::Complete
-                || life >= MIN_SERVER_LIFETIME.as_secs()
-                || is_checked
-                || ended_by(task, service, ctx) == EndedBy::Shutdown
-        }
-        RestartCondition::Any => true,
-    };
-    by_policy || !service.ports.is_empty()
 }
 
 /// The part of the restart policy that starts no other task.

@@ -1,6 +1,5 @@
 use super::exit::Exit;
 use super::unallocated::Unallocated;
-use std::time::Duration;
 use swarm_facts::TaskState;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_model::phrase::join_names;
@@ -8,6 +7,7 @@ use swarm_model::placement::has_to_run;
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::settling::Settling;
 use swarm_model::tasks::task_slots::{Slot, is_on_down_node, nodes_of, seconds_since, slots};
+use swarm_model::tasks::{Purpose, purpose};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, ServiceChange, Step, Subject, Target,
 };
@@ -35,9 +35,6 @@ check! {
     may rest on Session;
     for each Cluster: run
 }
-
-/// A longer restart delay after a clean exit is taken for a schedule.
-const MAX_RESTART_PAUSE: Duration = Duration::from_secs(30);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let settling = Settling::new(ctx);
@@ -135,13 +132,7 @@ fn is_coming_up(
     settling: &Settling,
     ctx: &CheckContext<'_>,
 ) -> bool {
-    let runs_once = service.job || service.restart == RestartCondition::None && service.ports.is_empty();
-    if runs_once || slot.running().is_some() {
-        return false;
-    }
-    // A service that does its work, exits and waits for a long restart delay is meant to pause.
-    let has_finished = slot.ended().next().is_some_and(|last| last.state == TaskState::Complete);
-    if has_finished && service.restart_delay > Some(MAX_RESTART_PAUSE.as_secs()) {
+    if slot.running().is_some() || purpose(service, ctx) != Purpose::Run {
         return false;
     }
     let nodes = nodes_of(slot.current(), ctx);

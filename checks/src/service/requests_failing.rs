@@ -12,7 +12,8 @@ check! {
     /// ## Why it matters
     /// Swarm shows 1/1 while each request gets an error. The check reads the last 100 lines of one task of each service, in the
     /// formats of nginx, Traefik, Caddy and HAProxy. It wants five answers with 500, 502, 503 or 504 on one route, in a row or as the
-    /// majority, up to the last 30 s. It follows them to the last service that fails, and names its error, a limit that it has
+    /// majority, up to the last 30 s. Three are enough if none has succeeded, or if the service repeats an error. A log that leaves out
+    /// successful requests gives a warning. It follows them to the last service that fails, and names its error, a limit that it has
     /// reached, and what its last update changed. Slow requests are a warning where such a reason is found, and otherwise an info.
     ///
     /// ## How to fix it
@@ -30,6 +31,8 @@ check! {
 }
 
 const MIN_BAD_REQUESTS: u32 = 5;
+/// So many in a row are enough if none has succeeded, or if the service repeats an error.
+const MIN_CONFIRMED_FAILURES: u32 = 3;
 /// A route whose last request is older than this says nothing about the present.
 const MAX_REQUEST_AGE: SignedDuration = SignedDuration::from_secs(30);
 /// How long after the start of a task its requests may still fail.
@@ -52,14 +55,16 @@ struct BadRoute<'a, 'c> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
     let mut reported = BTreeSet::new();
-    for logger in callers.iter().filter(|caller| !caller.is_plain()) {
+    for logger in callers.iter().filter(|caller| !caller.is_plain() || caller.is_proxy()) {
         let Some((client, _)) = logger.read else { continue };
         for requests in &client.requests {
-            if !are_mostly_bad(requests, ctx) {
+            if requests.streak < 2 || ctx.age_of(requests.at) > MAX_REQUEST_AGE {
                 continue;
             }
             let Some(route) = follow(requests, logger, &callers, ctx) else { continue };
-            if route.servers.iter().any(|server| is_being_deployed(server, requests, ctx)) {
+            if !are_mostly_bad(&route)
+                || route.servers.iter().any(|server| is_being_deployed(server, requests, ctx))
+            {
                 continue;
             }
             if reported.insert(route.culprit.name) {
@@ -79,13 +84,15 @@ fn symptom(requests: &Requests) -> Symptom {
     if have_failed(requests) && requests.status != GATEWAY_TIMEOUT { Symptom::Error } else { Symptom::Delay }
 }
 
-fn are_mostly_bad(requests: &Requests, ctx: &CheckContext<'_>) -> bool {
-    let bad = if have_failed(requests) { requests.failed } else { requests.slow };
-    if bad < MIN_BAD_REQUESTS || ctx.age_of(requests.at) > MAX_REQUEST_AGE {
-        return false;
+fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
+    let Requests { total, failed, slow, streak, omits_successes, .. } = *route.requests;
+    let is_confirmed =
+        have_failed(route.requests) && !omits_successes && (failed == total || repeats_error(route.culprit));
+    if is_confirmed && streak.min(failed) >= MIN_CONFIRMED_FAILURES {
+        return true;
     }
-    let is_ongoing_majority = requests.streak >= 2 && bad * 2 > requests.total;
-    requests.streak >= MIN_BAD_REQUESTS || is_ongoing_majority
+    let bad = if have_failed(route.requests) { failed } else { slow };
+    bad >= MIN_BAD_REQUESTS && (streak >= MIN_BAD_REQUESTS || bad * 2 > total)
 }
 
 /// Follows the requests from the service that logged them to the last service that fails.
@@ -130,7 +137,17 @@ fn backend<'a, 'c>(
     {
         return Some(only);
     }
-    backends.into_iter().find(|backend| logs_route(backend, &requests.route))
+    if let Some(backend) = backends.iter().find(|backend| logs_route(backend, &requests.route)) {
+        return Some(backend);
+    }
+    // If the proxy logs no error itself, the only backend that does is the best lead for a 500.
+    let is_passed_on = requests.status == INTERNAL_SERVER_ERROR && !repeats_error(logger);
+    let mut failing = backends.into_iter().filter(|backend| repeats_error(backend));
+    failing.next().filter(|first| is_passed_on && failing.all(|other| other.name == first.name))
+}
+
+fn repeats_error(service: &ClientService<'_>) -> bool {
+    service.read.is_some_and(|(client, _)| !client.repeated.is_empty())
 }
 
 fn logs_route(service: &ClientService<'_>, route: &str) -> bool {
@@ -168,6 +185,14 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
         "the access log of {}: of the last {total} requests for {route}, {failed} failed and {slow} were slow",
         logger.name
     );
+    let (summary, counts) = if requests.omits_successes {
+        (
+            format!("some {summary}"),
+            format!("{} logs no successful requests; {failed} for {route} failed", logger.name),
+        )
+    } else {
+        (summary, counts)
+    };
     let finding = out.report(service(culprit.name), summary, logger.evidence(counts));
     for caller in &bad.chain {
         finding.also_affects(service(caller.name));
@@ -182,6 +207,8 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
     if !have_failed(requests) {
         // Long polling and downloads are slow too.
         finding.severity(if hypothesis.is_reason { Severity::Warning } else { Severity::Info });
+    } else if requests.omits_successes {
+        finding.severity(Severity::Warning);
     }
     hypothesis.complete(finding);
 }

@@ -2,8 +2,8 @@ mod diagnosis;
 
 use diagnosis::Scheduling;
 use swarm_facts::service::{Service, Task};
-use swarm_facts::swarm::Node;
-use swarm_facts::{SignedDuration, Sourced, TaskState};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Availability, SignedDuration, Sourced, TaskState};
 use swarm_model::placement::{is_open, satisfies};
 use swarm_model::tasks::task_slots::{seconds_since, slots};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
@@ -45,8 +45,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let waiting: Vec<&Task> =
             slots.iter().filter_map(|slot| slot.current()).filter(|t| waits(t, ctx)).collect();
         let Some(first) = waiting.first() else { continue };
-        let scheduling =
-            Scheduling { service, nodes, tasks, others: services, manager: Target::manager(ctx.manager()) };
+        let scheduling = Scheduling {
+            service,
+            nodes,
+            tasks,
+            others: services,
+            manager: Target::manager(ctx.manager()),
+            data_node: data_node(service, nodes, ctx),
+        };
         let mut diagnosis = scheduling.diagnosis(first);
         let what = if waiting.len() == slots.len() {
             service.name.clone()
@@ -88,23 +94,50 @@ fn report_global(
 ) {
     let constraints = &service.placement.constraints;
     let fit: Vec<&Node> = nodes.iter().filter(|node| satisfies(constraints, node)).collect();
-    if constraints.is_empty() || fit.iter().any(|node| is_open(node)) {
+    let is_swarm_drained =
+        nodes.iter().all(|node| node.availability == Availability::Drain || node.state == NodeState::Down)
+            && nodes.iter().any(|node| node.availability == Availability::Drain);
+    if constraints.is_empty() && !is_swarm_drained || fit.iter().any(|node| is_open(node)) {
         return;
     }
-    let scheduling =
-        Scheduling { service, nodes, tasks, others: services, manager: Target::manager(ctx.manager()) };
+    let scheduling = Scheduling {
+        service,
+        nodes,
+        tasks,
+        others: services,
+        manager: Target::manager(ctx.manager()),
+        data_node: data_node(service, nodes, ctx),
+    };
     let mut diagnosis = if fit.is_empty() { scheduling.constraints() } else { scheduling.closed(&fit) };
     let summary =
         format!("the global service {} cannot be scheduled because {}", service.name, diagnosis.reason);
-    let shown = format!("{}: global, constraints {}", service.name, constraints.join(", "));
+    let shown = match &constraints[..] {
+        [] => format!("{}: global", service.name),
+        all => format!("{}: global, constraints {}", service.name, all.join(", ")),
+    };
     let finding =
         out.report(Subject::Service(service.name.clone()), summary, Evidence::value(services, shown));
-    finding.severity(Severity::Warning);
+    if fit.is_empty() || !is_swarm_drained {
+        finding.severity(Severity::Warning);
+    }
     for shown in std::mem::take(&mut diagnosis.nodes) {
         finding.with(Evidence::value(nodes, shown));
     }
     finding.on_nodes(fit.iter().map(|node| node.name.clone()));
     finding.remedy(diagnosis.remedy(service));
+}
+
+/// The node that has the local volume of a service: the only one on which it was seen, or the only node of the swarm.
+fn data_node<'a>(service: &Service, nodes: &'a [Node], ctx: &CheckContext<'_>) -> Option<&'a Node> {
+    let mount = service.mounts.iter().find(|mount| mount.is_local_volume())?;
+    let mut holders = Vec::new();
+    for host in &ctx.snapshot.hosts {
+        let has_volume = host.volumes.peek().map(|all| all.iter().any(|volume| volume.name == mount.source));
+        if has_volume.unwrap_or(nodes.len() == 1) {
+            holders.extend(nodes.iter().find(|node| node.name == host.name && is_open(node)));
+        }
+    }
+    holders.pop().filter(|_| holders.is_empty())
 }
 
 fn waits(task: &Task, ctx: &CheckContext<'_>) -> bool {

@@ -83,7 +83,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         let name = &service.name;
         let first = cause.as_ref().map(|it| it.error.clone().with("service", name).remedy());
-        let first = first.unwrap_or_else(|| "make sure that the reason for the failure is gone".to_owned());
+        let first = first
+            .filter(|advice| !advice.is_empty())
+            .unwrap_or_else(|| "make sure that the reason for the failure is gone".to_owned());
         let general = match update.state.as_str() {
             "paused" if has_way_back(service, ctx) => {
                 step!("service/roll-back", Target::AnyManager, first, name, reverts = reverts(service))

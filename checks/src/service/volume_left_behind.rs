@@ -31,7 +31,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     ctx.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| service.replicas.is_some() && is_stateful(&service.image))
     {
-        let Some(volume) = service.mounts.iter().find(|mount| is_local(mount)) else { continue };
+        let Some(volume) = service.mounts.iter().find(|mount| mount.is_local_volume()) else { continue };
         for slot in slots(service, ctx) {
             let Some(now) = slot.running() else { continue };
             let before = slot.before(now).find(|task| task.exit_code.is_some() && task.node != now.node);
@@ -82,12 +82,4 @@ fn report(
         changes,
     );
     finding.remedy(remedy!("service/return-to-data", &old, service = service.name, source).then([step]));
-}
-
-/// A named volume of the local driver without a server.
-fn is_local(mount: &Mount) -> bool {
-    mount.kind == "volume"
-        && !mount.source.is_empty()
-        && matches!(mount.driver.as_str(), "" | "local")
-        && mount.options.is_empty()
 }

@@ -1,22 +1,28 @@
+use swarm_catalogue::{Kind, shows};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::swarm::LocalState;
-use swarm_facts::{Host, SignedDuration, Timestamp};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Target};
+use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
+use swarm_model::members::departure::Departure;
+use swarm_model::phrase::{counted, minute};
+use swarm_model::{
+    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Severity, Step, Target, freshness,
+};
 
 check! {
-    /// This engine was a node of a swarm before its last start and is in no swarm now, although it did not leave.
+    /// This engine was a node of a swarm and is in none now: it lost its state, or it left as the only manager.
     ///
     /// ## Why it matters
     /// The data root holds the identity of a node. When the engine starts with another data root, an unmounted disk or an
     /// emptied one, it starts without errors and without any state: no swarm, no images, no volumes. The managers show the
     /// node as Down, and a manager that starts this way is missing from the quorum.
+    /// When the only manager leaves, it deletes the state of the swarm, and its workers go on without a manager. That is reported for an hour.
     ///
     /// ## How to fix it
     /// Restore the old data root: mount the disk, or set `data-root` to the old path, and restart the engine. If the data is
     /// lost, join again and remove the old entry.
     ///
     /// ## When it is wrong
-    /// When the data root was emptied on purpose, to take the host out of the swarm.
+    /// When the data root was emptied on purpose, to take the host out of the swarm, or when the whole swarm is being taken down.
     ///
     /// Source: moby `daemon/cluster/cluster.go` (the engine resumes its swarm if `swarm/docker-state.json` exists).
     "swarm/membership-lost": Error, "the engine has lost its membership in the swarm";
@@ -37,7 +43,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let log = host.log.get()?;
-    let Some(EarlierMembership { id, line, started }) = earlier_membership(log) else { return Ok(()) };
+    let Some(EarlierMembership { id, line, started }) = earlier_membership(log) else {
+        report_departure(host, log, ctx, out);
+        return Ok(());
+    };
     let at = |at: Option<Timestamp>| {
         at.map_or_else(|| "an unknown time".to_owned(), |at| at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string())
     };
@@ -84,6 +93,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+fn report_departure(host: &Host, log: &Sourced<Log>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Some(Departure { line, abandoned, managers }) = Departure::find(log) else { return };
+    // The past of a host does not keep it from joining another swarm.
+    if managers > Some(1) || ctx.age_of(line.at) > freshness::EVENT || host.join.peek().is_some() {
+        return;
+    }
+    let (name, at, nodes) = (&host.name, line.at.map(minute).unwrap_or_default(), counted(abandoned, "node"));
+    let (summary, severity) = match managers {
+        Some(_) => (
+            format!("the only manager, {name}, left the swarm at {at} and left {nodes} behind"),
+            Severity::Error,
+        ),
+        None => {
+            (format!("the manager {name} left the swarm at {at}, while it served {nodes}"), Severity::Warning)
+        }
+    };
+    let finding = out.report(host, summary, Evidence::log(log, line));
+    finding.severity(severity).remedy(remedy!("swarm/replace-departed-manager", host));
+    if managers.is_some() {
+        finding.role.shows = &[Condition::Membership, Condition::Quorum];
+    }
+}
+
 const DEFAULT_ROOT: &str = "/var/lib/docker";
 
 /// The key of daemon.json with which the engine uses a folder below its data root.
@@ -98,8 +130,6 @@ struct EarlierMembership<'a> {
     started: &'a Line,
 }
 
-/// The line that the agent logs when it ends, both on leave and on engine stop.
-const AGENT_ENDS: &str = "shutting down certificate renewal routine";
 /// How long a leaving node may still log lines.
 const LEAVE_GRACE: SignedDuration = SignedDuration::from_secs(15);
 
@@ -118,7 +148,7 @@ fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
     }
     let life = past.get(past.iter().rposition(Line::is_engine_start).unwrap_or(0)..)?;
     let asked = life.iter().position(|line| line.message.starts_with("Processing signal '"));
-    let ended = life.iter().rposition(|line| line.message.starts_with(AGENT_ENDS));
+    let ended = life.iter().rposition(|line| shows(Kind::AgentEnds, &line.message));
     let left = ended.filter(|ended| asked.is_none_or(|asked| asked > *ended));
     let last = life.iter().rposition(of_node)?;
     let line = life.get(last)?;

@@ -24,6 +24,22 @@ pub enum Command {
         #[serde(rename = "rollback")]
         service: String,
     },
+    /// Another run of the doctor: `{ examine = "all-nodes" }`.
+    Examine {
+        /// What it looks at.
+        #[serde(rename = "examine")]
+        nodes: Examined,
+    },
+}
+
+/// The nodes that a recommended run looks at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Examined {
+    /// The node of the step.
+    ThisNode,
+    /// The whole swarm.
+    AllNodes,
 }
 
 impl Command {
@@ -33,6 +49,8 @@ impl Command {
             Self::Shell(line) => line.clone(),
             Self::Engine { action, service } => service.command(*action),
             Self::Rollback { service } => format!("docker service rollback {service}"),
+            Self::Examine { nodes: Examined::ThisNode } => "sudo swarm-doctor run".to_owned(),
+            Self::Examine { nodes: Examined::AllNodes } => "swarm-doctor run --all-nodes".to_owned(),
         }
     }
 
@@ -48,7 +66,7 @@ impl Command {
     pub fn filled(&self, fill: impl FnOnce(&str) -> String) -> Self {
         match self {
             Self::Shell(template) => Self::Shell(fill(template)),
-            Self::Engine { .. } => self.clone(),
+            Self::Engine { .. } | Self::Examine { .. } => self.clone(),
             Self::Rollback { service } => Self::Rollback { service: fill(service) },
         }
     }

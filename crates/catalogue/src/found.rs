@@ -39,9 +39,13 @@ impl Value {
 impl ErrorMatch {
     /// The row with what its patterns find in the text. The first value of each name counts.
     pub fn of(row: &'static Row, text: &str) -> Self {
+        Self::new(row, text, row.place().is_some_and(ErrorSource::is_of_program))
+    }
+
+    pub(crate) fn new(row: &'static Row, text: &str, is_of_program: bool) -> Self {
         let prepared = Text::of(text);
         let patterns = row.patterns.iter().chain(&row.also).chain(&row.values).rev();
-        let origin = match row.place().is_some_and(ErrorSource::is_of_program) {
+        let origin = match is_of_program {
             false => Some(ValueOrigin::EngineMessage),
             true => row.is_own.then_some(ValueOrigin::OwnRule),
         };

@@ -322,4 +322,20 @@ pub enum Kind {
     Answer,
     /// The agent gave up the start of a task, which did not fail.
     StartCancelled,
+    /// A database refuses a client that has reached it.
+    DatabaseRefusal,
+    /// A database lacks a table or a schema; its volume may show why.
+    MissingData,
+    /// A program logs it once, and goes on without what has failed.
+    Lasting,
+    /// The engine refuses the API version of a program.
+    ApiTooOld,
+    /// A program uses an address that its container lacks; its variables may show which.
+    ForeignAddress,
+    /// Raft lists its `voters`.
+    Voters,
+    /// A manager loses its session with a `node`.
+    SessionDropped,
+    /// The swarm component of a node ends, because the node leaves or its engine stops.
+    AgentEnds,
 }

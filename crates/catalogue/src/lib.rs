@@ -15,7 +15,7 @@ mod row;
 mod severity;
 mod verify;
 
-pub use command::Command;
+pub use command::{Command, Examined};
 pub use effect::{Effect, Risk};
 pub use found::{ErrorMatch, fill, has_placeholder};
 pub use kind::Kind;
@@ -53,6 +53,14 @@ impl KnownErrors {
     /// What a text from this place means.
     pub fn find(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
         self.matching(place, text).next().map(|row| ErrorMatch::of(row, text))
+    }
+
+    /// What a program's line means by the rows for pasted text. Its values are only claims.
+    pub fn find_as_pasted(self, line: &str) -> Option<ErrorMatch> {
+        let row = [ErrorSource::Output, ErrorSource::Symptom]
+            .into_iter()
+            .find_map(|place| self.matching(place, line).next())?;
+        Some(ErrorMatch::new(row, line, true))
     }
 
     /// The one row whose words begin with the last clauses of a text that was cut off, or with a sample that has all of it.

@@ -1,6 +1,6 @@
 //! Which lines and words of an application's output the checks can use. Bundles store no others.
 
-use crate::tasks::exit_output::{LAST, is_error, is_of_object};
+use crate::tasks::exit_output::{LAST, is_error, is_of_object, known_to_explain};
 use std::ops::Range;
 use swarm_catalogue::{ErrorSource, KnownErrors, Row};
 use swarm_facts::connection::{Line, add_failures};
@@ -11,13 +11,15 @@ const MARK: &str = "****";
 /// Each word costs a search of its line, so those behind this many are left out unseen.
 const MAX_WORDS: usize = 200;
 /// The places of the catalogue that read the output of applications.
-const PLACES: [ErrorSource; 6] = [
+const PLACES: [ErrorSource; 8] = [
     ErrorSource::ProgramExit,
     ErrorSource::Program,
     ErrorSource::Health,
     ErrorSource::AppCluster,
     ErrorSource::Nifi,
     ErrorSource::Sign,
+    ErrorSource::Output,
+    ErrorSource::Symptom,
 ];
 
 /// Of the output of a container that exited: its last lines, its last error, known errors, and lines that name a variable.
@@ -51,6 +53,7 @@ pub fn usable_errors(errors: &[String], has_halted: bool) -> Vec<String> {
 fn is_known(line: &str) -> bool {
     Line { at: None, text: line }.is_failure()
         || KnownErrors::BUILT_IN.find(ErrorSource::Program, line.trim()).is_some()
+        || known_to_explain(line.trim(), KnownErrors::BUILT_IN).is_some()
 }
 
 /// A line with a mark in place of each word without which the checks read the same in it. Words that are public stay.

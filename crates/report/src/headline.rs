@@ -25,6 +25,8 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
         0 => String::new(),
         number => format!(" {} incomplete.", count(number, "check")),
     };
+    // A preflight that has a next step expects a host outside the swarm.
+    let is_outside = diagnosis.header.is_outside_swarm && diagnosis.next.is_empty();
     let (style, symbol, verdict, rest) = match worst {
         Some(severity @ Severity::Error) => {
             let of = if found <= causes { String::new() } else { format!(" ({})", count(found, "finding")) };
@@ -38,6 +40,10 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
             "Starting",
             ": it is too early to tell. Run this again in a minute.".to_owned(),
         ),
+        Some(severity) if is_outside => {
+            let rest = format!(": no errors on this host, {}.{incomplete}", tally.findings());
+            (Style::Yellow, Symbol::Severity(severity), "Not in a swarm", rest)
+        }
         Some(severity @ Severity::Warning) => (
             Style::Yellow,
             Symbol::Severity(severity),
@@ -63,6 +69,10 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
         }
         None if tally.passed == 0 => {
             (Style::Plain, Symbol::Skipped, "Nothing to check", ": no check applies here.".to_owned())
+        }
+        None if is_outside => {
+            let rest = format!(": only this host was examined, and {} passed.", count(tally.passed, "check"));
+            (Style::Yellow, Symbol::Skipped, "Not in a swarm", rest)
         }
         None => {
             (Style::Green, Symbol::Healthy, "Healthy", format!(": {} passed.", count(tally.passed, "check")))

@@ -20,7 +20,7 @@ check! {
     /// Source: RFC 826; IEEE 802.1D (learning bridges).
     "network/duplicate-mac": Error, "two nodes have the same MAC address";
     healthy "the MAC addresses of the nodes are unique";
-    needs Probes, Neighbours, Interfaces, Routes;
+    needs Probes, Neighbours, Interfaces, Routes, Nodes;
     explains Link;
     for each Host: run
 }
@@ -43,10 +43,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
         // A host that left the swarm and joined again is two peers with one address.
-        let peers: Vec<_> = entries
+        let mut peers: Vec<_> = entries
             .iter()
             .filter_map(|entry| reaches.iter().find(|reach| reach.peer.addr == entry.addr))
             .collect();
+        // A node with a new address is still in the neighbour table under its old one, where nothing answers.
+        let answering: Vec<_> = peers
+            .iter()
+            .filter(|reach| reach.host_answers())
+            .map(|reach| ctx.name_of_peer(reach.peer))
+            .collect();
+        peers.retain(|reach| reach.host_answers() || !answering.contains(&ctx.name_of_peer(reach.peer)));
         let own = interfaces.iter().any(|one| one.name == device && one.mac == mac);
         let lost = peers.iter().any(|reach| reach.is_lossy());
         if peers.is_empty() || !own && (peers.len() < 2 || !lost) {

@@ -63,8 +63,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let through = Some(&reach)
             .filter(|_| entry.is_none() && !refused)
             .and_then(|reach| joined_through(host, reach));
-        let (summary, mut remedy) = if refused {
-            let summary = format!("{to} is up, but no engine listens on its swarm ports");
+        let (summary, mut remedy) = if refused
+            && knows_no_manager
+            && reach.peer.manager_port.is_some()
+            && ctx.roster().outsider_at(reach.peer.addr).is_some()
+        {
+            (
+                format!("the manager {to} is no longer in the swarm"),
+                remedy!("swarm/replace-departed-manager", &to),
+            )
+        } else if refused {
+            let summary = format!(
+                "{to} is up, but no engine listens on its swarm ports: it has left the swarm, or dockerd is stopped"
+            );
             (summary, remedy!("network/start-peer-engine", &to))
         } else if reach.host_answers() {
             // The blocked ports have separate findings.

@@ -7,6 +7,7 @@ mod low_port;
 mod missing_file;
 mod missing_variable;
 mod needed_service;
+mod own_vip;
 mod refused_login;
 mod shared_folder;
 mod socket_proxy;
@@ -53,6 +54,7 @@ pub(super) fn reason<'a>(
             .or_else(|| last_update::other_user(service, ctx))
             .or_else(|| denied_path::reason(cause.claim(), service)),
         Kind::DamagedData => shared_folder::reason(cause, service, ctx),
+        Kind::ForeignAddress => own_vip::reason(service),
         Kind::LowPort => Some(low_port::reason(service, ctx)),
         Kind::MissingVariable => missing_variable::reason(cause, service, ctx),
         Kind::AsksWorker => socket_proxy::reason(service, ctx),

@@ -4,6 +4,7 @@ mod chain;
 mod limits;
 mod named_setting;
 mod overload;
+mod relayed;
 mod route;
 mod setting;
 mod waiting;
@@ -13,14 +14,16 @@ pub use limits::{blocking_limit, describe as describe_gauge, usage_of};
 pub(super) use limits::{raise, state};
 pub(super) use named_setting::{name_port_setting, name_quoted_setting};
 pub use overload::overload;
+pub(super) use relayed::Relayed;
 pub use route::{scaled_down, unrouted};
 
 use super::reasons::reason;
 use swarm_catalogue::claim::Writer;
 use swarm_facts::service::{Service, base_name};
 use swarm_model::paths::ClientService;
+use swarm_model::phrase::because;
 use swarm_model::remedies::roll_back::{has_way_back, reverts, roll_back};
-use swarm_model::tasks::exit_output::{explained, is_error, last_error};
+use swarm_model::tasks::exit_output::{Explained, explained, is_error};
 use swarm_model::tasks::last_update::main_edits;
 use swarm_model::{CheckContext, Confidence, Finding, Remedy, Target};
 use waiting::{timing_out, waiting};
@@ -87,7 +90,7 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
         if symptom == Symptom::Delay { &[][..] } else { &client.repeated }.iter().chain(&client.meanwhile)
     });
     let error = errors.rev().find(|line| is_error(line));
-    let known = error.and_then(|line| explained(std::slice::from_ref(line), Writer::Running, ctx.errors));
+    let known = error.and_then(|line| known_cause(std::slice::from_ref(line), caller, ctx));
     if let Some(lead) = limits::lead(name, symptom, error.map(String::as_str), ctx) {
         return lead;
     }
@@ -96,7 +99,11 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
     }
     let mut lead = Hypothesis {
         clause: String::new(),
-        remedy: remedy!("paths/read-request-log", Target::AnyManager, name),
+        remedy: if caller.is_plain() {
+            remedy!("service/read-container-output", caller.node(), name)
+        } else {
+            remedy!("paths/read-request-log", Target::AnyManager, name)
+        },
         is_reason: false,
     };
     let Some(error) = error else {
@@ -105,8 +112,7 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
             .unwrap_or_default();
         return lead.with_update(caller.service, false, ctx);
     };
-    lead.clause =
-        format!("; {name} logs: {}", last_error(&[without_time(error).to_owned()]).unwrap_or_default());
+    lead.clause = format!("; {name} logs: {}", without_time(error).trim());
     let suspect = setting::quoted_by(error, caller);
     if let Some(found) =
         known.as_ref().zip(caller.service).and_then(|(cause, service)| reason(cause, service, ctx))
@@ -118,20 +124,46 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
             remedy!("paths/check-setting", Target::AnyManager, name, setting = suspect.name),
         );
     }
-    if let Some(cause) = known.filter(|cause| cause.error.row.kind.is_some() && !lead.is_reason) {
-        lead.remedy =
-            cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), ctx);
+    if let Some(cause) = known.filter(|cause| !cause.error.row.ambiguous && !lead.is_reason) {
+        lead.clause = format!("{}{}", because(&cause.error.cause()), lead.clause);
+        lead.remedy = remedy_for(&cause, caller, ctx);
     }
+    let of_server = Relayed::find(error, caller, ctx).filter(|_| !lead.is_reason);
+    // Of two updates, the later one is the suspect.
+    let is_server_newer = of_server.as_ref().is_some_and(|relayed| {
+        relayed.is_newer_than(caller) && relayed.lead(lead.remedy.clone(), ctx).is_reason
+    });
     let is_tied = client.is_some_and(|client| client.fails_since_start)
         || caller.service.is_some_and(|service| setting::was_edited(error, suspect.as_ref(), service, ctx));
-    lead = lead.with_update(caller.service, is_tied, ctx);
-    match answering(error, caller, ctx).filter(|_| !lead.is_reason) {
-        Some(server) => {
-            lead.clause += &format!("; that is about its connection to {}", server.name);
-            lead.with_update(Some(server), !server.replaced_configs.is_empty(), ctx)
-        }
-        None => lead,
+    if !is_server_newer {
+        lead = lead.with_update(caller.service, is_tied, ctx);
     }
+    let Some(relayed) = of_server.filter(|_| !lead.is_reason) else { return lead };
+    let behind = relayed.lead(lead.remedy, ctx);
+    Hypothesis { clause: lead.clause + &behind.clause, ..behind }
+}
+
+/// What to do about a known error of a service or a plain container that keeps running.
+pub(super) fn remedy_for(
+    cause: &Explained<'_>,
+    caller: &ClientService<'_>,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
+    let title = format!("Fix the error that {} logs", caller.name);
+    if caller.is_plain() {
+        return cause.container_remedy(title, caller.name, caller.node());
+    }
+    cause.remedy(title, caller.name, caller.service, caller.node(), ctx)
+}
+
+/// The known error in the lines of a running program, unless its specification rules that out.
+pub(super) fn known_cause<'l>(
+    lines: &'l [String],
+    caller: &ClientService<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<Explained<'l>> {
+    explained(lines, Writer::Running, ctx.errors)
+        .filter(|cause| !caller.service.is_some_and(|service| cause.is_contradicted_by(service)))
 }
 
 /// The server that an error names by its host or its program.

@@ -20,7 +20,9 @@ pub(super) fn quoted_by(error: &str, caller: &ClientService<'_>) -> Option<Suspe
         |folder: &str| folder.len() > 1 && folder.starts_with('/') && Path::new(word).starts_with(folder);
     let mut suspects = Vec::new();
     if let Some((name, _)) = service.env.iter().find(|(_, value)| *value == word || is_below(value)) {
-        suspects.push((name.clone(), format!("that value comes from {name}")));
+        let duplicate =
+            if service.duplicate_variables.contains(name) { ", which is set more than once" } else { "" };
+        suspects.push((name.clone(), format!("that value comes from {name}{duplicate}")));
     } else if let Some(at) = caller.read.and_then(|(client, _)| client.quoted_setting.as_ref()) {
         suspects.push((at.path.clone(), source(at)));
     }

@@ -46,6 +46,8 @@ pub(super) struct Scheduling<'a> {
     pub(super) others: &'a [Service],
     /// The manager that lists them.
     pub(super) manager: Target,
+    /// The node with the local volume of the service.
+    pub(super) data_node: Option<&'a Node>,
 }
 
 impl Scheduling<'_> {
@@ -124,9 +126,26 @@ impl Scheduling<'_> {
                 let changes = [ServiceChange::ConstraintGone(text.clone()), new];
                 vec![Step::update(name, "write node.labels. before the name of the label", changes)]
             }
-            None => vec![remove],
+            None => vec![self.pin_again(text).unwrap_or(remove)],
         };
         Diagnosis::new(reason, self.compared(nowhere.map_or(all, std::slice::from_ref)), steps)
+    }
+
+    /// A service that is pinned to a node for its data has to stay pinned: anywhere else it would start without that data.
+    fn pin_again(&self, old: &str) -> Option<Step> {
+        let constraint = Constraint::parse(old)
+            .filter(|pin| pin.equal && ["node.id", "node.hostname"].contains(&pin.key))?;
+        let mounts = &self.service.mounts;
+        let folder = mounts
+            .iter()
+            .find(|mount| mount.kind == "bind" && !mount.read_only && !mount.source.ends_with(".sock"));
+        let data = &mounts.iter().find(|mount| mount.is_local_volume()).or(folder)?.source;
+        let name = &self.service.name;
+        let Some(node) = self.data_node else {
+            return Some(step!("scheduling/pin-to-unknown-node", Target::AnyManager, name, old, data));
+        };
+        let new = format!("{}=={}", constraint.key, constraint.found_on(node)?);
+        Some(step!("scheduling/pin-to-data", Target::AnyManager, name, old, new, data, holder = node.name))
     }
 
     /// The node that lacks only this constraint. One on which the service ran before may have its data.
@@ -137,7 +156,9 @@ impl Scheduling<'_> {
             self.tasks.iter().any(|it| it.service == self.service.id && it.node.as_ref() == Some(&node.id))
         };
         let fitting = self.nodes.iter().filter(|node| is_open(node) && satisfies(&others, node));
-        fitting.min_by_key(|node| (!ran(node), &node.name))
+        fitting.min_by_key(|node| {
+            (self.data_node.is_none_or(|holder| holder.id != node.id), !ran(node), &node.name)
+        })
     }
 
     /// What the nodes have in place of what is required.

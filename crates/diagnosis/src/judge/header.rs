@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::bundle::Manifest;
 use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
+use swarm_facts::swarm::LocalState;
 use swarm_facts::{GapReason, Host, NodeName, Snapshot, TaskState, Timestamp};
 
 /// Where, when and on what.
@@ -20,6 +21,8 @@ pub struct Header {
     pub api: Option<String>,
     /// `manager (leader)`, `manager`, `worker`, or the state of a node that is neither.
     pub role: String,
+    /// Whether each examined engine says that it is in no swarm.
+    pub is_outside_swarm: bool,
     /// The node's id.
     pub node_id: Option<String>,
     /// The cluster's id.
@@ -73,6 +76,11 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
         engine: version.map(|v| v.engine.clone()).or(info.map(|i| i.server_version.clone())),
         api: version.map(|v| v.api.clone()),
         role: role(snapshot),
+        is_outside_swarm: info.is_some()
+            && snapshot
+                .hosts
+                .iter()
+                .all(|host| host.info.peek().is_some_and(|info| info.swarm.state == LocalState::Inactive)),
         node_id: info
             .and_then(|info| filled(info.swarm.node_id.as_str()))
             .or_else(|| certificate.and_then(|c| filled(&c.common_name))),

@@ -132,6 +132,12 @@ impl Diagnosis {
         verdicts.flat_map(Verdict::open)
     }
 
+    /// How to see the nodes that this run has not examined.
+    pub fn hint_for_other_nodes(&self) -> &'static str {
+        let has_tried = self.verdicts.iter().any(|verdict| verdict.check == NOT_EXAMINED);
+        if has_tried { "run swarm-doctor on the node itself" } else { "add --all-nodes" }
+    }
+
     /// Whether it is too early for a verdict, because a host, an engine or a task is still starting.
     pub fn is_starting(&self) -> bool {
         self.verdicts

@@ -55,7 +55,16 @@ impl Showing<'_> {
             Some(Ok(log)) => log,
             Some(Err(gap)) => return Section::new(TITLE, [row("not seen", gap.why)]),
             None => {
-                return Section::new(TITLE, [row("not seen", "the node was not examined; add --all-nodes")]);
+                return Section::new(
+                    TITLE,
+                    [row(
+                        "not seen",
+                        format!(
+                            "the node was not examined; {}",
+                            self.examination.diagnosis.hint_for_other_nodes()
+                        ),
+                    )],
+                );
             }
         };
         let last: Vec<_> = log

@@ -71,7 +71,10 @@ impl Showing<'_> {
             .map(|other| traits(other, &mut harmless))
             .collect();
         if others.is_empty() {
-            return vec![row("", "no other node was examined; add --all-nodes")];
+            return vec![row(
+                "",
+                format!("no other node was examined; {}", self.examination.diagnosis.hint_for_other_nodes()),
+            )];
         }
         let own = traits(host, &mut harmless);
         let names: BTreeSet<&String> = others.iter().chain([&own]).flat_map(BTreeMap::keys).collect();

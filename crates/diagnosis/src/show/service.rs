@@ -229,7 +229,14 @@ impl<'a> Showing<'a> {
         let mut rows =
             Vec::from_iter(self.ctx.snapshot.services.get().err().map(|gap| row("settings", gap.why)));
         rows.extend((!nodes.is_empty()).then(|| {
-            row("tasks", format!("those on {} were not examined; add --all-nodes", join_present(nodes)))
+            row(
+                "tasks",
+                format!(
+                    "those on {} were not examined; {}",
+                    join_present(nodes),
+                    self.examination.diagnosis.hint_for_other_nodes()
+                ),
+            )
         }));
         rows.extend(
             self.examination

@@ -4,21 +4,14 @@ use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
 use crate::judge::Cause;
 use std::collections::BTreeMap;
-use swarm_facts::connection::sockets;
-use swarm_facts::host::Protocol;
-use swarm_facts::service::{RestartCondition, Service, Task};
-use swarm_facts::{ServiceId, SignedDuration, TaskState, Timestamp};
+use swarm_facts::service::Service;
+use swarm_facts::{ServiceId, SignedDuration, Timestamp};
 use swarm_model::conditions::observe::Observer;
-use swarm_model::paths::Server;
-use swarm_model::tasks::task_slots::seconds_since;
+use swarm_model::tasks::rollout::{Stage, stage};
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
 
-/// How long a state has to last. Swarm watches a new task as long.
-const MIN_STABLE_TIME: SignedDuration = SignedDuration::from_secs(5);
-/// A program may exit once or twice until its database is up.
-const EXITS: usize = 3;
 /// A service that was last changed so long before the others is no longer in the stack file.
 const LEFT_OVER: SignedDuration = SignedDuration::from_mins(15);
 
@@ -31,15 +24,6 @@ pub struct Deployment {
     /// When each was changed. What ended before that does not count.
     began: BTreeMap<ServiceId, Option<Timestamp>>,
     left_over: Vec<String>,
-}
-
-/// How far one service is.
-enum Stage {
-    Running(String),
-    Starting(String),
-    /// Its tasks exit, possibly because another service is still starting.
-    Exiting(String),
-    Failed(String),
 }
 
 impl Deployment {
@@ -199,98 +183,4 @@ impl Deployment {
             note,
         }
     }
-}
-
-fn stage<'a>(service: &'a Service, began: Option<Timestamp>, ctx: &CheckContext<'a>) -> Stage {
-    use TaskState::{Complete, Failed, Pending, Ready, Rejected, Running};
-    let has_lasted = |since| ctx.age_of(since) >= MIN_STABLE_TIME;
-    let failed = ctx.tasks_of(service).filter(|task| matches!(task.state, Failed | Rejected));
-    let error =
-        failed.max_by_key(|task| task.since).map(|task| format!(": {}", task.error)).unwrap_or_default();
-    // Each deployment clears this status, so it is never that of an earlier one.
-    let update = service.update.as_ref().map_or("", |update| update.state.as_str());
-    if update == "paused" || update.starts_with("rollback") {
-        return Stage::Failed(format!(
-            "swarm {} the update{error}",
-            if update == "paused" { "paused" } else { "rolled back" }
-        ));
-    }
-    let (new, old): (Vec<&Task>, Vec<&Task>) =
-        ctx.tasks_of(service).partition(|task| task.template == service.template);
-    let current: Vec<&Task> = new
-        .iter()
-        .copied()
-        .filter(|task| {
-            matches!(task.desired, Ready | Running)
-                || service.job && !matches!(task.state, Complete | Failed | Rejected)
-        })
-        .collect();
-    let is_stopping =
-        ctx.tasks_of(service).any(|task| task.state == Running && task.desired != Running && !service.job);
-    // A new task also waits while the old one still has its port or its place.
-    if let Some(stuck) = current.iter().find(|task| {
-        task.state == Pending && !task.error.is_empty() && has_lasted(task.since.max(began)) && !is_stopping
-    }) {
-        return Stage::Failed(format!("it cannot be scheduled: {}", stuck.error));
-    }
-    let may_end =
-        service.job || service.restart != RestartCondition::Any || service.restart_delay >= Some(60);
-    let done = new
-        .iter()
-        .filter(|task| may_end && task.state == Complete && (!service.job || task.since >= began))
-        .count();
-    let running: Vec<&&Task> = current.iter().filter(|task| task.state == Running && !service.job).collect();
-    let wanted = service.replicas.map_or(current.len().max(1), |replicas| replicas as usize);
-    let ended = |task: &&&Task| {
-        task.since >= began && (matches!(task.state, Failed | Rejected) || task.state == Complete && !may_end)
-    };
-    let exits: Vec<&&Task> = new.iter().filter(ended).collect();
-    // A task has to outlive those that exited before it.
-    let longest_life = exits
-        .iter()
-        .map(|task| seconds_since(task.created, ctx) - seconds_since(task.since, ctx))
-        .max()
-        .unwrap_or(0);
-    let steady = running
-        .iter()
-        .filter(|task| seconds_since(task.since, ctx) >= MIN_STABLE_TIME.as_secs().max(longest_life))
-        .count();
-    let progress = format!(
-        "{} of {wanted} tasks {} the new version",
-        (running.len() + done).min(wanted),
-        if done > 0 { "have run" } else { "run" }
-    );
-
-    if steady + done < wanted {
-        let of_slot = |task: &&&Task| {
-            exits
-                .iter()
-                .filter(|other| other.slot == task.slot && (task.slot > 0 || other.node == task.node))
-                .count()
-        };
-        let is_given_up = current.len() + done < wanted
-            && update != "updating"
-            && has_lasted(began)
-            && new.iter().all(|task| has_lasted(task.since));
-        return match exits.iter().map(of_slot).max() {
-            Some(EXITS..) if running.len() < wanted => {
-                Stage::Exiting(format!("its tasks keep failing{error}"))
-            }
-            _ if is_given_up => Stage::Failed(format!("{progress}, and swarm starts no other{error}")),
-            _ => Stage::Starting(progress),
-        };
-    }
-    if update == "updating"
-        || !has_lasted(began)
-        || old.iter().any(|task| task.state == Running && task.desired == Running)
-    {
-        return Stage::Starting(progress);
-    }
-    let is_server = service.traefik_port().is_some()
-        || service.ports.iter().any(|port| port.protocol == Some(Protocol::Tcp));
-    let mut examined = Server::of(service, &[], ctx).instances.into_iter().filter_map(|task| task.netns);
-    if is_server && examined.any(|netns| sockets(&netns.listeners).next().is_none()) {
-        return Stage::Starting("it runs, and does not listen yet".to_owned());
-    }
-    Stage::Running(progress)
 }

@@ -200,6 +200,11 @@ impl Way {
             _ => return ssh(arguments),
         };
         match fleet.via {
+            Via::Swarm if fleet.image.is_none() => {
+                return Err(ExpectedError::usage(
+                    "--via swarm needs --image, with an image of swarm-doctor that all nodes can pull",
+                ));
+            }
             Via::Swarm => {
                 return Err(ExpectedError::usage(format!(
                     "--via swarm is not possible: {obstacle}; use --via ssh"

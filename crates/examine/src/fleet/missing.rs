@@ -60,4 +60,8 @@ pub fn report(diagnosis: &mut Diagnosis, missing: &[Missing]) {
         took: Duration::ZERO,
     };
     diagnosis.verdicts.insert(0, verdict);
+    let unreached: Vec<NodeName> = missing.iter().filter_map(|missing| missing.node.clone()).collect();
+    for cause in &mut diagnosis.findings {
+        swarm_model::remedies::after_all_nodes::replace_hint(&mut cause.finding, &unreached);
+    }
 }

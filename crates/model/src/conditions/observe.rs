@@ -127,14 +127,20 @@ pub fn node_list(snapshot: &Snapshot) -> Vec<Observation> {
 /// Whether a service runs all its tasks. There may be thousands of services, so each is observed only when it is asked about.
 pub fn replicas(server: &Server<'_>, ctx: &CheckContext<'_>) -> Observation {
     let subject = Subject::Service(server.name.to_owned());
-    Observer::of_swarm(ctx.snapshot).reads(Condition::Replicas, subject, count_tasks(server, ctx.snapshot))
+    Observer::of_swarm(ctx.snapshot).reads(Condition::Replicas, subject, count_tasks(server, ctx))
 }
 
-fn count_tasks(server: &Server<'_>, snapshot: &Snapshot) -> Reading {
+fn count_tasks(server: &Server<'_>, ctx: &CheckContext<'_>) -> Reading {
+    let snapshot = ctx.snapshot;
     if server.service.is_some() {
         snapshot.tasks.get()?;
     }
     let running = server.instances.len();
+    if let Some(service) = server.service.filter(|_| running == 0)
+        && let Some(rest) = crate::tasks::purpose::describe_rest(service, ctx)
+    {
+        return Ok((State::Holds, rest));
+    }
     let is_job = server.service.is_some_and(|service| service.job);
     let wanted = match server.service.filter(|_| !is_job) {
         Some(service) => match service.replicas {

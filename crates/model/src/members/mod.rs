@@ -1,5 +1,6 @@
 //! Managers, workers, their addresses and their joins.
 
+pub mod departure;
 pub mod identity;
 pub mod join_evidence;
 pub mod join_failure;

@@ -82,7 +82,7 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
     if host.swarm_state.get()?.value.as_ref().is_none_or(|state| state.join_in_progress) {
         return Ok(None);
     }
-    let why = "this node and the managers have different root CAs; dockerd creates one if its certificate or key is missing";
+    let why = "this node and the managers have different root CAs: its certificate is from another swarm, or was lost and replaced";
     Ok(Some((StateFile::OtherRootCa, why.to_owned())))
 }
 

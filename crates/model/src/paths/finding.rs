@@ -1,7 +1,7 @@
 //! A broken path as a finding: its sentence and its evidence.
 
 use super::listening::{self, ListenerMismatch};
-use super::remedy::{is_internal, is_scaled_down, network_of, remedy, rests_on_claim};
+use super::remedy::{copied_network, is_internal, is_scaled_down, network_of, remedy, rests_on_claim};
 use super::{PathFailure, Trace};
 use crate::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Subject};
 use swarm_facts::connection::Origin;
@@ -28,6 +28,11 @@ pub fn report<'f>(
         _ => of_client.clone(),
     };
     let finding = out.report(subject, summary(trace, fault, ctx), caller.evidence(named(trace)));
+    if let Origin::Variable { variable, .. } = &dependency.origin
+        && caller.service.is_some_and(|service| service.duplicate_variables.contains(variable))
+    {
+        finding.summary += &format!("; {variable} is set more than once, and the last value wins");
+    }
     finding.hops = hops(trace, fault);
     finding.also_affects(of_client).on_nodes(here);
     if let Some(failure) = dependency.failure.as_ref().filter(|_| trace.is_tried()) {
@@ -161,11 +166,14 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
         PathFailure::DesktopName => {
             format!("{client} cannot resolve {host}: only Docker Desktop defines that name")
         }
-        PathFailure::NoSharedNetwork => match network_of(trace, ctx) {
-            Some(network) => format!(
+        PathFailure::NoSharedNetwork => match (copied_network(trace, ctx), network_of(trace, ctx)) {
+            (Some((copy, meant)), _) => format!(
+                "{client} cannot reach {server}, whose stack created the network {copy} instead of joining {meant}"
+            ),
+            (None, Some(network)) => format!(
                 "{client} cannot reach {to} because {server} is on the network {network}, and {client} is not"
             ),
-            None => format!("{client} cannot reach {to} because {server} is on no overlay network"),
+            (None, None) => format!("{client} cannot reach {to} because {server} is on no overlay network"),
         },
         PathFailure::NoTask if is_scaled_down(trace) => {
             format!("{client} cannot reach {to} because {server} is scaled to 0")

@@ -33,6 +33,32 @@ pub(super) fn network_of(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Optio
     service.networks.iter().rev().max_by_key(fits).map(|id| network_name(id, ctx))
 }
 
+/// The network that the server's stack created for lack of `external: true`, and the network of the client that was meant.
+pub(super) fn copied_network<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<(String, &'a str)> {
+    // An alias would not come along to the other network.
+    let service = trace
+        .server
+        .as_ref()?
+        .service
+        .filter(|service| service.name == trace.dependency.host.trim_start_matches("tasks."))?;
+    let (stack, own) = (service.stack()?, trace.caller.networks());
+    for meant in
+        networks(ctx).filter(|network| network.driver == "overlay" && own.contains(&network.id.as_str()))
+    {
+        let of_proxy = meant.stack.as_ref().filter(|_| trace.caller.is_proxy());
+        let short = of_proxy
+            .and_then(|stack| meant.name.strip_prefix(&format!("{stack}_")))
+            .filter(|key| *key != "default");
+        for key in short.into_iter().chain([meant.name.as_str()]) {
+            let copy = format!("{stack}_{key}");
+            if service.networks.iter().any(|id| network_name(id, ctx) == copy) {
+                return Some((copy, &meant.name));
+            }
+        }
+    }
+    None
+}
+
 /// Whether only the output of the client says that it needs what the remedy would give it.
 pub(super) fn rests_on_claim(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let dependency = trace.dependency;
@@ -72,6 +98,14 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
                 (edit, Some(alias)) if edit.steps.iter().all(|step| step.commands().is_empty()) => alias,
                 (edit, _) => edit,
             }
+        }
+        PathFailure::NoSuchName(None) if to.origin != Origin::Output => {
+            remedy!(
+                "paths/deploy-server",
+                Target::AnyManager,
+                client,
+                host = to.host.trim_start_matches("tasks.")
+            )
         }
         PathFailure::Itself(None) | PathFailure::NoSuchName(None) => {
             remedy!("paths/name-a-service", Target::AnyManager, client, host = to.host)
@@ -165,6 +199,11 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
 
 fn attach(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
     let (client, server) = (trace.caller.name, trace.server.as_ref().map_or("", |server| server.name));
+    if let Some((_, network)) = copied_network(trace, ctx) {
+        let text = format!("attach the service, and declare {network} with `external: true`");
+        let step = Step::update(server, text, [ServiceChange::Network(network.to_owned())]);
+        return remedy!("paths/attach-client", Target::AnyManager, client = server, network).then([step]);
+    }
     let is_usable =
         |name: &String| !trace.caller.is_plain() || networks(ctx).any(|it| it.name == *name && it.attachable);
     let usable = network_of(trace, ctx).filter(is_usable);

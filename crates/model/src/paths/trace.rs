@@ -25,6 +25,9 @@ const PROPAGATION_GRACE: SignedDuration = SignedDuration::from_secs(3);
 /// The age up to which a line of output shows the present.
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(45);
 
+/// How long a client that does resolve names again usually keeps an answer.
+const MAX_DNS_CACHE_AGE: SignedDuration = SignedDuration::from_secs(35);
+
 /// The path of one dependency.
 pub struct Trace<'a, 't> {
     pub caller: &'t ClientService<'a>,
@@ -112,13 +115,51 @@ impl<'a, 't> Trace<'a, 't> {
             Some(server) => trace.to_service(server, ctx),
             None => trace.to_other(ctx),
         };
-        if matches!(trace.fault, Some(PathFailure::Gone(..))) && trace.has_recovered() {
+        if let Some(PathFailure::Gone(service, addr)) = trace.fault
+            && (trace.has_recovered() || !trace.clings_to(addr, service, ctx))
+        {
             trace.fault = None;
         }
         if trace.fault.is_none() {
             trace.fault = trace.fault_of_route(ctx);
         }
         trace
+    }
+
+    /// Whether the failure shows that the client keeps an address. Any client may fail at a task while that task runs or ends.
+    fn clings_to(&self, addr: IpAddr, service: &Service, ctx: &CheckContext<'a>) -> bool {
+        let failed_at = self.dependency.failure.as_ref().and_then(|failure| failure.at);
+        let mut has_resolver = false;
+        for named in self
+            .caller
+            .dependencies
+            .iter()
+            .filter(|named| service.is_called(named.host.trim_start_matches("tasks.")))
+        {
+            match named.origin {
+                // These resolve the name for each connection.
+                Origin::File { proxy: Some(Proxy::Caddy | Proxy::Traefik), .. } => return false,
+                // The host is in a variable.
+                Origin::File { proxy: Some(Proxy::Nginx), port_line: Some(_), .. } => has_resolver = true,
+                _ => {}
+            }
+            if named
+                .failure
+                .as_ref()
+                .is_some_and(|later| later.error == Error::Unresolved && later.at > failed_at)
+            {
+                return false;
+            }
+        }
+        let Some(failed_at) = failed_at else { return true };
+        let owners = ctx.tasks_of(service).filter(|task| task.addresses.contains(&addr));
+        let Some(ended) = owners.filter_map(|task| task.since).max() else {
+            // A vacant address does not answer, so a refusal came from a task that still had it.
+            return self.dependency.failure.as_ref().is_some_and(|failure| failure.error != Error::Refused);
+        };
+        let may_have_expired = has_resolver || ctx.age_of(Some(failed_at)) > MAX_LINE_AGE;
+        failed_at.duration_since(ended)
+            >= if may_have_expired { MAX_DNS_CACHE_AGE } else { PROPAGATION_GRACE }
     }
 
     /// Whether the access log of the client shows that each route that failed was served well after the last failure.

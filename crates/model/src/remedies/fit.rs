@@ -10,6 +10,7 @@ pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
     let ctx = &CheckContext::new(snapshot);
     let on_workers = ctx.snapshot.hosts.iter().all(|host| host.is_manager() == Ok(false));
     for finding in found {
+        super::roll_back::put_way_back_first(finding, ctx);
         let Some(remedy) = &mut finding.remedy else { continue };
         // A worker does not know the settings of services, from which most commands for them are made.
         let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());

@@ -3,6 +3,7 @@
 #[macro_use]
 pub mod tables;
 
+pub mod after_all_nodes;
 pub mod app_address;
 pub mod app_naming;
 pub mod fit;

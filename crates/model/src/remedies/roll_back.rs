@@ -3,7 +3,10 @@
 use crate::phrase::join_names;
 use crate::tasks::last_update::{MAX_FAILURE_DELAY, SuspectUpdate};
 use crate::tasks::task_slots::seconds_since;
-use crate::{CheckContext, Command, Instruction, Remedy, Step, Target, shell_quote};
+use crate::{
+    CheckContext, Command, Condition, Effect, Finding, Instruction, Remedy, Step, Subject, Target,
+    shell_quote,
+};
 use swarm_facts::TaskState;
 use swarm_facts::service::{Changed, Service, SpecPart};
 
@@ -71,6 +74,55 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_
     let is_paused = service.update.as_ref().is_some_and(|update| update.state == "paused");
     let may_help = (is_paused || SuspectUpdate::of(service, ctx).is_some()) && has_way_back(service, ctx);
     remedy.steps.extend((may_help && !is_offered).then(|| step.instead()));
+    remedy
+}
+
+/// Puts the rollback first if tasks have failed since an update, because any other update would overwrite the way back.
+/// An exact repair that `--fix` can apply and undo keeps its place.
+pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) {
+    let fails_itself = finding.needs.is_none()
+        && finding
+            .broken()
+            .any(|broken| matches!(broken, Condition::Healthy | Condition::Running | Condition::Listening));
+    let (true, Subject::Service(name), Some(remedy)) = (fails_itself, &finding.subject, &mut finding.remedy)
+    else {
+        return;
+    };
+    let Some(service) = ctx.services_called(name).find(|service| service.name == *name) else { return };
+    let Some(update) = SuspectUpdate::of(service, ctx).filter(|update| update.is_cause) else { return };
+    let is_recent = update.is_paused || service.was_just_updated(ctx.snapshot.taken);
+    if !is_recent || !has_way_back(service, ctx) || !remedy.steps.iter().all(Step::is_manual) {
+        return;
+    }
+    *remedy = roll_back_or(remedy, service);
+    let (config, replicas) = (&service.update_config, service.replicas.unwrap_or(0));
+    // A service without update settings has a parallelism of 0 too, and swarm replaces its tasks one by one.
+    let is_unlimited = config.parallelism == 0 && service.changed_parts.contains(&SpecPart::UpdateConfig);
+    if replicas > 1 && !config.start_first && (is_unlimited || config.parallelism >= replicas) {
+        remedy.warn(&format!("The update stopped all {replicas} tasks at once; with a parallelism of 1, the others would have kept running."));
+    }
+}
+
+/// The rollback, with the steps of another remedy as the alternative.
+fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
+    let rollback = Command::Rollback { service: shell_quote(&service.name) };
+    let mut remedy = roll_back(service);
+    for step in &other.steps {
+        match step.by_hand() {
+            Step::Manual(same) | Step::Alternative(same) if same.commands.contains(&rollback) => {}
+            Step::Manual(next) if remedy.steps.len() > 1 => {
+                remedy.steps.push(Step::Alternative(Instruction {
+                    text: format!("in that case, also {}", next.text),
+                    ..next
+                }));
+            }
+            first @ Step::Manual(_) => remedy.steps.push(first.instead()),
+            alternative => remedy.steps.push(alternative),
+        }
+    }
+    if other.effect() > Effect::RestartsTasks {
+        remedy.warn(&other.impact);
+    }
     remedy
 }
 

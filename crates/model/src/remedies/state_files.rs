@@ -1,10 +1,10 @@
 //! What to do about a damaged file of the engine's state.
 
-use super::rejoin::{demote, join_command, join_target, remove_old_entry};
+use super::rejoin::{demote, join_command, join_target, promote_again, remove_old_entry};
 use crate::data_root::root;
 use crate::links::local_addresses::uplink_address;
 use crate::members::state_files::StateFile;
-use crate::{CheckContext, Remedy};
+use crate::{CheckContext, Remedy, Target};
 use swarm_facts::Host;
 
 /// The remedy for a file that cannot be used.
@@ -14,7 +14,8 @@ pub fn replace_state_file(host: &Host, file: StateFile, ctx: &CheckContext<'_>) 
         file if file.is_rebuilt() => rebuild(host, file),
         StateFile::DockerState => write_docker_state(host),
         StateFile::RaftEnd if join_target(&host.name, ctx).is_none() => repair_by_upgrade(host, ctx),
-        _ => rejoin(host, was_manager(host) && file != StateFile::OtherRootCa, ctx),
+        StateFile::OtherRootCa => rejoin_from_other_swarm(host, ctx),
+        _ => rejoin(host, was_manager(host), ctx),
     }
 }
 
@@ -94,6 +95,23 @@ fn rejoin(host: &Host, manager: bool, ctx: &CheckContext<'_>) -> Remedy {
     }
     let restore = step!("shared/restore-from-backup", host, swarm);
     remedy!("shared/rejoin-or-restore-manager", host).then([demote(&host.name, ctx), join, remove, restore])
+}
+
+/// The managers do not know the ID in the certificate, so the old entry is found by its hostname.
+fn rejoin_from_other_swarm(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
+    let (name, swarm) = (&host.name, format!("{}/swarm", root(host)));
+    let shell_join = join_command(None, join_target(name, ctx));
+    let join = step!("shared/back-up-and-join", host, role = "worker", root = root(host), swarm, shell_join);
+    let remove =
+        step!("shared/remove-entry-if-listed", Target::AnyManager, name, line = format!(" {name} Down$"));
+    // A worker that has lost its certificate issues itself that of a manager, so only the saved list shows the role.
+    let mut managers = host.remembered_managers.peek().into_iter().flatten();
+    let promote = if managers.any(|manager| Some(&manager.node_id) == host.own_id().as_ref()) {
+        promote_again(name, name.as_str())
+    } else {
+        step!("shared/promote-if-wanted", Target::AnyManager, name)
+    };
+    remedy!("shared/rejoin-with-new-identity", host).then([join, remove, promote])
 }
 
 /// Whether the node was a manager, by its certificate or by the error.

@@ -3,12 +3,13 @@
 mod command;
 
 use crate::links::local_addresses::is_public;
-use crate::{CheckContext, Evidence};
+use crate::{CheckContext, Evidence, Severity};
 use swarm_catalogue::claim::{Claim, Writer};
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, When, shows};
 use swarm_facts::Sourced;
 use swarm_facts::app::{Apps, Exited};
-use swarm_facts::service::Task;
+use swarm_facts::connection::Line;
+use swarm_facts::service::{Service, Task};
 
 /// The container of a task that exited, where its node was examined.
 pub fn exited<'a>(
@@ -51,6 +52,23 @@ pub struct Explained<'a> {
     pub writer: Writer,
 }
 
+impl Explained<'_> {
+    /// Whether its row was written for pasted text, and knows nothing about the service.
+    pub fn is_general(&self) -> bool {
+        !self.error.row.place().is_some_and(ErrorSource::is_of_program)
+    }
+
+    /// Whether the specification rules the cause out: it blames a mount, without a path, in a service that mounts nothing.
+    pub fn is_contradicted_by(&self, service: &Service) -> bool {
+        let has_files =
+            !service.mounts.is_empty() || !service.configs.is_empty() || !service.secrets.is_empty();
+        self.error.is(Kind::OwnMount)
+            && self.error.claim("name").is_none()
+            && !has_files
+            && service.user.is_empty()
+    }
+}
+
 /// How many of the last lines may name any cause.
 pub(crate) const LAST: usize = 5;
 
@@ -81,13 +99,37 @@ pub fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Optio
             .is_some_and(is_public);
         Some(Explained { error: error.when(When::PublicAddress, is_outside), line, writer })
     };
-    let found = of_last.chain(before).find_map(known)?;
+    let Some(found) = of_last.chain(before).find_map(known) else {
+        let mut newest_first = last.iter().rev().copied().filter(|line| !is_mild(line));
+        let as_pasted = |line| Some(Explained { error: known_to_explain(line, errors)?, line, writer });
+        return match writer {
+            Writer::Running => newest_first.find_map(as_pasted),
+            // It has survived all errors but the last.
+            Writer::Exited => {
+                newest_first.find(|line| is_error(line)).or(last.last().copied()).and_then(as_pasted)
+            }
+        };
+    };
     // A start script goes on after it failed to write the file that the program then misses.
     let is_write = |it: &Explained<'_>| {
         [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount].into_iter().any(|kind| it.error.is(kind))
     };
     let earlier = lines.iter().filter(|_| found.error.is(Kind::MissingFile)).filter(|line| !is_mild(line));
     earlier.filter_map(|line| known((ErrorSource::Program, *line))).find(is_write).or(Some(found))
+}
+
+/// What `explain` makes of a line, if that is certain. Probes judge failed connections, and the state of the swarm is read from the
+/// engine, so the rows about those yield.
+pub(crate) fn known_to_explain(line: &str, errors: KnownErrors) -> Option<ErrorMatch> {
+    if (Line { at: None, text: line }).is_failure() {
+        return None;
+    }
+    let error = errors.find_as_pasted(line)?;
+    let row = error.row;
+    let category = row.check.as_deref().and_then(|check| check.split('/').next());
+    let is_vague =
+        row.ambiguous || row.pointer || row.severity.is_some_and(|severity| severity < Severity::Error);
+    (!is_vague && !matches!(category, Some("swarm" | "network" | "join"))).then_some(error)
 }
 
 /// Whether a line of a program reports that this host does not resolve.

@@ -7,4 +7,8 @@ pub mod last_update;
 pub mod missing_image;
 pub mod mounted_files;
 pub mod present;
+pub mod purpose;
+pub mod rollout;
 pub mod task_slots;
+
+pub use purpose::{Purpose, purpose};

@@ -176,3 +176,8 @@ pub fn nodes_of<'a>(tasks: impl IntoIterator<Item = &'a Task>, ctx: &CheckContex
     let names: BTreeSet<NodeName> = ids.into_iter().map(name).collect();
     names.into_iter().collect()
 }
+
+/// The time from the creation of a task to its end, which includes the restart delay.
+pub fn lifetime(task: &Task, ctx: &CheckContext<'_>) -> SignedDuration {
+    ctx.age_of(task.created) - ctx.age_of(task.since)
+}

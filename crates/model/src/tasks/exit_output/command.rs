@@ -36,11 +36,33 @@ impl Explained<'_> {
         }
         let logs = format!("docker service logs --tail 50 {}", shell_quote(name));
         let step = match error.target(node) {
+            _ if self.is_general() && !error.row.is_own => self.advice(name, Target::AnyManager, logs),
             // That node may be a worker, which refuses commands about services.
             node if node != Target::AnyManager && !error.row.commands.is_empty() => error.step(node),
             _ => error.step(Target::AnyManager).running([logs]),
         };
         remedy!("shared/follow-known-error", Target::AnyManager, title).then([step]).on_claim()
+    }
+
+    /// What to do for a plain container on this node.
+    pub fn container_remedy(&self, title: String, name: &str, node: Target) -> Remedy {
+        let step = self.advice(name, node.clone(), format!("docker logs --tail 50 {}", shell_quote(name)));
+        remedy!("shared/follow-known-error", node, title).then([step])
+    }
+
+    /// The words of the row, for a case in which its commands do not fit.
+    fn advice(&self, name: &str, node: Target, read_log: String) -> Step {
+        let error = self.error.clone().with("service", name);
+        let mut text =
+            error.row.harmless.as_ref().map_or_else(|| error.remedy(), |part| error.filled(&part.remedy));
+        if text.is_empty() {
+            text += "find out which of these applies.";
+            for (number, meaning) in (1..).zip(error.meanings()) {
+                text += format!(" ({number}) {} {}", meaning.cause, meaning.remedy.unwrap_or_default())
+                    .trim_end();
+            }
+        }
+        Step::manual(node, Effect::Varies, text, [read_log])
     }
 
     /// The host, file or number that the line names.

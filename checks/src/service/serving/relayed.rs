@@ -1,0 +1,154 @@
+//! An error that a client only passes on belongs to its server, and to what last changed there.
+
+use super::{Hypothesis, answering};
+use swarm_catalogue::{ErrorSource, Kind};
+use swarm_facts::service::{Changed, Mount, Service};
+use swarm_facts::volume::Volume;
+use swarm_facts::{NodeName, SignedDuration};
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::paths::{ClientService, Server};
+use swarm_model::tasks::task_slots::nodes_of;
+use swarm_model::{CheckContext, Effect, Remedy, Target};
+
+/// How many words in a row two lines have to share to be the same message.
+const SHARED_WORDS: usize = 4;
+/// The ports of PostgreSQL, MySQL and MongoDB, whose answers the catalogue knows.
+const DATABASE_PORTS: [u16; 3] = [5432, 3306, 27017];
+/// The volumes of one deployment are created within this time.
+const SAME_DEPLOYMENT: SignedDuration = SignedDuration::from_secs(5);
+/// How long a volume counts as new.
+const MAX_NEW_VOLUME_AGE: SignedDuration = SignedDuration::from_hours(24);
+
+/// The server from which an error comes.
+pub(in crate::service) struct Relayed<'a> {
+    pub(in crate::service) server: &'a Service,
+    /// The same error in the server's own log.
+    pub(in crate::service) echo: Option<&'a str>,
+    fails_since_start: bool,
+    /// Whether the error says that a table or a database is missing.
+    pub(in crate::service) lacks_data: bool,
+}
+
+impl<'a> Relayed<'a> {
+    /// A database that logs the same message, else the server that the error names, else the only database of the client.
+    pub(in crate::service) fn find(
+        error: &str,
+        caller: &ClientService<'a>,
+        ctx: &CheckContext<'a>,
+    ) -> Option<Self> {
+        let known = ctx.errors.find(ErrorSource::Program, error).or_else(|| ctx.errors.find_as_pasted(error));
+        let kind = known.and_then(|known| known.row.kind);
+        let lacks_data = kind == Some(Kind::MissingData);
+        let networks = caller.networks();
+        for server in ctx.snapshot.services.items() {
+            let is_neighbour = server.name != caller.name
+                && server.networks.iter().any(|id| networks.contains(&id.as_str()));
+            if is_neighbour
+                && is_stateful(&server.image)
+                && let Some((logged, _)) =
+                    ClientService::called(&server.name, ctx).and_then(|server| server.read)
+                && let Some(echo) = logged.present_errors().find(|line| is_same_message(line, error))
+            {
+                return Some(Self {
+                    server,
+                    echo: Some(echo),
+                    fails_since_start: logged.fails_since_start,
+                    lacks_data,
+                });
+            }
+        }
+        let database =
+            only_database(caller, ctx).filter(|_| lacks_data || kind == Some(Kind::DatabaseRefusal));
+        let server = database.or_else(|| answering(error, caller, ctx))?;
+        Some(Self { server, echo: None, fails_since_start: false, lacks_data })
+    }
+
+    /// Whether more points to the server than its name in the error.
+    pub(in crate::service) fn is_certain(&self) -> bool {
+        self.echo.is_some() || self.lacks_data
+    }
+
+    /// Whether the server was changed after the client.
+    pub(in crate::service) fn is_newer_than(&self, caller: &ClientService<'_>) -> bool {
+        caller.service.is_none_or(|client| client.changed.is_empty() || client.updated < self.server.updated)
+    }
+
+    /// Names the server and its last change. `remedy` is what the error alone suggests.
+    pub(in crate::service) fn lead(&self, remedy: Remedy, ctx: &CheckContext<'a>) -> Hypothesis {
+        let (server, name) = (self.server, &self.server.name);
+        let clause = match self.echo {
+            Some(_) => format!("; that error comes from {name}"),
+            None => format!("; that is about its connection to {name}"),
+        };
+        let mut lead = Hypothesis { clause, remedy, is_reason: false };
+        let is_remounted = self.lacks_data
+            && server
+                .mounts
+                .iter()
+                .any(|mount| server.changed.contains(&Changed::File(mount.target.clone())));
+        if self.lacks_data
+            && let Some(mount) = server.mounts.iter().find(|mount| mount.is_local_volume())
+        {
+            let Mount { source, target, .. } = mount;
+            if let Some((node, old)) = earlier_volume(server, source, ctx) {
+                lead.clause += &format!(
+                    ", which runs on the new volume {source}, while no service uses the older {old}"
+                );
+                lead = Hypothesis::reason(
+                    lead.clause,
+                    remedy!("service/return-to-volume", node, name, old, new = source, target),
+                );
+            } else if lead.remedy.effect() == Effect::Reads {
+                let newest = ctx.tasks_of(server).max_by_key(|task| task.created);
+                lead.clause += &format!(", which runs on the volume {source}");
+                lead.remedy =
+                    remedy!("service/find-data", Target::manager(nodes_of(newest, ctx).pop()), name, source);
+            }
+        }
+        let is_tied = self.fails_since_start && !server.changed.is_empty()
+            || is_remounted
+            || !server.replaced_configs.is_empty();
+        lead.with_update(Some(server), is_tied, ctx)
+    }
+}
+
+fn is_same_message(one: &str, other: &str) -> bool {
+    let (one, other) = (words(one), words(other));
+    one.windows(SHARED_WORDS).any(|run| other.windows(SHARED_WORDS).any(|same| same == run))
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(|char: char| !char.is_alphabetic() && char != '_').filter(|word| word.len() > 1).collect()
+}
+
+fn only_database<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+    let named = caller
+        .dependencies
+        .iter()
+        .filter(|named| named.port.is_some_and(|port| DATABASE_PORTS.contains(&port)));
+    let mut databases = named.filter_map(|named| Server::behind(&named.host, caller, ctx)?.service);
+    databases.next().filter(|first| databases.all(|other| other.id == first.id))
+}
+
+/// An unused volume beside the new one of a server, from the same stack or with the same name in another stack.
+fn earlier_volume<'a>(
+    server: &Service,
+    mounted: &str,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a NodeName, &'a str)> {
+    let nodes = nodes_of(ctx.tasks_of(server).max_by_key(|task| task.created), ctx);
+    let host = ctx.snapshot.hosts.iter().find(|host| nodes.contains(&host.name))?;
+    let volumes = host.volumes.peek()?;
+    let age = ctx.age_of(Some(volumes.iter().find(|volume| volume.name == mounted)?.created?));
+    let likeness = |volume: &Volume| {
+        volume.name.split(['_', '-']).filter(|part| mounted.split(['_', '-']).any(|own| own == *part)).count()
+    };
+    let mounts = ctx.snapshot.services.items().iter().flat_map(|service| &service.mounts);
+    let candidates = volumes.iter().filter(|volume| {
+        likeness(volume) > 0
+            && ctx.age_of(volume.created) > age + SAME_DEPLOYMENT
+            && mounts.clone().all(|mount| mount.source != volume.name)
+    });
+    let old = candidates.max_by_key(|volume| (likeness(volume), volume.created))?;
+    (age <= MAX_NEW_VOLUME_AGE).then_some((&host.name, &old.name))
+}

@@ -1,0 +1,130 @@
+//! What a service is meant to do, and when its deployment is complete.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+use crate::stories::{errors, judged, path, seen};
+use swarm_facts::TaskState::{self, Complete, Failed, Ready, Running, Shutdown};
+use swarm_facts::service::{RestartCondition, Service, Task, UpdateStatus};
+use swarm_facts::{SignedDuration, Snapshot};
+use swarm_model::CheckContext;
+use swarm_model::tasks::purpose::describe_rest;
+use swarm_model::tasks::rollout::{Stage, stage};
+
+const TWO_NODES: &str = "variable-set-twice";
+
+/// The state of a task, and how many seconds ago it was created and entered that state.
+type History<'a> = &'a [(TaskState, i64, i64)];
+
+fn snapshot(name: &str) -> Snapshot {
+    Snapshot::from_bundle(&swarm_doctor::bundle::read(&path(name)).unwrap())
+}
+
+fn service() -> Service {
+    Service { id: "work".into(), name: "work".into(), replicas: Some(1), ..Service::default() }
+}
+
+/// Adds a service. The tasks of a global one go to different nodes.
+fn deploy(snapshot: &mut Snapshot, service: &Service, history: History<'_>) {
+    for (index, (state, created, since)) in history.iter().enumerate() {
+        let ago = |seconds: i64| Some(snapshot.taken - SignedDuration::from_secs(seconds));
+        let task = Task {
+            id: format!("zzz{index}").as_str().into(),
+            service: service.id.clone(),
+            node: Some(snapshot.nodes.items()[if service.replicas.is_some() { 0 } else { index }].id.clone()),
+            slot: service.replicas.unwrap_or(0),
+            desired: match state {
+                _ if service.job => Complete,
+                Ready | Running => state.clone(),
+                _ => Shutdown,
+            },
+            state: state.clone(),
+            exit_code: Some(i64::from(*state == Failed)),
+            created: ago(*created),
+            since: ago(*since),
+            ..Task::default()
+        };
+        seen(&mut snapshot.tasks).push(task);
+    }
+    seen(&mut snapshot.services).push(service.clone());
+}
+
+fn stage_after_a_minute(service: &Service, history: History<'_>) -> Stage {
+    let mut snapshot = snapshot(TWO_NODES);
+    deploy(&mut snapshot, service, history);
+    stage(service, Some(snapshot.taken - SignedDuration::from_mins(1)), &CheckContext::new(&snapshot))
+}
+
+#[test]
+fn a_schedule_is_no_crash_loop() {
+    let checked = Service { health_test: vec!["CMD".into(), "check".into()], ..service() };
+    for (service, period, is_error) in [(service(), 35, false), (service(), 6, true), (checked, 35, true)] {
+        let mut history = vec![(Ready, 0, 0)];
+        history.extend((0..4).map(|turn| (Complete, (turn + 1) * period, turn * period)));
+        let errors = errors(&judged(TWO_NODES, |snapshot| deploy(snapshot, &service, &history)));
+        assert_eq!(errors.iter().any(|error| error.contains("work exits")), is_error, "{period} s");
+    }
+}
+
+#[test]
+fn a_service_that_has_done_its_work_needs_no_task() {
+    let migration = Service { restart: RestartCondition::OnFailure, ..service() };
+    let labels = [("swarm.cronjob.enable".into(), "true".into())].into();
+    let nightly = Service { restart: RestartCondition::None, labels, ..service() };
+    let delayed = Service { restart_delay: Some(60), ..service() };
+    for (service, state, rest) in [
+        (&migration, Complete, Some("completed")),
+        (&migration, Failed, None),
+        (&nightly, Complete, Some("idle until its next run")),
+        (&nightly, Failed, None),
+        (&delayed, Complete, Some("idle; it runs again 60 s after each exit")),
+        (&service(), Complete, None),
+    ] {
+        let mut snapshot = snapshot(TWO_NODES);
+        deploy(&mut snapshot, service, &[(state, 20, 18)]);
+        assert_eq!(describe_rest(service, &CheckContext::new(&snapshot)).as_deref(), rest);
+    }
+}
+
+#[test]
+fn a_reboot_does_not_reopen_a_deployment() {
+    let snapshot = snapshot("stack-after-reboot");
+    for service in snapshot.services.get().unwrap().iter() {
+        let stage = stage(service, service.updated, &CheckContext::new(&snapshot));
+        assert!(matches!(stage, Stage::Running(_)), "{}: {stage:?}", service.name);
+    }
+}
+
+#[test]
+fn a_task_stays_if_only_the_placement_changed_and_its_node_fits() {
+    let mut moved = Service { template: Some(1), ..service() };
+    assert!(matches!(stage_after_a_minute(&moved, &[(Running, 90, 90)]), Stage::Running(_)));
+    moved.placement.constraints.push("node.labels.ssd==true".into());
+    assert!(!matches!(stage_after_a_minute(&moved, &[(Running, 90, 90)]), Stage::Running(_)));
+}
+
+#[test]
+fn a_global_job_has_to_complete_on_each_node() {
+    let mut job = Service { job: true, replicas: None, ..service() };
+    let with_second = |state| stage_after_a_minute(&job, &[(Complete, 50, 40), (state, 50, 40)]);
+    assert!(matches!(
+        [Complete, Running, Failed].map(with_second),
+        [Stage::Running(_), Stage::Starting(_), Stage::Failed(_)]
+    ));
+    job.placement.constraints.push("node.platform.os==windows".into());
+    assert!(matches!(stage_after_a_minute(&job, &[]), Stage::Running(_)));
+}
+
+#[test]
+fn a_task_has_to_outlive_only_the_crashes_of_its_deployment() {
+    let after_exit = |created| stage_after_a_minute(&service(), &[(Failed, created, 15), (Running, 15, 10)]);
+    assert!(matches!([200, 55].map(after_exit), [Stage::Running(_), Stage::Starting(_)]));
+}
+
+#[test]
+fn only_a_rollback_by_swarm_is_a_failure() {
+    let update = Some(UpdateStatus { state: "rollback_completed".into(), ..UpdateStatus::default() });
+    let automatic = Service { update, ..service() };
+    let by_hand = Service { previous_image: Some("work:2".into()), ..automatic.clone() };
+    let stages = [automatic, by_hand].map(|service| stage_after_a_minute(&service, &[(Running, 50, 50)]));
+    assert!(matches!(stages, [Stage::Failed(_), Stage::Running(_)]));
+}
