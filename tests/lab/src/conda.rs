@@ -19,15 +19,19 @@ pub fn from_conda(name: &str) -> Result<PathBuf> {
     })
 }
 
+/// The root file system of an image with such a program, as a tar file in the cache.
+pub(crate) fn image_root(name: &str) -> Result<PathBuf> {
+    cache::item(&format!("{name}.tar"), |new| {
+        let root = new.with_extension("root");
+        image::unpack("bookworm", "libc6 dash", &root)?;
+        fs::copy(from_conda(name)?, root.join("usr/bin").join(name))?;
+        image::pack(&root, new)
+    })
+}
+
 impl Node {
     /// Imports such a program as an image.
     pub fn import_from_conda(&self, name: &str, image: &str) -> Result<()> {
-        let tar = cache::item(&format!("{name}.tar"), |new| {
-            let root = new.with_extension("root");
-            image::unpack("bookworm", "libc6 dash", &root)?;
-            fs::copy(from_conda(name)?, root.join("usr/bin").join(name))?;
-            image::pack(&root, new)
-        })?;
-        self.import_root(&tar, image)
+        self.import_root(&image_root(name)?, image)
     }
 }

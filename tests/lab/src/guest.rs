@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::engine::{Engine, PACKAGES};
 use crate::program::run;
-use crate::{cache, debian, image, ssh};
+use crate::{cache, conda, debian, image, image_registry, ssh};
 
 /// The Debian packages that a guest needs on the host.
 pub const GUEST_APT_PACKAGES: [&str; 4] = ["qemu-system-x86", "e2fsprogs", "tar", "util-linux"];
@@ -70,6 +70,21 @@ impl Guest {
     /// The same guest, whose nodes can import an image of these packages.
     pub fn with_image(mut self, packages: &str) -> Result<Self> {
         self.cached.push(image::of_packages(packages)?);
+        Ok(self)
+    }
+
+    /// The same guest, whose nodes can import this program of conda-forge.
+    pub fn with_conda_image(mut self, name: &str) -> Result<Self> {
+        let root = conda::image_root(name)?;
+        if !self.cached.contains(&root) {
+            self.cached.push(root);
+        }
+        Ok(self)
+    }
+
+    /// The same guest, whose labs can start a registry.
+    pub fn with_registry(mut self) -> Result<Self> {
+        self.cached.push(image_registry::programs()?);
         Ok(self)
     }
 

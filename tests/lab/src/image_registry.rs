@@ -1,6 +1,7 @@
 //! A real registry for images: Debian's `docker-registry`, with TLS, on a host of its own.
 
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
@@ -21,13 +22,18 @@ storage: { filesystem: { rootdirectory: images }, delete: { enabled: true } }
 http: { addr: ':5000', tls: { certificate: tls.crt, key: tls.key } }
 ";
 
+/// The registry, unpacked in the cache.
+pub(crate) fn programs() -> Result<PathBuf> {
+    cache::item(&debian::name_of("registry", "docker-registry"), |root| {
+        debian::unpack("bookworm", "docker-registry", root)
+    })
+}
+
 impl Lab {
     /// Starts [`REGISTRY`]. Each node resolves its name and trusts its certificate.
     pub fn start_registry(&self) -> Result<()> {
         ensure!(self.nodes().len() < HOST_NUMBER, "no address is left for a registry");
-        let installed = cache::item(&debian::name_of("registry", "docker-registry"), |root| {
-            debian::unpack("bookworm", "docker-registry", root)
-        })?;
+        let installed = programs()?;
         let dir = self.dir().join("registry");
         fs::create_dir(&dir).context("failed to create the folder of the registry")?;
         fs::write(dir.join("config.yml"), CONFIG)?;
