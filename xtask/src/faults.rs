@@ -87,7 +87,7 @@ impl Faults {
                 &doctor,
                 &self.folder(),
                 &self.engines,
-                self.generated.site,
+                &self.generated.site_layouts(),
                 results,
             );
         }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use swarm_bench::Bench;
+use swarm_bench::generated::site::{self, Layout, Selection};
 use swarm_bench::generated::{Generate, Grade, Layer, Trial};
 use swarm_model::Condition;
 use swarm_model::conditions::Layer as Model;
@@ -29,12 +30,27 @@ pub(crate) struct Generated {
     /// Reboot servers of a healthy swarm instead, and run the doctor every two seconds meanwhile
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments"])]
     reboots: bool,
-    /// Change a site with a proxy, an API and databases instead, and compare `why URL` with curl
+    /// Change a site with a proxy, an API and databases instead, and compare `run`, `why URL` and `why --wait` with curl
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "drains"])]
-    pub(crate) site: bool,
+    site: bool,
     /// Run the doctor for this time on that site, with deployments and without faults
     #[arg(long, value_name = "MINUTES", conflicts_with = "generate")]
     healthy_site: Option<u64>,
+    /// Run the doctor this often on that site while it is idle, and list what its containers log meanwhile
+    #[arg(long, value_name = "RUNS", conflicts_with_all = ["generate", "healthy_site"])]
+    idle_site: Option<usize>,
+    /// Only these layouts of the site: nginx, traefik, caddy, dokploy, caprover
+    #[arg(long = "layout", value_name = "NAME", value_delimiter = ',')]
+    layouts: Vec<Layout>,
+    /// Give the site these faults in turn, in place of random ones; `none` is a healthy site
+    #[arg(long = "fault", value_name = "NAME", value_delimiter = ',', requires = "site")]
+    site_faults: Vec<String>,
+    /// Only the trials of the site with these numbers
+    #[arg(long = "trial", value_name = "NUMBER", value_delimiter = ',', requires = "site")]
+    trials: Vec<u64>,
+    /// Leave the last site deployed, with its fault, in a lab of this name; reuses that lab if it is up
+    #[arg(long, value_name = "LAB", conflicts_with = "guest")]
+    keep: Option<String>,
     /// Break two parts at a time
     #[arg(long, requires = "generate")]
     pairs: bool,
@@ -47,14 +63,26 @@ pub(crate) struct Generated {
 }
 
 impl Generated {
+    /// The layouts of the site that will be deployed, if any.
+    pub(crate) fn site_layouts(&self) -> Vec<Layout> {
+        if !self.site && self.healthy_site.is_none() && self.idle_site.is_none() {
+            return Vec::new();
+        }
+        if self.layouts.is_empty() { Layout::ALL.to_vec() } else { self.layouts.clone() }
+    }
+
     /// Runs the trials, if any are asked for.
     pub(crate) fn run(self, bench: &Bench, json: Option<&Path>) -> Result<Option<ExitCode>> {
+        let layouts = self.site_layouts();
+        let print = |line: &str| println!("{line}");
         if let Some(minutes) = self.healthy_site {
-            let (runs, alarms) =
-                swarm_bench::generated::site::soak(bench, Duration::from_secs(minutes * 60))?;
-            alarms.iter().for_each(|alarm| println!("{alarm}"));
-            println!("{} alarms in {runs} runs", alarms.len());
-            return Ok(Some(if alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
+            let alarms =
+                site::soak(bench, &layouts, self.keep.as_deref(), Duration::from_secs(minutes * 60), print)?;
+            return Ok(Some(if alarms == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
+        }
+        if let Some(runs) = self.idle_site {
+            let lines = site::count_log_lines(bench, &layouts, self.keep.as_deref(), runs, print)?;
+            return Ok(Some(if lines == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
         }
         let Some(count) = self.generate else { return Ok(None) };
         if self.drains || self.deployments || self.reboots {
@@ -73,7 +101,9 @@ impl Generated {
         let (faults, hold) = (1 + usize::from(self.pairs), Duration::from_secs(self.hold));
         let generate = Generate { count, seed: self.seed, faults, hold, baseline: self.baseline, layers_of };
         if self.site {
-            return crate::sites::run(&generate, bench, json).map(Some);
+            let numbers = if self.trials.is_empty() { (0..count).collect() } else { self.trials };
+            let selection = Selection { numbers, layouts, faults: self.site_faults, kept_lab: self.keep };
+            return crate::sites::run(&generate, &selection, bench, json).map(Some);
         }
         let trials: Vec<Trial> = generate.run(bench, show).into_iter().flatten().collect();
         let mut counts: BTreeMap<Grade, (usize, usize)> = BTreeMap::new();

@@ -1,76 +1,174 @@
-//! `cargo xtask faults --generate COUNT --site`: one line for each trial, and the table.
+//! `cargo xtask faults --generate COUNT --site`: the result of each trial, and the tables.
 
 use anyhow::Result;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::mpsc;
+use std::time::Instant;
 use swarm_bench::Bench;
 use swarm_bench::generated::Generate;
-use swarm_bench::generated::site::{Answer, Trial};
+use swarm_bench::generated::site::{Answer, Answers, Kind, Layout, Outcome, Selection, Trial};
 
-/// A line of the table: its text, whether it is about trials in which curl fails, and the answers that it counts.
-type Row = (&'static str, bool, fn(&Answer) -> bool);
+/// Trials of one sort, and what is counted among them.
+struct Group {
+    title: &'static str,
+    has: fn(&Trial) -> bool,
+    rows: &'static [Row],
+}
 
-const ROWS: [Row; 9] = [
-    ("curl fails", true, |_| true),
-    ("  and why exits with 0", true, |answer| answer.exit == 0),
-    ("  and why exits with 3", true, |answer| answer.exit == 3),
-    ("  and why asks for --all-nodes", true, |answer| answer.all_nodes),
-    ("  and why names the service or hop", true, |answer| answer.names_place),
-    ("  and why names the setting too", true, |answer| answer.names_setting),
-    ("curl works", false, |_| true),
-    ("  and why exits with 1", false, |answer| answer.exit == 1),
-    ("  and why exits with 3", false, |answer| answer.exit == 3),
+/// Its text, the answers that it counts, and whether one of them fails the bench.
+type Row = (&'static str, fn(&Answers) -> bool, bool);
+
+const GROUPS: [Group; 6] = [
+    Group {
+        title: "curl fails",
+        has: |trial| trial.outcome == Outcome::Broken,
+        rows: &[
+            ("why URL exits with 0", |answers| answers.url.exit == 0, true),
+            ("why URL exits with 3", |answers| answers.url.exit == 3, false),
+            ("run exits with 0", |answers| answers.run.exit == 0, false),
+            ("why --wait exits with 0", |answers| answers.wait_exit == 0, false),
+        ],
+    },
+    Group {
+        title: "curl fails at a port, route or connection",
+        has: |trial| {
+            let kind = trial.change.as_ref().map(|change| change.kind);
+            trial.outcome == Outcome::Broken
+                && matches!(kind, Some(Kind::Port | Kind::Route | Kind::Connection))
+        },
+        rows: &[
+            ("run exits with 0", |answers| answers.run.exit == 0, true),
+            ("why --wait exits with 0", |answers| answers.wait_exit == 0, false),
+        ],
+    },
+    Group {
+        title: "the site is healthy",
+        has: |trial| trial.outcome == Outcome::Healthy,
+        rows: &[
+            ("run exits with 1", |answers| answers.run.exit == 1, true),
+            ("why URL exits with 1", |answers| answers.url.exit == 1, true),
+            ("why --wait exits with 1", |answers| answers.wait_exit == 1, true),
+            ("a command exits with 3", |answers| exits(answers).contains(&3), false),
+        ],
+    },
+    Group {
+        title: "curl works in spite of the fault",
+        has: |trial| trial.outcome == Outcome::Harmless,
+        rows: &[("a command exits with 1", |answers| exits(answers).contains(&1), false)],
+    },
+    Group {
+        title: "curl changes its outcome",
+        has: |trial| trial.outcome == Outcome::Unsteady,
+        rows: &[("why URL exits with 0", |answers| answers.url.exit == 0, false)],
+    },
+    Group {
+        title: "all trials",
+        has: |_| true,
+        rows: &[(
+            "an exit code is not 0, 1 or 3",
+            |answers| exits(answers).iter().any(|exit| ![0, 1, 3].contains(exit)),
+            true,
+        )],
+    },
 ];
 
-pub(crate) fn run(generate: &Generate, bench: &Bench, json: Option<&Path>) -> Result<ExitCode> {
+fn exits(answers: &Answers) -> [i32; 3] {
+    [answers.run.exit, answers.url.exit, answers.wait_exit]
+}
+
+pub(crate) fn run(
+    generate: &Generate,
+    selection: &Selection,
+    bench: &Bench,
+    json: Option<&Path>,
+) -> Result<ExitCode> {
+    let began = Instant::now();
     let (sender, done) = mpsc::channel();
-    generate.run_sites(bench, |trial| match trial {
+    generate.run_sites(selection, bench, |trial| match trial {
         Ok(trial) => {
-            show(&trial);
+            eprintln!("[{} s] {}", began.elapsed().as_secs(), describe(&trial));
             drop(sender.send(trial));
         }
         Err(error) => eprintln!("{error:#}"),
     });
-    let trials: Vec<Trial> = done.try_iter().collect();
+    let mut trials: Vec<Trial> = done.try_iter().collect();
+    trials.sort_by_key(|trial| trial.number);
     if let Some(path) = json {
         std::fs::write(path, serde_json::to_string_pretty(&trials)?)?;
     }
-    let steady = || trials.iter().filter(|trial| trial.is_steady);
-    println!(
-        "{} of {} trials ran; in {} curl changed its outcome meanwhile",
-        trials.len(),
-        generate.count,
-        trials.len() - steady().count()
-    );
-    println!("{:<36} doctor baseline", "");
-    for (text, fails, counts) in ROWS {
-        let chosen = || steady().filter(|trial| trial.symptom.is_some() == fails);
-        let baseline = chosen().filter(|trial| trial.baseline.as_ref().is_some_and(counts)).count();
-        println!("{text:<36} {:>6} {baseline:>8}", chosen().filter(|trial| counts(&trial.answer)).count());
-    }
+    println!("{} of {} trials ran", trials.len(), selection.numbers.len());
+    let agrees = print_exit_codes(&trials);
+    print_named_settings(&trials, &selection.layouts);
     if bench.as_printed {
-        println!("the printed remedy repaired {}", steady().filter(|trial| trial.is_repaired).count());
+        println!("the printed remedy repaired {}", trials.iter().filter(|trial| trial.is_repaired).count());
     }
-    let agrees = steady().all(|trial| trial.answer.exit == i32::from(trial.symptom.is_some()));
-    Ok(if agrees && trials.len() as u64 == generate.count { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if agrees && trials.len() == selection.numbers.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn show(trial: &Trial) {
-    let Trial { number, kind, change, answer, .. } = trial;
-    let grade = match trial.symptom {
-        _ if !trial.is_steady => "unsteady",
-        None => "harmless",
-        Some(_) if answer.names_setting => "setting",
-        Some(_) if answer.names_place => "place",
-        Some(_) => "MISSED",
-    };
-    let repaired = if trial.is_repaired { ", repaired" } else { "" };
+/// Returns whether the doctor gave no forbidden answer.
+fn print_exit_codes(trials: &[Trial]) -> bool {
+    let mut agrees = true;
+    println!("{:<44} doctor baseline", "");
+    for group in GROUPS {
+        let chosen: Vec<&Trial> = trials.iter().filter(|trial| (group.has)(trial)).collect();
+        println!("{}: {}", group.title, chosen.len());
+        for &(text, counts, is_forbidden) in group.rows {
+            let wrong = chosen.iter().filter(|trial| is_forbidden && counts(&trial.doctor));
+            let numbers: Vec<String> = wrong.map(|trial| trial.number.to_string()).collect();
+            let note =
+                if numbers.is_empty() { String::new() } else { format!("  WRONG: {}", numbers.join(",")) };
+            println!("{}{note}", row(text, &chosen, counts));
+            agrees &= numbers.is_empty();
+        }
+    }
+    agrees
+}
+
+fn print_named_settings(trials: &[Trial], layouts: &[Layout]) {
+    for layout in layouts {
+        let own = trials.iter().filter(|trial| trial.circumstances.layout == *layout);
+        let broken: Vec<&Trial> = own.filter(|trial| trial.outcome == Outcome::Broken).collect();
+        println!("curl fails with {}: {}", layout.name(), broken.len());
+        println!("{}", row("run names the setting first", &broken, |answers| answers.run.names_setting));
+        println!("{}", row("why URL names the setting first", &broken, |answers| answers.url.names_setting));
+        println!("{}", row("why URL names the place first", &broken, |answers| answers.url.names_place));
+    }
+}
+
+fn row(text: &str, trials: &[&Trial], counts: fn(&Answers) -> bool) -> String {
+    let doctor = trials.iter().filter(|trial| counts(&trial.doctor)).count();
+    let baselines: Vec<&Answers> = trials.iter().filter_map(|trial| trial.baseline.as_ref()).collect();
+    if baselines.is_empty() {
+        return format!("  {text:<42} {doctor:>6}");
+    }
+    format!("  {text:<42} {doctor:>6} {:>8}", baselines.iter().filter(|answers| counts(answers)).count())
+}
+
+fn describe(trial: &Trial) -> String {
+    let Trial { number, outcome, circumstances, doctor, .. } = trial;
     let update = if trial.is_update { ", by an update" } else { "" };
-    let others = if answer.all_nodes { " on all nodes" } else { "" };
-    let cause = answer.document["findings"][0]["summary"].as_str().unwrap_or("no cause");
-    eprintln!(
-        "{number:3} {grade}{repaired}, exit {}{others} | {kind} of {change}{update} | {cause}",
-        answer.exit
-    );
+    let mut lines =
+        vec![format!("{number} {} {outcome:?}: {circumstances}{update}", circumstances.layout.name())];
+    if let Some(change) = &trial.change {
+        lines.push(format!("{} ({:?}) of {}: {}", trial.fault, change.kind, change.part, change.said));
+    }
+    lines.extend(trial.symptom.iter().map(|symptom| format!("{}: {symptom}", trial.url)));
+    lines.push(format!("run {} {}", grade(&doctor.run), doctor.run.cause));
+    lines.push(format!("url {} {}", grade(&doctor.url), doctor.url.cause));
+    lines.push(format!("wait {}", doctor.wait_exit));
+    if let Some(Answers { run, url, wait_exit }) = &trial.baseline {
+        lines.push(format!("baseline: run {}, url {}, wait {wait_exit}", grade(run), grade(url)));
+    }
+    lines.extend(trial.is_repaired.then(|| "the printed remedy repaired it".to_owned()));
+    lines.join("\n    ")
+}
+
+fn grade(answer: &Answer) -> String {
+    let named = match (answer.names_setting, answer.names_place) {
+        (true, _) => " (setting)",
+        (false, true) => " (place)",
+        (false, false) => "",
+    };
+    format!("{}{named}", answer.exit)
 }

@@ -9,7 +9,7 @@ use swarm_lab::Node;
 use crate::fault::Expect;
 
 /// The check that finds something in every swarm on a kernel without IPVS, such as in CI.
-const KERNEL: &str = "host/ipvs-missing";
+pub(crate) const KERNEL: &str = "host/ipvs-missing";
 
 /// The default of `--timeout`.
 const API_TIMEOUT: Duration = Duration::from_secs(2);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
+use swarm_bench::generated::site::{Layout, PACKAGES};
 use swarm_lab::{Engine, Guest};
 
 /// The time limit of a boot.
@@ -16,7 +17,7 @@ pub(crate) fn run(
     doctor: &Path,
     faults: &Path,
     engines: &[String],
-    has_site: bool,
+    site_layouts: &[Layout],
     results: [(&str, Option<&Path>); 2],
 ) -> Result<ExitCode> {
     let mut guest = Guest::find()?;
@@ -24,9 +25,12 @@ pub(crate) fn run(
         ensure!(!engine.contains('/'), "the guest takes an engine by its version, and not from {engine}");
         guest = guest.with_engine(&Engine::find(engine)?)?;
     }
-    if has_site {
+    if !site_layouts.is_empty() {
         let engine = engines.first().map_or_else(Engine::host, |wanted| Engine::find(wanted))?;
-        guest = guest.with_ssh(&engine)?.with_image(swarm_bench::generated::site::PACKAGES)?;
+        guest = guest.with_ssh(&engine)?.with_image(PACKAGES)?.with_registry()?;
+    }
+    for proxy in site_layouts.iter().filter_map(|layout| layout.conda_package()) {
+        guest = guest.with_conda_image(proxy)?;
     }
     let folder = tempfile::tempdir()?;
     let payload = folder.path().join("payload");

@@ -62,6 +62,10 @@ impl Random {
         Self(seed << 32 ^ number)
     }
 
+    pub(super) fn one_in(&mut self, count: usize) -> bool {
+        *self.pick(&Vec::from_iter(0..count)) == 0
+    }
+
     pub(super) fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);

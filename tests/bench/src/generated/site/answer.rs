@@ -1,65 +1,122 @@
-//! What `why URL` answers, and whether that names a change.
+//! Asks a doctor on the manager, and grades its first answer.
 
-use super::changes::Change;
 use super::deployed::Site;
 use crate::printed::{HOST, named};
-use anyhow::{Context, Result};
+use crate::report::KERNEL;
+use anyhow::Result;
 use serde::Serialize;
 use serde_json::Value;
 use std::time::Duration;
 
-/// The answer on the manager, or that of `--all-nodes` where the first one says to ask all nodes.
+/// The folder on the manager with the texts, documents and bundles of one trial.
+pub(super) const ANSWERS: &str = "/srv/site/answers";
+
+const DEPLOYMENT_TIMEOUT: Duration = Duration::from_secs(25);
+
+/// One answer.
 #[derive(Debug, Serialize)]
 pub struct Answer {
     /// The exit code.
     pub exit: i32,
-    /// Whether all nodes had to be asked.
-    pub all_nodes: bool,
-    /// Whether the first cause names the changed service or, for a change of the path, has its node as the subject.
+    /// The summary of the first cause.
+    pub cause: String,
+    /// Whether it exits with 1, and the first cause names the place of the change.
     pub names_place: bool,
     /// Whether that cause or its remedy also names the changed setting.
     pub names_setting: bool,
-    /// The answer as JSON.
-    pub document: Value,
+    #[serde(skip)]
+    finding: Value,
+}
+
+/// The answers of one doctor in one trial.
+#[derive(Debug, Serialize)]
+pub struct Answers {
+    /// That of `run`.
+    pub run: Answer,
+    /// That of `why URL`.
+    pub url: Answer,
+    /// The exit code of `why --wait`.
+    pub wait_exit: i32,
+}
+
+/// A right answer has one of the places and one of the words for the setting.
+#[derive(Default)]
+pub(super) struct Expected {
+    pub(super) places: Vec<String>,
+    pub(super) words: Vec<String>,
+}
+
+/// A program under test.
+pub(super) struct Doctor<'a> {
+    pub(super) site: &'a Site,
+    pub(super) program: &'a str,
+    /// How the names of its files begin.
+    pub(super) label: &'a str,
+    pub(super) has_ssh: bool,
+}
+
+impl Doctor<'_> {
+    pub(super) fn run(&self, expected: &Expected) -> Result<Answer> {
+        let file = format!("{}-run", self.label);
+        let exit =
+            self.ask(&format!("run --save {file}.tar.zst --report json={file}.json > {file}.txt 2>&1"))?;
+        Ok(self.grade(exit, &file, expected))
+    }
+
+    pub(super) fn why_url(&self, url: &str, expected: &Expected) -> Result<Answer> {
+        let file = format!("{}-url", self.label);
+        let exit =
+            self.ask(&format!("why {url} --save {file}.tar.zst -o json > {file}.json 2> {file}.txt"))?;
+        // `why` prints one format, and a second live answer could differ from the graded one.
+        self.execute(&format!("why {url} --bundle {file}.tar.zst >> {file}.txt 2>&1"))?;
+        Ok(self.grade(exit, &file, expected))
+    }
+
+    pub(super) fn why_wait(&self, deployed: &str) -> Result<i32> {
+        let limit = swarm_lab::slowed(DEPLOYMENT_TIMEOUT).as_secs();
+        self.ask(&format!("why {deployed} --wait {limit}s > {}-wait.txt 2>&1", self.label))
+    }
+
+    fn ask(&self, question: &str) -> Result<i32> {
+        let nodes = if self.has_ssh { "--all-nodes --via ssh --keep --node-timeout 60s" } else { "" };
+        self.execute(&format!("{question} --timeout 10s {nodes}"))
+    }
+
+    /// A doctor that hangs gets the exit code 124, so that its trial still counts.
+    fn execute(&self, arguments: &str) -> Result<i32> {
+        let limit = swarm_lab::slowed(Duration::from_secs(110)).as_secs();
+        let script =
+            format!("mkdir -p {ANSWERS}; cd {ANSWERS}; timeout -k 2 {limit} {} {arguments}", self.program);
+        Ok(self.site.manager().exec(&["sh", "-c", &script])?.status.code().unwrap_or(-1))
+    }
+
+    fn grade(&self, exit: i32, file: &str, expected: &Expected) -> Answer {
+        // After a usage error or a crash there is no document.
+        let bytes = self.site.manager().read_file(&format!("{ANSWERS}/{file}.json")).unwrap_or_default();
+        Answer::new(exit, &serde_json::from_slice(&bytes).unwrap_or_default(), expected)
+    }
 }
 
 impl Answer {
-    pub(super) fn ask(site: &Site, program: &str, url: &str, change: &Change) -> Result<Self> {
-        let ask = |more: &[&str]| -> Result<(i32, Value)> {
-            let words =
-                [&[program, "why", url, "-o", "json", "--timeout", "10s", "--save", "/why.tar.zst"], more]
-                    .concat();
-            site.manager().shell("rm -f /why.tar.zst", &[])?;
-            let output = site.manager().command(&words)?.timeout(Duration::from_secs(120)).run()?;
-            Ok((
-                output.status.code().unwrap_or(-1),
-                serde_json::from_str(&output.stdout).context(output.stderr)?,
-            ))
-        };
-        let (mut exit, mut document) = ask(&[])?;
-        let all_nodes = exit != 0 && document["elsewhere"].get(0).is_some();
-        if all_nodes {
-            (exit, document) = ask(&["--all-nodes", "--via", "ssh"])?;
+    fn new(exit: i32, document: &Value, expected: &Expected) -> Self {
+        let mut findings = document["findings"].as_array().into_iter().flatten();
+        let finding = findings.find(|finding| finding["check"] != KERNEL).cloned().unwrap_or_default();
+        let cause = finding["summary"].as_str().unwrap_or_default().to_owned();
+        let headline = format!("{} {cause}", finding["subject"]);
+        let names_place = exit == 1 && expected.places.iter().any(|place| has_word(&headline, place));
+        let mut advice = cause.clone();
+        for step in steps(&finding) {
+            advice += &format!(" {} {}", step["text"], step["commands"]);
         }
-        let cause = &document["findings"][0];
-        let (subject, summary) =
-            (cause["subject"].to_string(), cause["summary"].as_str().unwrap_or_default());
-        let is_on_node = change.commands.is_some() && subject.contains(site.layout.node_of(change.service));
-        let names_place = exit == 1
-            && (is_on_node || format!("{subject} {summary}").contains(&format!("shop_{}", change.service)));
-        let remedy = steps(&document)
-            .map(|step| format!(" {} {}", step["text"], step["commands"]))
-            .collect::<String>();
-        let names_setting =
-            names_place && change.words.iter().any(|word| has_word(&format!("{summary}{remedy}"), word));
-        Ok(Self { exit, all_nodes, names_place, names_setting, document })
+        let names_setting = names_place && expected.words.iter().any(|word| has_word(&advice, word));
+        Self { exit, cause, names_place, names_setting, finding }
     }
 
     /// Types the remedy as it is printed, without its alternatives. Returns whether it had a command that changes anything.
     pub(super) fn type_remedy(&self, site: &Site) -> bool {
         let mut has_typed = false;
         for step in
-            steps(&self.document).filter(|step| step["alternative"] != true && step["effect"] != "reads")
+            steps(&self.finding).filter(|step| step["alternative"] != true && step["effect"] != "reads")
         {
             let commands: Vec<&str> =
                 step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
@@ -79,8 +136,8 @@ impl Answer {
     }
 }
 
-fn steps(document: &Value) -> impl Iterator<Item = &Value> {
-    document["findings"][0]["remedy"]["steps"].as_array().into_iter().flatten()
+fn steps(finding: &Value) -> impl Iterator<Item = &Value> {
+    finding["remedy"]["steps"].as_array().into_iter().flatten()
 }
 
 fn has_word(text: &str, word: &str) -> bool {

@@ -1,129 +1,214 @@
-//! The site in a lab of a manager, a worker and a host outside the swarm, from which curl says whether it works.
+//! A lab of a manager, a worker and a host outside the swarm, in which one site after another is deployed.
 
-use super::stack::{Layout, SERVICES, Stack};
-use crate::fault::Swarm;
+use super::changes::{Change, TASK};
+use super::circumstances::{MANAGER, MEMBERS};
+use super::deploy::{deploy, engine_api, items};
+use super::layout::Layout;
+use super::outside::{Outside, PAGES};
+use super::setup::Setup;
+use super::supplies;
+use crate::report::KERNEL;
 use crate::run::Bench;
-use crate::scene::Scene;
-use anyhow::{Result, bail};
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use anyhow::{Context, Result, bail};
+use serde_json::{Value, json};
+use std::thread::sleep;
 use std::time::Duration;
 use swarm_lab::{Lab, Node};
 
-/// The first and the last have large bodies.
-pub(super) const URLS: [&str; 3] =
-    ["https://shop.example/api/products", "https://shop.example/api/cart", "https://shop.example/api/report"];
+const START_TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The Debian packages of its image.
-pub const PACKAGES: &str = "nginx postgresql-15 redis-server python3-psycopg2 python3-redis";
+/// A printed remedy may have undone the fault already.
+const UNDO: &str = "[ ! -e /srv/site/undo ] || sh /srv/site/undo || true; rm -f /srv/site/undo";
 
-const POSTGRES: &str = r#"set -e; export PATH=/usr/lib/postgresql/15/bin:$PATH PGDATA=/var/lib/postgresql/data PGHOST=/tmp
-if [ ! -s $PGDATA/PG_VERSION ]; then
-    initdb -N -A trust; echo 'host all all all md5' >> $PGDATA/pg_hba.conf; pg_ctl -o '-k /tmp' -w start
-    psql -c "create user clerk password '$POSTGRES_PASSWORD'" -c 'create database store owner clerk'
-    psql -U clerk store -c "create table products as select 'item ' || n as title from generate_series(1, 900) n"
-    pg_ctl -w stop
-fi
-exec postgres -k /tmp -c 'listen_addresses=*' -c jit=off -c fsync=off"#;
+const REMOVE_WORKLOADS: &str = "docker service ls -q | xargs -r docker service rm
+docker ps -aq -f name=dokploy-traefik | xargs -r docker rm -f
+docker config ls -q | xargs -r docker config rm";
 
-const IMAGES: &str = r#"cd /srv/site; mkdir -p assets empty; head -c 600000 /dev/urandom > assets/report.html
-docker run --name base --network none -v /srv/site/app:/new servers sh -ec 'cp -r /new /app; chmod -R a+rX /app; chmod 1777 /tmp
-    echo postgres:x:999:999::/tmp:/bin/sh >> /etc/passwd; echo root:x:0: > /etc/group
-    install -d -m 700 -o 999 /var/lib/postgresql/data; python3 -c "import http.server, psycopg2, redis, tempfile, urllib.request"'
-docker commit base example/shop:1; docker rm base
-for name in nginx:1.22 postgres:15 redis:7; do docker tag example/shop:1 $name; done"#;
-
-/// A valid certificate, an expired one, one for another name, and one that is not valid yet.
-const CERTIFICATES: &str = r#"cd /srv/site; key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
-openssl req -x509 $key -keyout ca.key -out ca.pem -subj /CN=ca; openssl req $key -keyout site.key -out site.csr -subj /CN=site
-printf '[ca]\ndefault_ca=c\n[c]\ndatabase=index\nserial=serial\nnew_certs_dir=.\ndefault_md=sha256\npolicy=p\n[p]\ncommonName=supplied\n' > ca.conf
-sign() { : > index; echo 01 > serial; echo subjectAltName=DNS:$2 > names
-    openssl ca -batch -notext -config ca.conf -cert ca.pem -keyfile ca.key -in site.csr -extfile names -startdate ${3}0101000000Z -enddate ${4}0101000000Z | docker secret create $1 -; }
-sign site.crt shop.example 2020 2049; sign site-2.crt shop.example 2020 2021; sign site-3.crt www.shop.example 2020 2049; sign site-4.crt shop.example 2048 2049
-docker secret create site.key site.key"#;
+const OVERLAYS: &str = "docker network ls -f driver=overlay --format '{{.Name}}' | sed /^ingress$/d";
 
 pub(super) struct Site {
-    scene: Scene,
-    pub(super) layout: Layout,
+    lab: Lab,
 }
 
 impl Site {
-    pub(super) fn up(layout: Layout, bench: &Bench) -> Result<Self> {
-        let site = Self { scene: Scene::up(Swarm { managers: 1, workers: 1, nodes: 1 }, bench)?, layout };
-        site.lab().start_ssh()?;
-        site.lab().node("node3").stop_engine()?;
-        for node in &site.lab().nodes()[..2] {
-            node.import_packages(PACKAGES, "servers")?;
-            node.shell("mkdir -p /srv/site/app", &[])?;
-            node.write_file("/srv/site/app/shop.py", include_str!("shop.py"))?;
-            node.write_file("/srv/site/app/postgres.sh", POSTGRES)?;
-            let built = node.command(&["sh", "-ec", IMAGES])?.timeout(Duration::from_secs(600)).run()?;
-            anyhow::ensure!(built.success(), "no images: {}", built.stderr);
+    /// Starts a lab for these layouts. One with a name is fit for all layouts, stays up, and is used again.
+    pub(super) fn up(layouts: &[Layout], name: Option<&str>, bench: &Bench) -> Result<Self> {
+        let lab = match name.map(Lab::open) {
+            Some(Ok(lab)) => {
+                lab.node(MANAGER)
+                    .read_file("/srv/site/app/shop.py")
+                    .context("that lab was not made for a site")?;
+                lab
+            }
+            _ => new_lab(if name.is_some() { &Layout::ALL } else { layouts }, name, bench)?,
+        };
+        for node in MEMBERS {
+            lab.node(node).install(&bench.doctor)?;
+            if !swarm_lab::balances() {
+                lab.node(node).write_file("/etc/swarm-doctor.toml", format!("checks = [\"!{KERNEL}\"]\n"))?;
+            }
         }
-        if layout.traefik {
-            site.manager().import_from_conda("traefik", "traefik:v3.7")?;
-        }
-        site.manager().shell(CERTIFICATES, &[])?;
-        let authority = site.manager().read_file("/srv/site/ca.pem")?;
-        for node in site.lab().nodes() {
-            node.shell("mkdir -p /etc/ssl/certs", &[])?;
-            node.write_file("/etc/ssl/certs/ca-certificates.crt", authority.clone())?;
-        }
-        for service in SERVICES.into_iter().rev().chain(["client"]) {
-            site.deploy(&Stack::new(layout), service, true)?;
-        }
-        site.works_within(Duration::from_secs(180))?;
-        Ok(site)
+        Ok(Self { lab })
     }
 
     pub(super) fn lab(&self) -> &Lab {
-        &self.scene.lab
+        &self.lab
     }
 
     pub(super) fn manager(&self) -> &Node {
-        self.lab().node("node1")
+        self.lab.node(MANAGER)
     }
 
-    /// Deploys one service, and waits until swarm has acted. A first deployment leaves no earlier specification.
-    pub(super) fn deploy(&self, stack: &Stack, service: &str, is_first: bool) -> Result<()> {
-        const ACTED: &str = r#"docker service inspect -f '{{with .UpdateStatus}}{{.State}}{{end}}' shop_$1 | grep -qv updating
-            docker service ps --format '{{.CurrentState}}' shop_$1 | grep -Eq '^(Running|Failed|Rejected)'"#;
-        let limit = Duration::from_secs(90);
-        if is_first && self.manager().docker(&["service", "rm", &format!("shop_{service}")]).is_ok() {
-            let node = self.lab().node(self.layout.node_of(service));
-            let is_gone = || Ok(node.shell("sleep 1; docker ps -q -f name=shop_$1", &[service])?.is_empty());
-            self.lab().wait("end of the old task", limit, is_gone)?;
+    pub(super) fn outside(&self) -> Outside<'_> {
+        Outside(&self.lab)
+    }
+
+    /// Replaces the last site with a new one that works. No container, and so no log, is carried over.
+    pub(super) fn start(&self, setup: &Setup) -> Result<()> {
+        self.clear()?;
+        let drawn = &setup.circumstances;
+        let ssh_config = if drawn.has_ssh { "" } else { "PubkeyAuthentication no\n" };
+        self.manager().write_file("/root/.ssh/config", ssh_config)?;
+        if drawn.layout != Layout::Nginx {
+            self.manager().docker(&[
+                "network",
+                "create",
+                "-d",
+                "overlay",
+                "--attachable",
+                drawn.layout.proxy_network(),
+            ])?;
         }
-        let config = stack.configs.get(service).map_or("", |(_, text)| text);
-        let mut digest = DefaultHasher::new();
-        config.hash(&mut digest);
-        self.manager().write_file("/srv/site/config", config)?;
-        let file = stack.file(service, &format!("{service}-{}", digest.finish() % 1_000_000));
-        self.manager().write_file("/srv/site/stack.yml", file)?;
-        self.manager().shell("docker stack deploy --resolve-image never -c /srv/site/stack.yml shop", &[])?;
-        let has_acted = || Ok(self.manager().shell(&format!("sleep 2; {ACTED}"), &[service]).is_ok());
-        self.lab().wait("new task", limit, has_acted)
-    }
-
-    /// How curl fails at a URL, if it does.
-    pub(super) fn failure(&self, url: &str) -> Option<String> {
-        self.layout.entrances().into_iter().find_map(|node| self.failure_at(node, url))
-    }
-
-    fn failure_at(&self, node: &str, url: &str) -> Option<String> {
-        let to_node = format!("::{}:", self.lab().node(node).address());
-        let curl =
-            ["curl", "-fsS", "--noproxy", "*", "-m", "10", "-o", "/dev/null", "--connect-to", &to_node, url];
-        match self.lab().node("node3").exec(&curl) {
-            Ok(output) if output.success() => None,
-            Ok(output) => Some(output.stderr.lines().next().unwrap_or_default().to_owned()),
-            Err(error) => Some(error.to_string()),
+        // An application runs before its owner stops it.
+        let mut first = setup.clone();
+        if let Some(blog) = first.services.get_mut("blog") {
+            blog["deploy"]["replicas"] = json!(1);
         }
+        self.outside().set_records(setup)?;
+        deploy(&self.lab, &first, None)?;
+        self.wait_for_swarm()?;
+        deploy(&self.lab, setup, Some(&first))?;
+        self.wait_until_working(setup)?;
+        if drawn.has_traffic {
+            self.outside().set_traffic(&PAGES.map(|page| drawn.url(page)))?;
+        }
+        Ok(())
     }
 
-    pub(super) fn works_within(&self, limit: Duration) -> Result<()> {
-        self.lab().wait("working site", limit, || {
-            std::thread::sleep(Duration::from_secs(1));
-            URLS.iter().find_map(|url| self.failure(url)).map_or(Ok(true), |failure| bail!(failure))
+    fn clear(&self) -> Result<()> {
+        self.outside().set_traffic(&[])?;
+        for node in MEMBERS {
+            self.lab.node(node).shell(UNDO, &[])?;
+        }
+        self.manager().shell(REMOVE_WORKLOADS, &[])?;
+        self.wait_for_no_output("docker ps -aq")?;
+        self.lab.wait("removal of the networks", START_TIMEOUT, || {
+            self.manager().shell(&format!("{OVERLAYS} | xargs -r docker network rm"), &[]).map(|_| true)
+        })?;
+        self.wait_for_no_output(OVERLAYS)?;
+        self.manager().shell("rm -rf /etc/dokploy /captain /srv/site/*.yml", &[]).map(drop)
+    }
+
+    fn wait_for_no_output(&self, command: &str) -> Result<()> {
+        for node in MEMBERS {
+            self.lab.wait(&format!("empty `{command}` on {node}"), START_TIMEOUT, || {
+                let is_empty = self.lab.node(node).shell(command, &[])?.is_empty();
+                if !is_empty {
+                    sleep(POLL_INTERVAL);
+                }
+                Ok(is_empty)
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Deploys a changed setup. Unless it is an update, the changed services are removed first, and have no earlier specification.
+    pub(super) fn change(&self, from: &Setup, to: &Setup, is_update: bool) -> Result<()> {
+        for part in to.parts().iter().filter(|part| !is_update && to.differs(from, part)) {
+            let name = to.layout().workload(part);
+            self.manager().shell("docker service rm $1 || docker rm -f $1", &[&name])?;
+            self.wait_for_no_output(&format!("docker ps -q -f name={name}"))?;
+        }
+        if to.wrong_address != from.wrong_address {
+            self.outside().set_records(to)?;
+        }
+        deploy(&self.lab, to, Some(from))
+    }
+
+    /// Runs the commands of a change, if it has any, at one container of its part. Returns the node, which keeps the undo in a file.
+    pub(super) fn run_commands(&self, setup: &Setup, change: &Change) -> Result<Option<&'static str>> {
+        let Some((make, undo)) = change.commands else { return Ok(None) };
+        let name = setup.layout().workload(change.part);
+        for node in MEMBERS {
+            if self.lab.node(node).shell("docker ps -q -f name=$1", &[&name])?.is_empty() {
+                continue;
+            }
+            let script = format!("{TASK}(set; echo \"$4\") > /srv/site/undo\n{make}");
+            let port = setup.circumstances.port().to_string();
+            self.lab
+                .node(node)
+                .shell(&script, &[&name, setup.layout().network_of(change.part), &port, undo])?;
+            return Ok(Some(node));
+        }
+        bail!("{name} has no container")
+    }
+
+    /// Waits until swarm has done what it can about a deployment. It sends no request to the site.
+    pub(super) fn wait_for_swarm(&self) -> Result<()> {
+        self.lab.wait("end of the deployment", START_TIMEOUT, || {
+            sleep(POLL_INTERVAL);
+            let services = engine_api(self.manager(), "/services", None)?;
+            let tasks = engine_api(self.manager(), "/tasks", None)?;
+            Ok(items(&services).all(|service| has_settled(service, &tasks)))
         })
     }
+
+    pub(super) fn wait_until_working(&self, setup: &Setup) -> Result<()> {
+        self.lab.wait("working site", START_TIMEOUT, || {
+            sleep(POLL_INTERVAL);
+            match self.outside().first_failure(&setup.circumstances)? {
+                Some((page, failure)) => bail!("{page}: {failure}"),
+                None => Ok(true),
+            }
+        })
+    }
+}
+
+fn new_lab(layouts: &[Layout], name: Option<&str>, bench: &Bench) -> Result<Lab> {
+    let engines: Vec<&str> = bench.engines.iter().map(String::as_str).collect();
+    let mut builder = Lab::builder().managers(1).workers(1).nodes(1).engines(&engines);
+    if let Some(name) = name {
+        builder = builder.name(name);
+    }
+    let mut lab = builder.up()?;
+    lab.start_ssh()?;
+    supplies::provide(&lab, layouts)?;
+    Outside(&lab).start()?;
+    if name.is_some() {
+        lab.keep()?;
+    }
+    Ok(lab)
+}
+
+fn has_settled(service: &Value, tasks: &Value) -> bool {
+    let own: Vec<&Value> = items(tasks).filter(|task| task["ServiceID"] == service["ID"]).collect();
+    let count = |states: &[&str]| {
+        own.iter().filter(|task| states.iter().any(|state| task["Status"]["State"] == *state)).count() as u64
+    };
+    if own.iter().any(|task| task["Status"]["State"] == "running" && task["DesiredState"] != "running") {
+        return false;
+    }
+    // Its update would never end.
+    if own.iter().any(|task| {
+        task["Status"]["Err"]
+            .as_str()
+            .is_some_and(|error| error.contains("constraints not satisfied on 2 nodes"))
+    }) {
+        return true;
+    }
+    let is_updating =
+        matches!(service["UpdateStatus"]["State"].as_str(), Some("updating" | "rollback_started"));
+    let replicas = service["Spec"]["Mode"]["Replicated"]["Replicas"].as_u64().unwrap_or(1);
+    !is_updating && count(&["running", "complete", "failed", "rejected"]) >= replicas
 }

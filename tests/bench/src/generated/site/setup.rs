@@ -1,62 +1,14 @@
-//! The stack of the site: a proxy with TLS, an API, PostgreSQL, Redis and a client.
+//! The site as its owner has written it down: a proxy (`front`), an API, PostgreSQL (`db`) and Redis (`cache`).
 
+use super::circumstances::{Circumstances, MANAGER, Oddity};
+use super::layout::Layout;
+use super::proxies;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use swarm_lab::REGISTRY;
 
-/// Which proxy is in front, and the node of each service.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Layout {
-    pub(super) traefik: bool,
-    nodes: [&'static str; 4],
-}
-
-/// The services that a request passes.
-pub(super) const SERVICES: [&str; 4] = ["front", "api", "db", "cache"];
-
-pub(super) const LAYOUTS: [Layout; 4] = [
-    Layout { traefik: false, nodes: ["node1", "node2", "node1", "node2"] },
-    Layout { traefik: true, nodes: ["node1", "node1", "node2", "node1"] },
-    Layout { traefik: false, nodes: ["node2", "node1", "node1", "node2"] },
-    Layout { traefik: true, nodes: ["node1", "node2", "node2", "node1"] },
-];
-
-impl Layout {
-    /// The nodes that clients connect to: that of the proxy, or both with the routing mesh.
-    pub(super) fn entrances(self) -> Vec<&'static str> {
-        if swarm_lab::balances() { vec!["node1", "node2"] } else { vec![self.node_of("front")] }
-    }
-
-    pub(super) fn node_of(self, service: &str) -> &'static str {
-        SERVICES.iter().position(|name| *name == service).map_or("node1", |at| self.nodes[at])
-    }
-}
-
-const NGINX: &str = "user root;
-pid /tmp/nginx.pid;
-events {}
-http {
-  access_log /dev/stdout;
-  resolver 127.0.0.11 valid=1s ipv6=off;
-  ssl_certificate /run/secrets/site.crt;
-  ssl_certificate_key /run/secrets/site.key;
-  server { listen 443 ssl default_server; return 404; }
-  server {
-    listen 443 ssl;
-    server_name shop.example;
-    set $backend api;
-    location /api/ {
-      proxy_read_timeout 6s;
-      proxy_pass http://$backend:8000;
-    }
-  }
-}
-";
-
-const TRAEFIK_TLS: &str = "tls:
-  certificates:
-    - certFile: /run/secrets/site.crt
-      keyFile: /run/secrets/site.key
-";
+/// The parts that a request passes.
+pub(super) const PARTS: [&str; 4] = ["front", "api", "db", "cache"];
 
 const API: &str = r#"{
   "table": "products",
@@ -67,96 +19,163 @@ const API: &str = r#"{
 
 const REDIS: &str = "port 6379\nprotected-mode no\nmaxmemory 64000000\ndatabases 16\n";
 
-/// A stack file in parts.
+/// All settings of a site.
 #[derive(Clone)]
-pub(super) struct Stack {
+pub(super) struct Setup {
+    pub(super) circumstances: Circumstances,
+    /// Each part, as a service of a stack file.
     pub(super) services: Value,
-    /// The path and the text of the config of each service that has one.
+    /// The path in the container and the text, for each part that has a config.
     pub(super) configs: BTreeMap<&'static str, (&'static str, String)>,
+    /// The files that a platform writes on the manager for its proxy.
+    pub(super) files: BTreeMap<&'static str, String>,
+    /// Whether the application's stack declares the proxy's network as external.
+    pub(super) joins_proxy_network: bool,
+    /// The address in the site's DNS record, if it is not the right one.
+    pub(super) wrong_address: Option<&'static str>,
 }
 
-impl Stack {
-    pub(super) fn new(layout: Layout) -> Self {
-        let (publishing, endpoint) =
-            if swarm_lab::balances() { ("ingress", "vip") } else { ("host", "dnsrr") };
-        let mut services = json!({
-            "front": {
-                "image": "nginx:1.22",
-                "command": ["nginx", "-e", "stderr", "-g", "daemon off; error_log stderr;"],
-                "secrets": [{"source": "site.crt", "target": "site.crt"}, "site.key"],
-                "ports": [{"target": 443, "published": 443, "mode": publishing}],
-            },
+pub(super) fn image(name: &str) -> String {
+    format!("{REGISTRY}/{name}")
+}
+
+impl Setup {
+    pub(super) fn new(circumstances: Circumstances) -> Self {
+        let layout = circumstances.layout;
+        let services = json!({
+            "front": {},
             "api": {
-                "image": "example/shop:1",
-                "command": ["python3", "/app/shop.py", "api"],
+                "image": image("shop:1"),
                 "environment": {
-                    "PORT": "8000", "DB_HOST": "db", "DB_PORT": "5432", "DB_USER": "clerk", "DB_NAME": "store",
-                    "DB_PASSWORD": "made-up-4-the-lab", "REDIS_URL": "redis://cache:6379/2", "SPOOL_DIR": "/spool",
+                    "PORT": "8000", "DB_HOST": layout.host("db"), "DB_PORT": "5432", "DB_USER": "clerk", "DB_NAME": "store",
+                    "DB_PASSWORD": "made-up-4-the-lab", "SPOOL_DIR": "/spool",
+                    "REDIS_URL": format!("redis://{}:6379/2", layout.host("cache")),
                 },
                 "volumes": ["/srv/site/assets:/assets", "spool:/spool"],
             },
             "db": {
-                "image": "postgres:15",
-                "command": ["sh", "/app/postgres.sh"],
-                "user": "999",
-                "stop_signal": "SIGINT",
+                "image": image("postgres:15"),
                 "environment": {"POSTGRES_PASSWORD": "made-up-4-the-lab"},
                 "volumes": ["db:/var/lib/postgresql/data"],
             },
-            "cache": {"image": "redis:7", "command": ["redis-server", "/etc/redis.conf"]},
-            "client": {
-                "image": "example/shop:1",
-                "command": ["python3", "/app/shop.py", "client", "/api/products", "/api/cart"],
-            },
+            "cache": {"image": image("redis:7"), "command": ["redis-server", "/etc/redis.conf"]},
         });
-        for (name, service) in services.as_object_mut().into_iter().flatten() {
-            service["stop_grace_period"] = json!("1s");
-            service["deploy"] = json!({
-                "endpoint_mode": endpoint,
-                "update_config": {"monitor": "1s"},
-                "restart_policy": {"delay": "2s"},
-                "placement": {"constraints": [format!("node.hostname=={}", layout.node_of(name))]},
-            });
-        }
-        let mut configs = BTreeMap::from([
-            ("front", ("/etc/nginx/nginx.conf", NGINX.to_owned())),
+        let configs = BTreeMap::from([
             ("api", ("/etc/shop/api.json", API.to_owned())),
             ("cache", ("/etc/redis.conf", REDIS.to_owned())),
         ]);
-        if layout.traefik {
-            configs.insert("front", ("/etc/tls.yml", TRAEFIK_TLS.to_owned()));
-            services["front"]["image"] = json!("traefik:v3.7");
-            services["front"]["volumes"] = json!(["/var/run/docker.sock:/var/run/docker.sock"]);
-            services["front"]["command"] = json!([
-                "traefik",
-                "--accesslog",
-                "--entrypoints.secure.address=:443",
-                "--global.checknewversion=false",
-                "--providers.file.filename=/etc/tls.yml",
-                "--providers.swarm.exposedbydefault=false",
-                "--providers.swarm.refreshseconds=2",
-            ]);
-            services["api"]["deploy"]["labels"] = json!({
-                "traefik.enable": "true",
-                "traefik.http.routers.api.rule": "Host(`shop.example`) && PathPrefix(`/api`)",
-                "traefik.http.routers.api.entrypoints": "secure",
-                "traefik.http.routers.api.tls": "true",
-                "traefik.http.services.api.loadbalancer.server.port": "8000",
+        let mut setup = Self {
+            circumstances,
+            services,
+            configs,
+            files: BTreeMap::new(),
+            joins_proxy_network: true,
+            wrong_address: None,
+        };
+        if layout.is_platform() {
+            // It stands in for the platform's own web interface.
+            setup.services["panel"] = json!({
+                "image": image("shop:1"),
+                "environment": {"PORT": "3000"},
+                "ports": [{"target": 3000, "published": 3000, "mode": "host"}],
             });
         }
-        Self { services, configs }
+        setup.add_oddities();
+        for part in setup.parts() {
+            setup.place(&part);
+        }
+        proxies::configure(&mut setup);
+        setup
     }
 
-    /// The stack file of one service, whose config is the file `config` and gets this name.
-    pub(super) fn file(&self, name: &str, config: &str) -> String {
-        let mut file = json!({"version": "3.9", "services": {name: self.services[name]}, "volumes": {"db": {}, "spool": {}}});
-        for secret in ["site.key", "site.crt", "site-2.crt", "site-3.crt", "site-4.crt"] {
-            file["secrets"][secret] = json!({"external": true});
+    pub(super) fn layout(&self) -> Layout {
+        self.circumstances.layout
+    }
+
+    pub(super) fn parts(&self) -> Vec<String> {
+        self.services.as_object().into_iter().flatten().map(|(part, _)| part.clone()).collect()
+    }
+
+    /// Whether a part has to be deployed again to get from the other setup to this one.
+    pub(super) fn differs(&self, other: &Self, part: &str) -> bool {
+        self.services[part] != other.services[part]
+            || self.configs.get(part) != other.configs.get(part)
+            || part == "api" && self.joins_proxy_network != other.joins_proxy_network
+    }
+
+    /// The text with the route to the API, unless that is in labels.
+    pub(super) fn route_file(&mut self) -> Option<&mut String> {
+        match self.layout() {
+            Layout::Nginx | Layout::Caddy => self.configs.get_mut("front").map(|(_, text)| text),
+            Layout::Dokploy => self.files.get_mut(proxies::DOKPLOY_ROUTE),
+            Layout::Caprover => self.files.get_mut(proxies::CAPROVER_ROUTES),
+            Layout::Traefik => None,
         }
-        if let Some((path, _)) = self.configs.get(name) {
-            file["configs"] = json!({config: {"file": "config"}});
-            file["services"][name]["configs"] = json!([{"source": config, "target": path}]);
+    }
+
+    fn add_oddities(&mut self) {
+        for oddity in &self.circumstances.oddities {
+            match oddity {
+                // The proxy has it.
+                Oddity::BasicAuth => {}
+                Oddity::LoginPage => self.services["api"]["environment"]["LOGIN"] = json!("required"),
+                Oddity::FinishedMigration => {
+                    self.services["migrate"] = json!({
+                        "image": image("shop:1"),
+                        "command": ["python3", "/app/shop.py", "migrate"],
+                        "environment": self.services["api"]["environment"],
+                        "deploy": {"restart_policy": {"condition": "on-failure"}},
+                    });
+                }
+                Oddity::CronService => {
+                    self.services["cleanup"] = json!({
+                        "image": image("shop:1"),
+                        "command": ["sh", "-c", "sleep 1; echo removed 0 old carts"],
+                        "deploy": {"restart_policy": {"delay": "10s"}},
+                    });
+                }
+                Oddity::StoppedApplication => {
+                    self.services["blog"] = json!({"image": image("shop:1"), "environment": {"PORT": "2368"}, "deploy": {"replicas": 0}});
+                }
+            }
         }
-        file.to_string()
+    }
+
+    /// Gives a part its node, its networks and its way of updating.
+    fn place(&mut self, part: &str) {
+        let (drawn, layout) = (&self.circumstances, self.layout());
+        let service = &mut self.services[part];
+        service["stop_grace_period"] = json!("2s");
+        service["networks"] = match (layout, part) {
+            (Layout::Traefik | Layout::Caddy, "api" | "blog") => json!(["default", layout.proxy_network()]),
+            (Layout::Traefik | Layout::Caddy, "front") | (Layout::Dokploy | Layout::Caprover, _) => {
+                json!([layout.proxy_network()])
+            }
+            _ => json!(["default"]),
+        };
+        let node = match part {
+            "front" => Some(drawn.proxy_node),
+            "api" => drawn.api_node,
+            "db" => Some(drawn.db_node),
+            "cache" => Some(drawn.cache_node),
+            _ => Some(MANAGER),
+        };
+        let deploy = &mut service["deploy"];
+        if let Some(node) = node {
+            deploy["placement"]["constraints"] = json!([format!("node.hostname=={node}")]);
+        }
+        let is_dokploy_database = layout == Layout::Dokploy && matches!(part, "db" | "cache");
+        deploy["endpoint_mode"] = json!(if drawn.has_vips && !is_dokploy_database { "vip" } else { "dnsrr" });
+        deploy["update_config"] = json!({"monitor": "1s"});
+        if deploy["restart_policy"].is_null() {
+            deploy["restart_policy"] = json!({"delay": "2s"});
+        }
+        if part == "api" {
+            deploy["replicas"] = json!(drawn.replicas);
+        }
+        if part == "api" && layout == Layout::Dokploy {
+            deploy["update_config"] =
+                json!({"monitor": "1s", "order": "start-first", "failure_action": "rollback"});
+        }
     }
 }

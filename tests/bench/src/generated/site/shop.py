@@ -1,17 +1,16 @@
-"""The API of the generated site, and a client that keeps using it."""
+"""The API of the generated site, and its database migration."""
 
 import contextlib
 import http.server
 import json
 import os
 import random
-import ssl
+import signal
 import subprocess
 import sys
 import tempfile
 import time
 import traceback
-import urllib.request
 from pathlib import Path
 
 
@@ -19,7 +18,7 @@ def setting(name: str) -> str:
     return str(json.loads(Path("/etc/shop/api.json").read_text())[name])
 
 
-def products() -> bytes:
+def query(statement: str) -> bytes:
     import psycopg2
 
     connection = psycopg2.connect(
@@ -30,8 +29,12 @@ def products() -> bytes:
         dbname=os.environ["DB_NAME"],
     )
     with contextlib.closing(connection), connection.cursor() as cursor:
-        cursor.execute(f"select {setting('column')} from {setting('table')}")
+        cursor.execute(statement)
         return json.dumps(cursor.fetchall()).encode()
+
+
+def products() -> bytes:
+    return query(f"select {setting('column')} from {setting('table')}")
 
 
 def cart() -> bytes:
@@ -59,37 +62,59 @@ def offers() -> bytes:
     return b"[]"
 
 
-PAGES = {f"/api/{page.__name__}": page for page in (products, cart, report, offers)}
+def login() -> bytes:
+    return b'<title>Sign in</title><form><input type="password"></form>'
+
+
+PAGES = {
+    f"/api/{page.__name__}": page for page in (products, cart, report, offers, login)
+}
+PAGES["/"] = lambda: b"<title>Shop</title>"
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         page = PAGES.get(self.path)
+        is_stranger = "LOGIN" in os.environ and "Authorization" not in self.headers
+        if is_stranger and page is not login:
+            self.reply(302, b"", {"Location": "/api/login"})
+            return
         try:
             status, body = (200, page()) if page else (404, b"")
         except Exception:  # noqa: BLE001
             traceback.print_exc()
             status, body = 500, b""
+        # The oracle knows by this header who answered.
+        headers = {"X-Shop-Page": self.path}
+        if "PRELOAD_LINKS" in os.environ:
+            links = (f"</chunks/{n}.js>; rel=modulepreload" for n in range(200))
+            headers["Link"] = ", ".join(links)
+        self.reply(status, body, headers)
+
+    def reply(self, status: int, body: bytes, headers: dict[str, str]) -> None:
         with contextlib.suppress(ConnectionError):
             self.send_response(status)
             self.send_header("Content-Length", str(len(body)))
+            for name, value in headers.items():
+                self.send_header(name, value)
             self.end_headers()
             self.wfile.write(body)
 
 
-def client(paths: list[str]) -> None:
-    context = ssl._create_unverified_context()
+def migrate() -> None:
+    import psycopg2
+
     while True:
-        for path in paths:
-            url = "https://front" + path.replace("ANY", str(random.randrange(99)))
-            request = urllib.request.Request(url, headers={"Host": "shop.example"})
-            with contextlib.suppress(Exception):
-                urllib.request.urlopen(request, timeout=3, context=context).read()
-            time.sleep(0.5)
+        with contextlib.suppress(psycopg2.OperationalError):
+            query("select count(*) from products")
+            print("No migrations to apply.")
+            return
+        time.sleep(0.5)
 
 
-if sys.argv[1] == "client":
-    client(sys.argv[2:])
+signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+if sys.argv[1] == "migrate":
+    migrate()
 else:
-    address = ("0.0.0.0", int(os.environ["PORT"]))
+    address = (os.environ.get("BIND", "0.0.0.0"), int(os.environ["PORT"]))
     http.server.ThreadingHTTPServer(address, Handler).serve_forever()
