@@ -131,7 +131,7 @@ impl Setup {
                     self.services["cleanup"] = json!({
                         "image": image("shop:1"),
                         "command": ["sh", "-c", "sleep 1; echo removed 0 old carts"],
-                        "deploy": {"restart_policy": {"delay": "10s"}},
+                        "deploy": {"restart_policy": {"delay": "60s"}},
                     });
                 }
                 Oddity::StoppedApplication => {
