@@ -143,6 +143,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             remedy.steps.push(step!("service/start-given-up", Target::AnyManager, service = service.name));
         }
         finding.remedy(or_roll_back(remedy, service, ctx));
+        super::serving::name_setting_in_file(finding, &service.name, ctx);
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ mod waiting;
 pub use chain::{chain, servers};
 pub use limits::{blocking_limit, describe as describe_gauge, usage_of};
 pub(super) use limits::{raise, state};
-pub(super) use named_setting::{name_port_setting, name_quoted_setting};
+pub(super) use named_setting::{name_port_setting, name_quoted_setting, name_setting_in_file};
 pub use overload::overload;
 pub(super) use relayed::Relayed;
 pub use route::{scaled_down, unrouted};

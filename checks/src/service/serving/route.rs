@@ -33,7 +33,12 @@ pub fn unrouted<'a>(
     let routes = proxy.routing().map_or(&[][..], |table| &table.routes);
     let is_in_file = routes.iter().any(|route| route.file.is_some() && route.names_host(url));
     let by_labels = if is_in_file { None } else { in_labels(proxy, url, ctx) };
-    by_labels.or_else(|| in_table(proxy, routes, url, ctx))
+    let (name, lead) = by_labels.or_else(|| in_table(proxy, routes, url, ctx))?;
+    // The labels of a service may ask for the route in a way that the proxy does not read.
+    match Router::taking(url, ctx.snapshot.services.items()) {
+        Some(router) if name == proxy.name => Some((&router.service.name, lead)),
+        _ => Some((name, lead)),
+    }
 }
 
 /// The lead for a service that is meant to answer, and was stopped.

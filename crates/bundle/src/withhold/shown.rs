@@ -16,6 +16,10 @@ pub(super) struct Shown {
 impl Shown {
     /// Notes a string of an artifact, with what is kept of it where that is less.
     pub(super) fn note(&mut self, path: &[String], text: &str, kept: Option<&str>) {
+        // The value of one label for Traefik names what stands in the key of another.
+        if let Some(name) = path.last().and_then(|key| key.strip_prefix("traefik.")?.split('.').nth(2)) {
+            self.strings.insert(name.to_owned());
+        }
         let (noted, text) = match path.last().map_or("", String::as_str) {
             key if OF_ENGINE.contains(&key) => return,
             key if OF_PROGRAMS.contains(&key) => (&mut self.output, text),
