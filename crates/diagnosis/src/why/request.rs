@@ -190,7 +190,8 @@ pub(super) fn account(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> Option<Strin
     let all = &visit.all;
     let mut counts = std::collections::BTreeMap::<String, usize>::new();
     for sent in all {
-        *counts.entry(sent.node(ctx).to_string()).or_default() += 1 + sent.request.redirects.followed.len();
+        *counts.entry(sent.node(ctx).to_string()).or_default() +=
+            1 + sent.request.redirects.followed.len() + sent.request.discarded.len();
         for public in &sent.request.public {
             *counts.entry(public.exchange.addr.ip().to_string()).or_default() +=
                 1 + public.redirects.followed.len();

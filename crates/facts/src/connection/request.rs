@@ -141,9 +141,12 @@ pub struct Request {
     /// Whether the proxy wants the PROXY protocol or a client certificate, as a load balancer in front of it sends them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub expects_balancer: bool,
-    /// Whether it went to port 80 without TLS, because nothing in the swarm has port 443.
+    /// Whether it went to port 80 without TLS, because TLS seems to end in front of the swarm.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_tls: bool,
+    /// The answers at the other one of the ports 80 and 443, where both were tried to find the one that a load balancer uses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub discarded: Vec<Exchange>,
     /// Whether `--sites` found the URL in a route.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_discovered: bool,

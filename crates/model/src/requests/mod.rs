@@ -98,6 +98,8 @@ impl<'a> Visit<'a> {
         // A failure says more than a success, the view from inside the proxy more than none, and another node more than the own.
         let sent = *all.iter().max_by_key(|SentRequest { request, .. }| {
             (
+                // Only this node has seen which port the load balancer uses.
+                request.skips_tls && !request.discarded.is_empty(),
                 request.service.is_some()
                     || request.other_node.is_some()
                     || request.front.reply != Reply::Refused,
@@ -111,8 +113,11 @@ impl<'a> Visit<'a> {
         })?;
         let port = sent.request.front.addr.port();
         let mut at_same_port = all.iter().filter(|other| other.request.front.addr.port() == port);
+        // A node keeps only as much of the path as the routes that it knows of name.
+        let urls = at_same_port.clone().chain([&sent]).filter_map(|other| other.request.url.as_ref());
+        let url = urls.max_by_key(|url| url.path.len()).or(ctx.interest.url.as_ref()).cloned();
         Some(Self {
-            url: sent.request.url.clone().or_else(|| ctx.interest.url.clone()),
+            url,
             workload: at_same_port.find_map(|other| other.request.service.as_deref()),
             node: sent.node(ctx),
             sent,

@@ -9,7 +9,7 @@ use crate::{Session, join_all};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
-use swarm_facts::connection::request::{PublicExchange, Redirects, Request, Url};
+use swarm_facts::connection::request::{PublicExchange, Redirects, Reply, Request, Url};
 use swarm_facts::connection::router::Router;
 use swarm_facts::connection::traefik_rule;
 use swarm_facts::host::Protocol;
@@ -51,6 +51,21 @@ struct Arrival<'s> {
     entrance: Entrance<'s>,
     answered: Answered,
     redirects: Redirects,
+}
+
+impl Arrival<'_> {
+    /// Whether a public address gave the same answer.
+    fn is_like(&self, (public, signature): &(PublicExchange, String)) -> bool {
+        public.exchange.reply == self.answered.exchange.reply && *signature == self.answered.signature
+    }
+
+    /// Whether a public address has a certificate of its own, and may have got its answer at another port.
+    fn may_be_bypassed_by(&self, outer: &(PublicExchange, String)) -> bool {
+        let (own, theirs) = (&self.answered.exchange, &outer.0.exchange);
+        theirs.certificate.is_some()
+            && theirs.certificate != own.certificate
+            && (!self.is_like(outer) || own.reply == Reply::Status(404))
+    }
 }
 
 impl<'s> Sender<'s> {
@@ -118,12 +133,10 @@ impl<'s> Sender<'s> {
         let named = resolved.as_deref().unwrap_or_default();
         let (mut url, mut entrance) = (asked.clone(), Entrance::find(asked.port, named, &self.around));
         // TLS may end in front of the swarm.
-        if asked.tls
-            && asked.port == 443
-            && !entrance.as_ref().is_ok_and(|entrance| entrance.is_taken || named.contains(&entrance.addr))
-            && let Ok(plain @ Entrance { is_taken: true, .. }) = Entrance::find(80, named, &self.around)
+        if !entrance.as_ref().is_ok_and(|entrance| entrance.is_taken || named.contains(&entrance.addr))
+            && let Some((plain, there)) = self.without_tls(asked, named)
         {
-            (url, entrance) = (Url { tls: false, port: 80, ..url }, Ok(plain));
+            (url, entrance) = (plain, Ok(there));
         }
         let entrance = entrance?;
         if swarm_only && !entrance.is_public(url.port, &self.around) {
@@ -134,12 +147,26 @@ impl<'s> Sender<'s> {
         let until = Instant::now() + FRONT_LIMIT;
         let may_leave = occasion == Occasion::Typed && !swarm_only;
         let outside = if may_leave { public::untried(named, entrance.addr) } else { Vec::new() };
-        let first = (entrance.service.clone(), Url { port: entrance.target, ..url.clone() });
+        let mut first = (entrance.service.clone(), Url { port: entrance.target, ..url.clone() });
         let (arrival, public) = tokio::join!(
             self.follow(url.clone(), entrance, named, until),
             join_all(outside.into_iter().map(|addr| public::request_at(addr, asked, until)))
         );
-        let Arrival { url: last, entrance, answered, redirects } = arrival?;
+        let (mut arrival, mut discarded) = (arrival?, Vec::new());
+        // A load balancer may use port 80 although the proxy has port 443 too. Its answer shows which one.
+        if url.tls
+            && let Some(outer) = public.iter().flatten().find(|outer| arrival.may_be_bypassed_by(outer))
+            && let Some((plain, entrance)) = self.without_tls(asked, named)
+        {
+            let inside = Url { port: entrance.target, ..plain.clone() };
+            let mut other = self.follow(plain.clone(), entrance, named, until).await?;
+            if !other.url.tls && other.is_like(outer) {
+                std::mem::swap(&mut arrival, &mut other);
+                (url, first) = (plain, (arrival.entrance.service.clone(), inside));
+            }
+            discarded.extend(other.redirects.followed.into_iter().chain([other.answered.exchange]));
+        }
+        let Arrival { url: last, entrance, answered, redirects } = arrival;
         let compared =
             |(public, signature)| PublicExchange { is_same_page: signature == answered.signature, ..public };
         let mut request = Request {
@@ -152,6 +179,7 @@ impl<'s> Sender<'s> {
             public: public.into_iter().flatten().map(compared).collect(),
             resolved,
             skips_tls: url != *asked,
+            discarded,
             is_discovered: occasion == Occasion::Discovered,
             backends: Vec::new(),
             first_backends: Vec::new(),
@@ -179,6 +207,12 @@ impl<'s> Sender<'s> {
             }
         }
         Ok(request)
+    }
+
+    /// Where a load balancer that ends TLS would send the request.
+    fn without_tls(&self, asked: &Url, named: &[IpAddr]) -> Option<(Url, Entrance<'s>)> {
+        let entrance = Entrance::find(80, named, &self.around).ok().filter(|entrance| entrance.is_taken)?;
+        (asked.tls && asked.port == 443).then(|| (Url { tls: false, port: 80, ..asked.clone() }, entrance))
     }
 
     async fn follow(
