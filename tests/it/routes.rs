@@ -135,3 +135,19 @@ fn a_redirect_is_followed_only_within_the_site() {
         assert_eq!(url.redirected(location).map(|next| next.to_string()).as_deref(), next, "{location}");
     }
 }
+
+#[test]
+fn a_middleware_is_missing_only_if_all_files_were_read() {
+    let router =
+        "http:\n  routers:\n    shop:\n      rule: Host(`shop.example`)\n      middlewares: [gzip]\n";
+    for (other, is_missing) in [
+        ("http:\n  middlewares:\n    gzip:\n      compress: {}\n", false),
+        ("http:\n  middlewares:\n    zip:\n      compress: {}\n", true),
+        ("{{ template }}", false),
+    ] {
+        let files = [("/routes/a.yml", router), ("/routes/b.yml", other)]
+            .map(|(path, text)| (path.into(), text.into()));
+        let table = traefik::declared(options(TRAEFIK), &files, &[]);
+        assert_eq!(table.routes[0].lacks_middleware, is_missing, "{other}");
+    }
+}

@@ -4,7 +4,7 @@ use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::connection::{Line, Proxy};
 use swarm_facts::{SignedDuration, Timestamp};
 
-/// Traefik logs these once, and only a change of the route mends them. A missing middleware may just come later.
+/// Traefik logs these once, and only a change of the route mends them.
 const OF_ROUTER: [&str; 2] = ["error while parsing rule", "No valid entryPoint"];
 /// It logs these each time that it reads the labels.
 const OF_LABELS: [&str; 6] = [
@@ -43,8 +43,13 @@ pub(in crate::connections) fn note_rejections(table: &mut RouteTable, output: &s
             let says = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
             let is_present =
                 route.is_loaded.is_some() || at.is_some_and(|at| now.duration_since(at) <= MAX_REPEATED_AGE);
-            let is_reason =
-                says(&OF_ROUTER) || says(&OF_LABELS) && is_present || says(&["Removing invalid block"]);
+            // The line alone is not enough, because a middleware may be loaded after its router.
+            let lacks_middleware =
+                route.lacks_middleware && table.unread.is_none() && says(&["does not exist"]);
+            let is_reason = lacks_middleware
+                || says(&OF_ROUTER)
+                || says(&OF_LABELS) && is_present
+                || says(&["Removing invalid block"]);
             if is_reason && is_about(route, text) {
                 route.is_loaded = Some(false);
                 route.errors = vec![text.clone()];

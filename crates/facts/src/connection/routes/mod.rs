@@ -69,6 +69,9 @@ pub struct Route {
     pub is_on_demand: bool,
     /// Whether the proxy resolves the names of the backends only when it reads its files.
     pub resolves_once: bool,
+    /// Whether a router of Traefik refers to a middleware in a file, and no file has it.
+    #[serde(skip)]
+    pub lacks_middleware: bool,
     /// The rule of a router of Traefik. It may ask for a token in a header, so it is not stored.
     #[serde(skip)]
     pub rule: Option<String>,

@@ -37,6 +37,8 @@ struct Objects<'a> {
     routers: BTreeMap<String, Object<'a>>,
     services: BTreeMap<String, Object<'a>>,
     middlewares: BTreeMap<String, Object<'a>>,
+    /// Whether all that the files define is among them.
+    has_all_files: bool,
 }
 
 impl<'a> Objects<'a> {
@@ -122,7 +124,10 @@ impl<'a> Objects<'a> {
             };
             let mut redirects_to_https = false;
             for name in router.names("middlewares") {
-                let middleware = self.middlewares.get(&qualified(name, provider));
+                let name = qualified(name, provider);
+                let middleware = self.middlewares.get(&name);
+                route.lacks_middleware |=
+                    self.has_all_files && middleware.is_none() && name.ends_with("@file");
                 let mut settings = middleware.iter().flat_map(|known| &known.options).map(|(name, _)| name);
                 route.is_on_demand |= settings.clone().any(|name| name.starts_with("plugin.sablier"));
                 redirects_to_https |= settings.clone().any(|name| is_below(name, "redirectscheme"));
@@ -177,6 +182,9 @@ pub fn declared(options: Vec<String>, files: &[(String, String)], labelled: &[La
             }
         }
     }
+    let has_provider = options.iter().any(|option| option.starts_with("--providers.file"));
+    objects.has_all_files =
+        !has_provider || !files.is_empty() && files.iter().all(|(_, text)| !text.contains("{{"));
     let routes = objects.routes(&options);
     RouteTable { options, unread, ..RouteTable::new(Proxy::Traefik, routes) }
 }
