@@ -1,3 +1,4 @@
+mod database;
 mod routes;
 
 use super::serving::name_port_setting;
@@ -22,7 +23,8 @@ check! {
     /// files, mounted files, the last lines of output, and sockets that wait for an answer. It resolves and probes each from inside the
     /// container, and names the first hop that fails. For tasks on other nodes a manager reads their output and their configs.
     /// It is an error where the program is seen to fail there, where a route of a proxy leads there, or where you ask about it.
-    /// It is a warning for a setting alone, for one or two lines about a host that
+    /// It is also one where a variable misses a database that it named before the last update, or that nothing else in its stack names.
+    /// It is a warning for any other setting alone, for one or two lines about a host that
     /// no setting names, or for a host outside the swarm.
     /// At an address of the container's own node it looks at the sockets and the firewall of that node.
     ///
@@ -72,7 +74,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let is_service = ctx.services_called(dependency.host.trim_start_matches("tasks.")).next().is_some();
         let is_used = dependency.failure.is_some() || dependency.is_polled() || dependency.probe.is_some();
         is_asked(caller, dependency)
-            || dependency.origin != Origin::Asked && (is_used || is_service || caller.routing().is_some())
+            || dependency.origin != Origin::Asked
+                && (is_used || is_service || dependency.is_inner_database() || caller.routing().is_some())
     });
     let mut failed = requests::sent(ctx);
     failed.retain(|sent| matches!(sent.request.front.reply, Reply::Status(500..) | Reply::Silent));
@@ -101,7 +104,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 );
                 None
             }
-            (RouteVerdict::Starting | RouteVerdict::NoRoute, usual) => usual,
+            (RouteVerdict::Starting | RouteVerdict::NoRoute, usual) => {
+                usual.max(database::severity(trace, &callers))
+            }
         };
         let Some(severity) = severity else { continue };
         // One finding says that a server is deaf or stopped, however many clients it has.

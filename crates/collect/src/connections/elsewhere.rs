@@ -238,6 +238,7 @@ async fn client(
     client.dependencies.retain(|it| {
         it.failure.is_some()
             || it.is_polled()
+            || it.is_inner_database()
             || directory.knows(&it.host, &[])
             || is_inner_backend(it, client.routing.as_ref())
     });

@@ -107,7 +107,7 @@ pub(super) fn probe(
     let is_tried = |it: &Dependency| it.failure.is_some() || it.origin == Origin::Asked || it.is_polled();
     dependencies.sort_by_cached_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
     // What only looks like a host may be a secret, such as `admin:1234`.
-    let is_backend = |it: &Dependency| is_inner_backend(it, routing.as_ref());
+    let is_backend = |it: &Dependency| is_inner_backend(it, routing.as_ref()) || it.is_inner_database();
     dependencies.retain(|it| is_tried(it) || is_backend(it) || directory.knows(&it.host, attachments));
     let is_probed = |it: &&mut Dependency| {
         // The name of a service without tasks would be passed on to the DNS servers of the node.

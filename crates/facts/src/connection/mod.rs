@@ -194,6 +194,14 @@ impl Dependency {
             && (self.is_loopback() || !self.host.trim_start_matches("tasks.").contains('.'))
     }
 
+    /// Whether a variable names the usual port of a database or cache, at a host that looks like one in the swarm.
+    pub fn is_inner_database(&self) -> bool {
+        const DATABASE_PORTS: [u16; 4] = [3306, 5432, 6379, 27017];
+        matches!(self.origin, Origin::Variable { .. })
+            && self.port.is_some_and(|port| DATABASE_PORTS.contains(&port))
+            && (self.is_loopback() || !self.host.contains(['.', ':']))
+    }
+
     /// Whether its host is the container itself.
     pub fn is_loopback(&self) -> bool {
         self.host.eq_ignore_ascii_case("localhost")

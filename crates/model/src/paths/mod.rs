@@ -17,5 +17,5 @@ pub use client::{ClientService, caller_meant, callers, stopped_container};
 pub use finding::{report, summary};
 pub use remedy::{is_internal, readdress};
 pub use route::{Platform, place_of, workload_of};
-pub use target::{Instance, Server};
+pub use target::{Instance, Server, usual_port};
 pub use trace::{PathFailure, Trace, unseen_reason};

@@ -217,7 +217,7 @@ pub(super) fn implied_ports(name: &str) -> Vec<u16> {
 }
 
 /// The port of a well-known image.
-pub(super) fn usual_port(image: &str) -> Option<u16> {
+pub fn usual_port(image: &str) -> Option<u16> {
     Some(match swarm_facts::service::base_name(image) {
         "postgres" | "postgresql" | "postgis" | "timescaledb" => 5432,
         "mysql" | "mariadb" => 3306,
