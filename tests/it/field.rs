@@ -157,7 +157,9 @@ fn a_question_ends_at_the_broken_hop_and_names_its_cause() {
 
 #[test]
 fn a_proxy_that_found_the_new_task_has_no_stale_address() {
-    assert_eq!(causes(&examined("proxy-recovered").1).count(), 0);
+    // The one fault of this recording is a policy rule that drops the answers to clients.
+    let found: Vec<_> = causes(&examined("proxy-recovered").1).flat_map(Cause::findings).map(said).collect();
+    assert!(matches!(&found[..], [only] if only.contains("blackhole")), "{found:?}");
 }
 
 #[test]
@@ -185,6 +187,8 @@ fn a_backend_at_its_limit_is_not_blamed_on_the_network() {
 fn a_small_mtu_that_stops_only_some_clients_is_named() {
     let (snapshot, diagnosis) = examined("proxy-interface-narrow");
     let answer = explain("https://shop.example/api/products", None, &snapshot, &diagnosis).unwrap();
-    assert_eq!(answer.state(), State::Unknown);
+    let request = answer.hops.iter().find(|hop| hop.what == "the request succeeds").unwrap();
+    // `run` calls the interface an error, so the answer as a whole does too.
+    assert_eq!((request.state, answer.state()), (State::Unknown, State::Broken));
     assert!(said(&answer.causes[0].finding).contains("MTU 600"), "{answer:#?}");
 }

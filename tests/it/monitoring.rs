@@ -10,10 +10,10 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+use swarm_diagnosis::diagnose;
 use swarm_diagnosis::judge::{Diagnosis, Member};
 use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::why::explain;
-use swarm_diagnosis::{demo, diagnose};
 use swarm_examine::fleet::{Gathered, Missing};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::connection::request::{Reply, SiteRequests};
@@ -125,18 +125,18 @@ async fn a_crash_loop_is_not_resolved_while_the_engine_is_silent() {
 
 #[test]
 fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
-    let site = demo::site().unwrap();
+    let check = "service/request-failed";
+    let site = scenario(check, &fixtures().join(check).join("fires-one-task"));
     let [down, up, limited] = [500, 200, 429].map(|status| {
-        let mut snapshot = site.snapshot.clone();
+        let mut snapshot = site.snapshot().clone();
         let Fact::Seen(shop) = &mut snapshot.hosts[0].request else { panic!("no request") };
         shop.value.front.reply = Reply::Status(status);
         let mut admin = shop.value.clone();
         (admin.digest, admin.front.reply) = ("of another URL".into(), Reply::Status(401));
         let requests = SiteRequests { sent: vec![admin], unsent: Vec::new() };
         snapshot.hosts[0].site_requests = snapshot.hosts[0].request.clone().map(|_| requests);
-        swarm_diagnosis::judged(&snapshot, &site.manifest, &Policy::default())
+        swarm_diagnosis::judged(&snapshot, &site.bundle.manifest, &Policy::default())
     });
-    let check = "service/request-failed";
     assert_eq!(notified(check, &[&down, &up, &down]), "+-+");
     assert_eq!(notified(check, &[&down, &limited, &down]), "+");
 }

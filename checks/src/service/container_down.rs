@@ -119,7 +119,8 @@ fn report_stopped(
             container.errors.last().map(|error| format!(": {}", without_time(error))).unwrap_or_default();
         format!("{verb} with code {exit_code}{error}")
     } else {
-        format!("is stopped, so nothing answers on port {} of {}", join_names(ports), host.name)
+        let noun = if ports.len() == 1 { "port" } else { "ports" };
+        format!("is stopped, so nothing answers on {noun} {} of {}", join_names(ports), host.name)
     };
     let shown = format!(
         "{name}: image {}, exit code {exit_code}, networks {}",

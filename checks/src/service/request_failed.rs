@@ -30,7 +30,7 @@ check! {
     /// Source: RFC 9110, "Status Codes"; the manuals of nginx, Traefik, Caddy and HAProxy.
     "service/request-failed": Error, "a request to a published port fails";
     healthy "the requests succeed";
-    needs Connections, Services, Tasks, Nodes, Networks, Containers, TaskNetns, Apps, Interfaces, Firewall;
+    needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Apps, Interfaces, Firewall;
     shows Request, PublicAddress, Entrance, Mesh, Certificate, Loaded, Delivery, Response;
     for each Cluster: run
 }

@@ -82,7 +82,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         }
     }
-    Ok(())
+    // Only its tasks show whether the route of a service is missed.
+    match ctx.snapshot.tasks.get() {
+        Err(gap) if gap.why.is_inconclusive() && !proxies.is_empty() => Err(gap),
+        _ => Ok(()),
+    }
 }
 
 fn requests_of(route: &Route) -> (&[String], &str, bool) {

@@ -118,6 +118,10 @@ impl Settling {
         if !has_services {
             return None;
         }
+        // Only the probes show whether a node still waits for a peer.
+        let is_unprobed =
+            |host: &Host| matches!(&host.probes, Fact::Unseen(gap) if gap.why.is_inconclusive());
+        let limit = if snapshot.hosts.iter().any(is_unprobed) { REJOIN_LIMIT.max(limit) } else { limit };
         self.within(limit).chain(&self.setting_up).next().map(Return::gap).or_else(|| awaited_node(ctx))
     }
 

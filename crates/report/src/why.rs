@@ -29,7 +29,11 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
         };
         let mut spans = vec![Span::new(style, writer.symbol(symbol)), Span::plain(format!(" {}", hop.what))];
         let is_cause = first.is_some_and(|finding| finding.summary == hop.detail);
-        let detail = if is_cause { "no; see the cause below" } else { hop.detail.as_str() };
+        let detail = match (is_cause, hop.state) {
+            (true, State::Broken) => "no; see the cause below",
+            (true, _) => "see the cause below",
+            (false, _) => hop.detail.as_str(),
+        };
         if !detail.is_empty() {
             spans.push(Span::solid(Style::Plain, " ".repeat(width.saturating_sub(columns(&hop.what)) + 2)));
             spans.push(Span::plain(detail));

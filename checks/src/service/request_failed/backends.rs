@@ -137,7 +137,7 @@ fn report_disagreement<'a>(
             out,
         );
     }
-    let summary = format!("{summary}, although its backend {} serves it", working.host);
+    let summary = format!("{summary} (its backend {} serves it)", working.host);
     let finding = report_at(case, proxy.name, summary, false, out);
     // The labels of a backend are settings of the proxy.
     if let Some(backend) = behind {

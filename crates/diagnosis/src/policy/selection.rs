@@ -3,7 +3,8 @@
 use super::current;
 use std::collections::BTreeSet;
 use swarm_facts::FactGroup;
-use swarm_model::Meta;
+use swarm_model::conditions::Layer;
+use swarm_model::{Condition, Meta};
 use swarm_rules::Catalogue;
 use swarm_terminal::spelling::hint;
 
@@ -70,9 +71,19 @@ impl Selection {
                 catalogue.metas().filter(|other| id(other) == check).flat_map(swarm_checks::possible_causes);
             // What remains unexplained depends on all other checks.
             let others = catalogue.metas().filter(|_| remaining).map(id).filter(|other| *other != check);
+            // A request or a route fails with any error of a workload on its way.
+            let is_on_route = catalogue
+                .metas()
+                .any(|other| id(other) == check && other.role.shows.contains(&Condition::Loaded));
+            let of_workloads = catalogue
+                .metas()
+                .filter(|other| {
+                    is_on_route && other.role.layer() >= Some(Layer::Data) && category(other) != ON_REQUEST
+                })
+                .map(id);
             // A finding names the known regression that explains it.
             let regression = swarm_checks::engine::regressions_behind(check);
-            for cause in causes.chain(others).chain(regression) {
+            for cause in causes.chain(others).chain(of_workloads).chain(regression) {
                 if !refused.contains(cause) && !asked.contains(cause) && behind.insert(cause) {
                     next.push(cause);
                 }
