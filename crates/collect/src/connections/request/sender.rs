@@ -59,12 +59,12 @@ impl Arrival<'_> {
         public.exchange.reply == self.answered.exchange.reply && *signature == self.answered.signature
     }
 
-    /// Whether a public address has a certificate of its own, and may have got its answer at another port.
+    /// Whether a public address may have got its answer at another port. A 404 looks the same at both, so there it takes a
+    /// certificate of its own to show a load balancer.
     fn may_be_bypassed_by(&self, outer: &(PublicExchange, String)) -> bool {
         let (own, theirs) = (&self.answered.exchange, &outer.0.exchange);
-        theirs.certificate.is_some()
-            && theirs.certificate != own.certificate
-            && (!self.is_like(outer) || own.reply == Reply::Status(404))
+        let is_ambiguous = own.reply == Reply::Status(404) && theirs.certificate != own.certificate;
+        theirs.certificate.is_some() && (!self.is_like(outer) || is_ambiguous)
     }
 }
 
