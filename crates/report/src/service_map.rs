@@ -9,7 +9,7 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// The numbers of nodes, services and networks.
 pub(super) fn inventory(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
-    let Some(ServiceMap { services, networks }) = &diagnosis.services else { return Ok(()) };
+    let Some(ServiceMap { services, networks, .. }) = &diagnosis.services else { return Ok(()) };
     let nodes = &diagnosis.map.spots;
     let ready = nodes.iter().filter(|node| node.state.as_deref() == Some("ready")).count();
     let complete = services.iter().filter(|service| service.tasks.len() >= service.wanted).count();

@@ -15,6 +15,8 @@ const MAX_CONNECTED: usize = 300;
 pub struct ServiceMap {
     /// In the order of their names.
     pub services: Vec<Mapped>,
+    /// The proxies that are plain containers on the examined nodes.
+    pub proxies: Vec<Mapped>,
     /// The number of overlay networks.
     pub networks: usize,
 }
@@ -83,38 +85,9 @@ impl ServiceMap {
             let running = current
                 .clone()
                 .filter(|task| task.state == TaskState::Running && !is_on_down_node(task, nodes));
-            let mut calls = BTreeMap::new();
-            for caller in (listed.len() <= MAX_CONNECTED)
-                .then(|| ClientService::of_service(service, ctx))
-                .flatten()
-                .iter()
-            {
-                for trace in caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, ctx)) {
-                    let server = trace.server.as_ref().filter(|server| server.name != service.name);
-                    let Some(at) =
-                        server.and_then(|server| listed.iter().position(|other| other.name == server.name))
-                    else {
-                        continue;
-                    };
-                    let ends = [Subject::from(service), Subject::from(&listed[at])];
-                    let state = match trace.fault {
-                        Some(_)
-                            if found.iter().any(|finding| {
-                                finding.severity > Severity::Info && ends.contains(&finding.subject)
-                            }) =>
-                        {
-                            State::Broken
-                        }
-                        None if trace.has_connected() => State::Holds,
-                        _ => State::Unknown,
-                    };
-                    // Several settings may name one server, and only some of them have a port to probe.
-                    let known = calls.entry(at).or_insert(state);
-                    if state == State::Broken || *known == State::Unknown {
-                        *known = state;
-                    }
-                }
-            }
+            let caller =
+                (listed.len() <= MAX_CONNECTED).then(|| ClientService::of_service(service, ctx)).flatten();
+            let calls = caller.map(|caller| calls(&caller, found, ctx)).unwrap_or_default();
             services.push(Mapped {
                 name: service.name.clone(),
                 tasks: running
@@ -131,6 +104,20 @@ impl ServiceMap {
                 calls,
             });
         }
+        let clients = ctx.snapshot.hosts.iter().flat_map(|host| host.clients.items());
+        let plain = clients.filter(|client| client.service.is_empty() && client.routing.is_some());
+        let names: BTreeSet<&str> = plain.map(|client| client.label()).collect();
+        let mut proxies = Vec::new();
+        for proxy in names.into_iter().filter_map(|name| ClientService::called(name, ctx)) {
+            proxies.push(Mapped {
+                name: proxy.name.to_owned(),
+                tasks: Vec::from_iter(proxy.container.map(|(_, node)| node.clone())),
+                wanted: 1,
+                ports: proxy.published().into_iter().map(|(published, _)| published).collect(),
+                error: errors.get(&Subject::workload(proxy.name)).copied().cloned(),
+                calls: calls(&proxy, found, ctx),
+            });
+        }
         let networks = ctx
             .snapshot
             .hosts
@@ -140,7 +127,7 @@ impl ServiceMap {
             .iter()
             .filter(|network| network.driver == "overlay")
             .count();
-        Some(Self { services, networks })
+        Some(Self { services, proxies, networks })
     }
 
     /// All services as trees: first those with a fault, then those with a published port.
@@ -153,6 +140,11 @@ impl ServiceMap {
             (service.ports.is_empty(), called.contains(at), service.calls.is_empty())
         });
         let (mut shown, mut trees) = (BTreeSet::new(), Vec::new());
+        for proxy in &self.proxies {
+            let below =
+                proxy.calls.iter().map(|(server, state)| self.branch(*server, Some(*state), &mut shown));
+            trees.push(Branch { service: proxy, hop: None, below: below.collect() });
+        }
         for root in roots {
             if !shown.contains(&root) {
                 trees.push(self.branch(root, None, &mut shown));
@@ -171,4 +163,34 @@ impl ServiceMap {
             .map(|(server, state)| self.branch(*server, Some(*state), shown));
         Branch { service, hop, below: below.collect() }
     }
+}
+
+/// The services that a workload connects to, by their position, with the state of each connection.
+fn calls<'a>(
+    caller: &ClientService<'a>,
+    found: &[&Finding],
+    ctx: &CheckContext<'a>,
+) -> BTreeMap<usize, State> {
+    let (listed, mut calls) = (ctx.snapshot.services.items(), BTreeMap::new());
+    for trace in caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, ctx)) {
+        let server = trace.server.as_ref().filter(|server| server.name != caller.name);
+        let Some(at) = server.and_then(|server| listed.iter().position(|other| other.name == server.name))
+        else {
+            continue;
+        };
+        let ends = [Subject::workload(caller.name), Subject::from(&listed[at])];
+        let is_about_it =
+            |finding: &&Finding| finding.severity > Severity::Info && ends.contains(&finding.subject);
+        let state = match trace.fault {
+            Some(_) if found.iter().any(is_about_it) => State::Broken,
+            None if trace.has_connected() => State::Holds,
+            _ => State::Unknown,
+        };
+        // Several settings may name one server, and only some of them have a port to probe.
+        let known = calls.entry(at).or_insert(state);
+        if state == State::Broken || *known == State::Unknown {
+            *known = state;
+        }
+    }
+    calls
 }
