@@ -106,7 +106,8 @@ fn report_stopped(
     let is_routed = !container.hosts.is_empty()
         || routes.flat_map(|route| &route.backends).any(|backend| backend.host == *name);
     let is_meant_to_run = container.restarts || is_routed;
-    if !is_proxy && !(container.has_failed() && is_meant_to_run) {
+    let is_missed = is_proxy || container.has_failed() && is_meant_to_run;
+    if !is_missed {
         return;
     }
     let state = if !container.start_error.is_empty() {

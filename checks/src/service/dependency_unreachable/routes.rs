@@ -7,7 +7,7 @@ use swarm_facts::link::Outcome;
 use swarm_facts::service::Service;
 use swarm_model::paths::listening::ListenerMismatch;
 use swarm_model::paths::{PathFailure, Platform, Trace, place_of, stopped_container};
-use swarm_model::{CheckContext, Finding, Severity, Target};
+use swarm_model::{CheckContext, Confidence, Finding, Severity, Target};
 
 pub(super) enum RouteVerdict {
     /// No route needs the connection, or that adds nothing.
@@ -155,6 +155,20 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
         );
         let attach = step!("paths/attach-container", node, client, network);
         finding.remedy(remedy!("paths/attach-running-client", node, client, network).then([attach]));
+    }
+    // An address in a route was more likely copied from a container than from a host whose subnet the overlay hides.
+    if let Some(PathFailure::Shadowed(network, addr)) = &trace.fault
+        && trace.dependency.host.parse() == Ok(*addr)
+    {
+        let (proxy, network) = (trace.caller.name, &network.name);
+        finding.summary =
+            format!("{proxy} routes {route} to {addr}, which no container on the network {network} has");
+        let advice = format!(
+            "if {addr} is a host outside the swarm, {network} needs another subnet; otherwise write the name of the service"
+        );
+        let remedy =
+            remedy!("paths/correct-route", trace.caller.node(), route, advice, place = place_of(route));
+        finding.confidence(Confidence::Medium).remedy(remedy);
     }
     let changes_route = matches!(
         trace.fault,
