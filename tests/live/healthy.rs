@@ -30,7 +30,9 @@ fn one_manager_and_two_workers_with_services() {
     ] {
         let common =
             ["service", "create", "-q", "-d", "--no-resolve-image", "--network", "app", "--name", name];
-        manager.docker(&[&common[..], &flags, &[swarm_lab::IMAGE, "sleep", "100000"]].concat()).unwrap();
+        manager
+            .docker(&[&common[..], &flags, &[swarm_lab::IMAGE, "httpd", "-f", "-p", "80"]].concat())
+            .unwrap();
     }
     let limit = std::time::Duration::from_secs(60);
     let running = || {

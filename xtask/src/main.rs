@@ -109,7 +109,7 @@ enum Xtask {
         seconds: u64,
     },
     /// Inject faults into real swarms; the doctor must report each first
-    Faults(faults::Faults),
+    Faults(Box<faults::Faults>),
     /// Back up random swarms, lose all their managers, and restore them
     Drills(drills::Drills),
     /// Recover swarms from a lost quorum, while former managers return at random times
