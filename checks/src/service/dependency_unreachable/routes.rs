@@ -16,7 +16,7 @@ pub(super) enum RouteVerdict {
     OfLabels,
     /// The backend may still open its port.
     Starting,
-    /// Visitors of an application that was stopped get errors too, so they do not make it worse.
+    /// Visitors of an application that was stopped get errors too, so they do not make it an error.
     StoppedOnPurpose(Severity),
     AtLeast(Severity),
 }
@@ -124,7 +124,8 @@ fn without_task(trace: &Trace<'_, '_>, service: &Service) -> RouteVerdict {
     // A site of its own can be stopped while the proxy serves others. A part of a site cannot.
     if working.peek().is_some() && working.all(|other| trace.routes().all(|route| route.hosts != other.hosts))
     {
-        return RouteVerdict::StoppedOnPurpose(Severity::Warning);
+        let has_visitors = trace.is_tried();
+        return RouteVerdict::StoppedOnPurpose(if has_visitors { Severity::Warning } else { Severity::Info });
     }
     RouteVerdict::AtLeast(Severity::Warning)
 }
