@@ -48,10 +48,13 @@ pub(crate) async fn deployed(
             verdict.note = Some(format!("The outcome is still open after {} s.", limit.as_secs()));
             return Ok(verdict.with_missing_nodes(&seen.diagnosis));
         }
-        for hop in verdict.hops.iter().filter(|hop| hop.state == State::Unknown && !printed.contains(*hop)) {
-            console.say(MessageKind::Plain, &format!("Waiting for {}: {}", hop.what, hop.detail));
+        let open = verdict.hops.iter().filter(|hop| hop.state == State::Unknown);
+        let lines: Vec<String> =
+            open.map(|hop| format!("Waiting for {}: {}", hop.what, hop.detail)).collect();
+        for line in lines.iter().filter(|line| !printed.contains(*line)) {
+            console.say(MessageKind::Plain, line);
         }
-        printed = verdict.hops;
+        printed = lines;
         tokio::time::sleep(Duration::from_secs(if policy.sites { 3 } else { 1 })).await;
         seen = examination_by(&scope, None, &policy).await?;
     }

@@ -3,6 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::stories::{errors, judged, path, seen};
+use crate::support::{fixtures, scenario};
+use swarm_diagnosis::Examination;
+use swarm_diagnosis::why::{Deployment, State};
 use swarm_facts::TaskState::{self, Complete, Failed, Ready, Running, Shutdown};
 use swarm_facts::service::{RestartCondition, Service, Task, UpdateStatus};
 use swarm_facts::{SignedDuration, Snapshot};
@@ -127,4 +130,15 @@ fn only_a_rollback_by_swarm_is_a_failure() {
     let by_hand = Service { previous_image: Some("work:2".into()), ..automatic.clone() };
     let stages = [automatic, by_hand].map(|service| stage_after_a_minute(&service, &[(Running, 50, 50)]));
     assert!(matches!(stages, [Stage::Failed(_), Stage::Running(_)]));
+}
+
+#[test]
+fn a_proxy_fails_for_its_wrong_route_and_not_for_a_dead_backend_of_another_deployment() {
+    let check = "service/dependency-unreachable";
+    for (name, passes) in [("fires-nginx", false), ("fires-route-without-traffic", true)] {
+        let bundle = scenario(check, &fixtures().join(check).join(name)).bundle;
+        let seen = Examination::of(vec![bundle.into()]).unwrap();
+        let verdict = Deployment::find("web", &seen).unwrap().verdict(&seen);
+        assert_eq!(verdict.state() == State::Holds, passes, "{name}: {verdict:#?}");
+    }
 }

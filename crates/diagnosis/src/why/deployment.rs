@@ -68,7 +68,11 @@ impl Deployment {
                 .any(|other| other.name == *name && !self.began.contains_key(&other.id)),
             _ => false,
         };
-        let is_of_others = !finding.leads_to.is_empty() && finding.leads_to.iter().all(is_foreign);
+        // A missing network or a wrong port may just as well be the proxy's own mistake.
+        let is_at_fault =
+            |backend: &Subject| finding.places().chain(&finding.needs).any(|place| place == backend);
+        let is_of_others = !finding.leads_to.is_empty()
+            && finding.leads_to.iter().all(|backend| is_foreign(backend) && is_at_fault(backend));
         let subject = Subject::from(service);
         finding.severity == Severity::Error
             && (finding.leads_to.contains(&subject) || finding.subject == subject && !is_of_others)
