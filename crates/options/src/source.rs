@@ -57,6 +57,7 @@ pub struct Source {
     /// Only a capture can prove that 7946/udp works. 5s is enough for three nodes.
     #[arg(
         long,
+        hide_short_help = true,
         value_name = "DURATION",
         value_parser = values::duration,
         env = "SWARM_DOCTOR_LISTEN",
