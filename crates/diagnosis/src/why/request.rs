@@ -2,7 +2,7 @@
 
 use super::{AnswerBuilder, Hop, State, state_of};
 use swarm_facts::connection::request::{Backend, Exchange, Reply, Url};
-use swarm_model::paths::{ClientService, Trace};
+use swarm_model::paths::{ClientService, Server, Trace};
 use swarm_model::requests::{self, PublicOutcome, Visit, describe};
 use swarm_model::{CheckContext, Condition, Confidence, Subject};
 
@@ -131,6 +131,24 @@ impl<'a> AnswerBuilder<'a, '_> {
                     None => {}
                 }
             }
+        }
+        self.behind_redirect(proxy, &request.first_backends);
+    }
+
+    /// The page that was asked for was never served, so an error of its application still stands.
+    fn behind_redirect(&mut self, proxy: &ClientService<'a>, backends: &[Backend]) {
+        let [backend] = backends else { return };
+        let Some(server) = Server::behind(&backend.host, proxy, self.ctx) else { return };
+        let application = Subject::workload(server.name);
+        let found = self.relate(|finding| finding.leads_to.is_empty() && finding.cuts_off(&application));
+        if let Some((severity, summary)) = found {
+            self.hop(
+                Condition::Response,
+                server.name,
+                state_of(severity),
+                format!("{} works", server.name),
+                summary,
+            );
         }
     }
 

@@ -196,6 +196,10 @@ impl<'s> Sender<'s> {
         (request.backends, request.routing) = proxy.backends(&inside);
         if last.path != url.path && first.0 == request.service {
             (request.first_backends, _) = proxy.backends(&first.1);
+            // The first redirect may only have led to https.
+            if request.first_backends.is_empty() {
+                (request.first_backends, _) = proxy.backends(&Url { path: url.path, ..inside.clone() });
+            }
         }
         request.is_default_site = proxy.lacks_site(&inside, &answered);
         request.expects_balancer = proxy.expects_balancer();
