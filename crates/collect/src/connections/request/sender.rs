@@ -18,8 +18,12 @@ use tokio::sync::OnceCell;
 
 /// How long the published port may take to answer, with all redirects.
 const FRONT_LIMIT: Duration = Duration::from_secs(10);
-pub(super) const REQUEST_LIMIT: Duration =
-    public::RESOLVE_LIMIT.saturating_add(FRONT_LIMIT).saturating_add(BACKEND_LIMIT);
+/// How long port 80 may take after that, behind a load balancer.
+const SECOND_PORT_LIMIT: Duration = Duration::from_secs(4);
+pub(super) const REQUEST_LIMIT: Duration = public::RESOLVE_LIMIT
+    .saturating_add(FRONT_LIMIT)
+    .saturating_add(SECOND_PORT_LIMIT)
+    .saturating_add(BACKEND_LIMIT);
 
 /// Where a URL comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -159,8 +163,12 @@ impl<'s> Sender<'s> {
             && let Some((plain, entrance)) = self.without_tls(asked, named)
         {
             let inside = Url { port: entrance.target, ..plain.clone() };
-            let mut other = self.follow(plain.clone(), entrance, named, until).await?;
-            if !other.url.tls && other.is_like(outer) {
+            let mut other =
+                self.follow(plain.clone(), entrance, named, Instant::now() + SECOND_PORT_LIMIT).await?;
+            // An answer that neither port gives is the balancer's own, so the port that serves the page counts.
+            let is_better =
+                other.is_like(outer) || !arrival.is_like(outer) && other.answered.exchange.succeeded();
+            if !other.url.tls && is_better {
                 std::mem::swap(&mut arrival, &mut other);
                 (url, first) = (plain, (arrival.entrance.service.clone(), inside));
             }
