@@ -1,0 +1,64 @@
+//! What a run is asked to collect.
+
+use crate::{Endpoint, Program, StackFile, Target};
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+use swarm_facts::FactGroup;
+use swarm_facts::connection::request::Url;
+
+/// What to collect, and from where.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Where the engine is spoken to.
+    pub endpoint: Endpoint,
+    /// The engine was named by an option. The default engine is the one of this host.
+    pub engine_named: bool,
+    /// The directory that stands for `/` when files are read.
+    pub root: PathBuf,
+    /// The path of daemon.json, if given by the user; else the flag of the running dockerd or the default.
+    pub daemon_json: Option<PathBuf>,
+    /// How far back the engine's log is read.
+    pub since: Duration,
+    /// Timeout of one request to the engine.
+    pub request_deadline: Duration,
+    /// Timeout of one probe of another node.
+    pub probe_deadline: Duration,
+    /// Maximum duration of the packet capture.
+    pub listen: Duration,
+    /// Timeout of one kind of artifact, in addition to the packet capture.
+    pub deadline: Duration,
+    /// The swarm to join, for `preflight --join`.
+    pub join: Option<Target>,
+    /// The program that a service runs, by name of the service, if given by the user.
+    pub apps: std::collections::BTreeMap<String, String>,
+    /// The connections that the user asks about.
+    pub connections: Vec<swarm_facts::connection::Connection>,
+    /// The URL to send a request for.
+    pub request: Option<Url>,
+    /// The URLs of the configuration.
+    pub listed_urls: Vec<Url>,
+    /// Request each site that the proxies have a route for.
+    pub sites: bool,
+    /// A node that serves the port of `request`, for a worker that knows of none.
+    pub request_at: Option<IpAddr>,
+    /// Further URLs whose secret parts are taken out of what programs write.
+    pub masked_urls: Vec<Url>,
+    /// Contact only published ports, the swarm, and the hosts in the settings of a service.
+    pub swarm_only: bool,
+    /// The service or stack whose details are collected.
+    pub focus: Option<String>,
+    /// The stack to deploy, for `preflight --stack`.
+    pub stack: Option<StackFile>,
+    /// The programs that are checks.
+    pub programs: Vec<Program>,
+    /// The kinds to collect, with those they depend on; all others become a gap with the reason "not asked".
+    pub needs: Vec<FactGroup>,
+}
+
+impl Options {
+    /// Whether the user asks for any HTTP request.
+    pub(crate) fn has_requests(&self) -> bool {
+        self.request.is_some() || self.sites || !self.listed_urls.is_empty()
+    }
+}
