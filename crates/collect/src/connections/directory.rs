@@ -17,6 +17,19 @@ use swarm_facts::service::Service;
 /// Managers without a leader list no services, and take long to say so.
 const SERVICES_WITHIN: Duration = Duration::from_millis(700);
 
+/// Waits for a slow manager as long as it has a leader. Without the services, no published port or labelled route would be tried.
+async fn services(session: &Session) -> Vec<Service> {
+    let is_hopeless = async {
+        tokio::time::sleep(session.patience(SERVICES_WITHIN)).await;
+        session.fact::<artifact::Info>().await.peek().is_none_or(|info| !info.swarm.error.is_empty())
+    };
+    tokio::select! {
+        biased;
+        services = session.fact::<artifact::Services>() => services.items().to_vec(),
+        true = is_hopeless => Vec::new(),
+    }
+}
+
 /// The networks of this node with their endpoints, and on a manager the services.
 pub(crate) struct Directory {
     networks: Vec<Network>,
@@ -33,11 +46,8 @@ impl Directory {
     }
 
     async fn read(session: &Session) -> Self {
-        let services =
-            tokio::time::timeout(session.patience(SERVICES_WITHIN), session.fact::<artifact::Services>());
         let (networks, services, containers) =
-            tokio::join!(session.fact::<artifact::Networks>(), services, running::all(session));
-        let services = services.map(|services| services.items().to_vec()).unwrap_or_default();
+            tokio::join!(session.fact::<artifact::Networks>(), services(session), running::all(session));
         Self {
             networks: networks.items().to_vec(),
             positions: services.iter().map(|service| service.name.clone()).zip(0..).collect(),
