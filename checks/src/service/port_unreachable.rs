@@ -20,6 +20,7 @@ check! {
     /// without ssh, and without a line in the log of the program. For a refusal, it names what the output or the settings of the
     /// service say about where it listens. A port without any answer may be closed only between the nodes. That is a warning for
     /// ports 80 and 443, which leaves the check incomplete if no node answers, and an info for other ports.
+    /// Where that would take more than 192 connections, each port is tried on only some of its nodes.
     ///
     /// ## How to fix it
     /// Let the program listen on 0.0.0.0 and on the target port. Otherwise run the doctor on that node, which reads its firewall.
@@ -29,7 +30,7 @@ check! {
     ///
     /// Source: Docker docs, "Use Swarm mode routing mesh".
     "service/port-unreachable": Error, "a published port does not accept connections";
-    healthy "the published ports accept connections on the nodes that serve them";
+    healthy "the published ports accept connections on the nodes that were tried";
     needs Connections, Services, Tasks, Nodes, Containers, TaskNetns;
     shows Entrance, Mesh;
     for each Cluster: run

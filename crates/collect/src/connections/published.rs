@@ -2,13 +2,14 @@
 
 use super::Directory;
 use crate::probe::tcp;
-use crate::{Artifact, ArtifactLocation, Session, join_all};
+use crate::{Artifact, ArtifactLocation, Session, join_at_most};
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use swarm_facts::connection::PortProbe;
 use swarm_facts::host::Protocol;
-use swarm_facts::swarm::NodeState;
+use swarm_facts::service::{PublishedPort, Service, Task};
+use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{TaskState, artifact};
 
 const MAX_PROBES: usize = 192;
@@ -27,38 +28,46 @@ pub(crate) async fn port_probes(session: &Session) -> Vec<Artifact> {
     );
     // A kernel without IPVS has no routing mesh to try.
     let has_mesh = sandboxes.items().iter().any(|sandbox| sandbox.backends.is_some());
-    let running =
-        tasks.items().iter().filter(|task| task.state == TaskState::Running && task.desired == task.state);
-    let placed: BTreeSet<_> = running.filter_map(|task| Some((&task.service, task.node.as_ref()?))).collect();
 
     let mut targets = Vec::new();
     for service in services.iter().filter(|service| service.replicas != Some(0)) {
-        for port in
-            service.ports.iter().filter(|port| port.protocol == Some(Protocol::Tcp) && port.published != 0)
-        {
-            let ready = nodes.items().iter().filter(|node| node.state == NodeState::Ready);
-            let serving =
-                ready.filter(
-                    |node| if port.ingress { has_mesh } else { placed.contains(&(&service.id, &node.id)) },
-                );
-            for (rank, node) in serving.enumerate() {
-                let of_manager = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
-                if let Some(addr) =
-                    of_manager.or(node.addr).filter(|addr| !addr.is_unspecified() && !addr.is_loopback())
-                {
-                    targets.push((rank, service, node, SocketAddr::new(addr, port.published)));
-                }
+        let ports =
+            service.ports.iter().filter(|port| port.protocol == Some(Protocol::Tcp) && port.published != 0);
+        for port in ports.filter(|port| has_mesh || !port.ingress) {
+            for (rank, (node, addr)) in serving_nodes(service, port, nodes.items(), tasks.items()).enumerate()
+            {
+                targets.push((rank, service, node, SocketAddr::new(addr, port.published)));
             }
         }
     }
-    // In a large swarm, each port is tried somewhere before any is tried everywhere.
+    // In a large swarm, each port is tried on at least one node.
     targets.sort_by_key(|(rank, ..)| *rank);
-    targets.truncate(MAX_PROBES);
+    targets.truncate(MAX_PROBES.max(targets.partition_point(|(rank, ..)| *rank == 0)));
     let probes = targets.into_iter().map(async |(_, service, node, addr)| PortProbe {
         service: service.name.clone(),
         node: node.name.clone(),
         addr,
         outcome: tcp::connect_despite_loss(addr, CONNECT_TIMEOUT).await,
     });
-    vec![place.collected_as_json(&join_all(probes).await)]
+    vec![place.collected_as_json(&join_at_most(MAX_PROBES, probes).await)]
+}
+
+/// The nodes at which clients should reach a published port, with their addresses.
+pub(super) fn serving_nodes<'a>(
+    service: &Service,
+    port: &PublishedPort,
+    nodes: &'a [Node],
+    tasks: &[Task],
+) -> impl Iterator<Item = (&'a Node, IpAddr)> {
+    let running = tasks.iter().filter(|task| {
+        task.service == service.id && task.state == TaskState::Running && task.desired == task.state
+    });
+    let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).collect();
+    let serves =
+        move |node: &&Node| node.state == NodeState::Ready && (port.ingress || with_task.contains(&node.id));
+    nodes.iter().filter(serves).filter_map(|node| {
+        let of_manager = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
+        let addr = of_manager.or(node.addr).filter(|addr| !addr.is_unspecified() && !addr.is_loopback())?;
+        Some((node, addr))
+    })
 }

@@ -1,13 +1,12 @@
 //! Chooses the node and the container at which a request enters the swarm.
 
 use crate::connections::listed::Listed;
-use std::collections::BTreeSet;
+use crate::connections::published::serving_nodes;
 use std::net::IpAddr;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Peer;
 use swarm_facts::service::PublishedPort;
-use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{GapReason, NodeName, Snapshot, TaskState};
+use swarm_facts::{GapReason, NodeName, Snapshot};
 
 /// In a larger swarm, a worker sends the request only if it runs the service. Otherwise `--all-nodes` would flood the site.
 const MAX_SENDING_PEERS: usize = 4;
@@ -47,11 +46,11 @@ impl<'a> Entrance<'a> {
         if self.other_node.is_some() {
             let service =
                 snapshot.services.items().iter().find(|service| Some(&service.name) == self.service.as_ref());
-            let node = snapshot.nodes.items().iter().find(|node| node.addr == Some(self.addr));
-            let Some((service, node)) = service.zip(node) else { return serving == Some(self.addr) };
-            let mut tasks = snapshot.tasks.items().iter().filter(|task| task.state == TaskState::Running);
-            return service.ports.iter().any(|own| own.published == port && own.ingress)
-                || tasks.any(|task| task.service == service.id && task.node.as_ref() == Some(&node.id));
+            let Some(service) = service else { return serving == Some(self.addr) };
+            let published = service.ports.iter().filter(|own| own.published == port);
+            let mut nodes = published
+                .flat_map(|own| serving_nodes(service, own, snapshot.nodes.items(), snapshot.tasks.items()));
+            return nodes.any(|(node, addr)| addr == self.addr || node.addr == Some(self.addr));
         }
         // A web server in front of the swarm may trust requests from the loopback address.
         let is_web_server = [80, 443].contains(&port)
@@ -113,23 +112,12 @@ impl<'a> Entrance<'a> {
             }
         }
         // Only a request to another node passes a firewall and the address translation, as that of a client does.
-        if let Some((service, port)) = listed {
-            let running = snapshot
-                .tasks
-                .items()
-                .iter()
-                .filter(|task| task.service == service.id && task.state == TaskState::Running);
-            let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).collect();
-            let serves = |node: &&Node| {
-                node.id != own.node_id
-                    && node.state == NodeState::Ready
-                    && (port.ingress || with_task.contains(&node.id))
-            };
-            for node in snapshot.nodes.items().iter().filter(serves) {
-                if let Some(addr) = node.addr.filter(|addr| !addr.is_unspecified() && !addr.is_loopback()) {
-                    return at(addr, Some(node.name.clone()));
-                }
-            }
+        if let Some((service, port)) = listed
+            && let Some((node, addr)) =
+                serving_nodes(service, port, snapshot.nodes.items(), snapshot.tasks.items())
+                    .find(|(node, _)| node.id != own.node_id)
+        {
+            return at(addr, Some(node.name.clone()));
         }
         if let Some(peer) = peers.iter().find(|peer| Some(peer.addr) == *serving && of_task.is_none()) {
             return at(peer.addr, Some(NodeName(peer.label())));
