@@ -199,3 +199,24 @@ fn a_preflight_passes_a_good_file_while_a_running_service_fails() {
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && report.contains("this deployment, todo_api crashes"), "{report}");
 }
+
+#[test]
+fn an_idle_application_needs_its_database() {
+    let stopped = |names: &[&str]| {
+        judged("database-rights-revoked", |snapshot| {
+            for client in seen(&mut snapshot.hosts[0].clients) {
+                (client.repeated, client.errors, client.requests) = Default::default();
+                client.dependencies.iter_mut().for_each(|dependency| dependency.probe = None);
+            }
+            for service in seen(&mut snapshot.services)
+                .iter_mut()
+                .filter(|service| names.contains(&service.name.as_str()))
+            {
+                service.replicas = Some(0);
+                seen(&mut snapshot.tasks).retain(|task| task.service != service.id);
+            }
+        })
+    };
+    assert_one_cause(&stopped(&["shop_db"]), "shop_api.*docker service scale shop_db=1");
+    assert_eq!(errors(&stopped(&["shop_db", "shop_api", "shop_front"])), [""; 0]);
+}

@@ -56,6 +56,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         finding
             .with(Evidence::value(services, networks(service)))
             .with(Evidence::value(services, networks(other)));
+        // A server without any network is at fault itself.
+        if other.networks.is_empty() {
+            finding.also_affects(other);
+        }
         let (add, to) = match (other.networks.first(), service.networks.first()) {
             (Some(network), _) => (network_name(network, ctx), service),
             (None, Some(network)) => (network_name(network, ctx), other),

@@ -23,7 +23,8 @@ check! {
     /// files, mounted files, the last lines of output, and sockets that wait for an answer. It resolves and probes each from inside the
     /// container, and names the first hop that fails. For tasks on other nodes a manager reads their output and their configs.
     /// It is an error where the program is seen to fail there, where a route of a proxy leads there, or where you ask about it.
-    /// It is also one where a variable misses a database that it named before the last update, or that nothing else in its stack names.
+    /// It is also one where a running application cannot reach its only database, and where a variable misses a database that it named
+    /// before the last update, or that nothing else in its stack names.
     /// It is a warning for any other setting alone, for one or two lines about a host that
     /// no setting names, or for a host outside the swarm.
     /// At an address of the container's own node it looks at the sockets and the firewall of that node.
@@ -105,7 +106,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 None
             }
             (RouteVerdict::Starting | RouteVerdict::NoRoute, usual) => {
-                usual.max(database::severity(trace, &callers))
+                usual.max(database::severity(trace, &callers, ctx))
             }
         };
         let Some(severity) = severity else { continue };

@@ -1,25 +1,74 @@
-//! A variable that misses the application's own database. An idle application logs no failure, so a second fact has to show
-//! that the variable is in use.
+//! A variable that stands for the application's own database. An idle application logs no failure, so a second fact has to
+//! show that the variable is in use. That takes more for Redis: frameworks come with a setting for it, which many never use.
 
-use swarm_facts::connection::{Dependency, Origin};
+use super::{START_GRACE, START_GRACE_AFTER_FAILURE};
+use swarm_facts::connection::{DATABASE_PORTS, Dependency, Origin, REDIS_PORT};
 use swarm_facts::service::Service;
+use swarm_model::CheckContext;
 use swarm_model::Severity;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{ClientService, PathFailure, Trace, usual_port};
+use swarm_model::paths::{ClientService, PathFailure, Server, Trace, usual_port};
 
-/// Frameworks come with a setting for Redis, which many applications never use.
-const REDIS_PORT: u16 = 6379;
+pub(super) fn severity(
+    trace: &Trace<'_, '_>,
+    callers: &[ClientService<'_>],
+    ctx: &CheckContext<'_>,
+) -> Option<Severity> {
+    if trace.caller.exits || !matches!(trace.dependency.origin, Origin::Variable { .. }) {
+        return None;
+    }
+    if_misdirected(trace, callers).or_else(|| if_cut_off(trace, ctx))
+}
+
+/// The severity if the variable is right and the database cannot be reached, whichever hop fails.
+fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity> {
+    let (client, server) = (trace.caller.service?, trace.server.as_ref()?);
+    // `dns/no-common-network` reports a database on another network.
+    let database = server.service.filter(|_| server.network.is_some())?;
+    let port = trace.dependency.port.or(usual_port(&database.image))?;
+    let is_database = DATABASE_PORTS.contains(&port);
+    let is_peer = usual_port(&client.image) == Some(port)
+        || client.image == database.image && is_stateful(&client.image);
+    let is_running = !Server::of(client, &[], ctx).instances.is_empty();
+    if !is_database && port != REDIS_PORT
+        || is_peer
+        || client.id == database.id
+        || !is_running
+        || !has_settled(trace, server, database)
+    {
+        return None;
+    }
+    let has_spare = trace
+        .caller
+        .dependencies
+        .iter()
+        .any(|other| other.port == Some(port) && Trace::of(trace.caller, other, ctx).has_connected());
+    let is_seen = database.replicas == Some(0) || trace.dependency.probe.is_some();
+    Some(if is_database && is_seen && !has_spare { Severity::Error } else { Severity::Warning })
+}
+
+/// Whether waiting will not help. Other checks say why a database that should run has no task.
+fn has_settled(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Service) -> bool {
+    let grace = if matches!(trace.fault, Some(PathFailure::Refused(..))) {
+        START_GRACE
+    } else {
+        START_GRACE_AFTER_FAILURE
+    };
+    let youngest = server.instances.iter().map(|task| task.age).min().flatten();
+    let is_updating = database.update.as_ref().is_some_and(|update| update.state == "updating");
+    database.replicas == Some(0) || youngest >= Some(grace.as_secs()) && !is_updating
+}
 
 /// The severity if the last update turned the variable away from the database, or if nothing uses the database of the stack.
-pub(super) fn severity(trace: &Trace<'_, '_>, callers: &[ClientService<'_>]) -> Option<Severity> {
+fn if_misdirected(trace: &Trace<'_, '_>, callers: &[ClientService<'_>]) -> Option<Severity> {
     let Origin::Variable { variable, port_variable } = &trace.dependency.origin else { return None };
     let (client, (database, port)) = (trace.caller.service?, meant(trace)?);
     let leads_there = |known: &Dependency| {
         database.is_called(known.host.trim_start_matches("tasks."))
             && known.port.is_none_or(|own| own == port)
     };
-    if trace.caller.exits || trace.caller.dependencies.iter().any(leads_there) {
+    if trace.caller.dependencies.iter().any(leads_there) {
         return None;
     }
     let mut before = Service { env: client.env.clone(), ..Service::default() };

@@ -2,6 +2,7 @@
 
 use super::{Hypothesis, answering};
 use swarm_catalogue::{ErrorSource, Kind};
+use swarm_facts::connection::DATABASE_PORTS;
 use swarm_facts::service::{Changed, Mount, Service};
 use swarm_facts::volume::Volume;
 use swarm_facts::{NodeName, SignedDuration};
@@ -12,8 +13,6 @@ use swarm_model::{CheckContext, Effect, Remedy, Target};
 
 /// How many words in a row two lines have to share to be the same message.
 const SHARED_WORDS: usize = 4;
-/// The ports of PostgreSQL, MySQL and MongoDB, whose answers the catalogue knows.
-const DATABASE_PORTS: [u16; 3] = [5432, 3306, 27017];
 /// The volumes of one deployment are created within this time.
 const SAME_DEPLOYMENT: SignedDuration = SignedDuration::from_secs(5);
 /// How long a volume counts as new.

@@ -74,8 +74,11 @@ impl Deployment {
         let is_of_others = !finding.leads_to.is_empty()
             && finding.leads_to.iter().all(|backend| is_foreign(backend) && is_at_fault(backend));
         let subject = Subject::from(service);
+        let cannot_be_found = finding.role.explains.contains(&Name) && is_at_fault(&subject);
         finding.severity == Severity::Error
-            && (finding.leads_to.contains(&subject) || finding.subject == subject && !is_of_others)
+            && (cannot_be_found
+                || finding.leads_to.contains(&subject)
+                || finding.subject == subject && !is_of_others)
             && finding.broken().any(|condition| {
                 matches!(
                     condition,

@@ -42,6 +42,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 
+/// The ports of PostgreSQL, MySQL and MongoDB.
+pub const DATABASE_PORTS: [u16; 3] = [5432, 3306, 27017];
+/// The port of Redis and Valkey.
+pub const REDIS_PORT: u16 = 6379;
+
 /// The address of the engine's DNS server, whose sockets are in each container.
 const EMBEDDED_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 
@@ -196,9 +201,8 @@ impl Dependency {
 
     /// Whether a variable names the usual port of a database or cache, at a host that looks like one in the swarm.
     pub fn is_inner_database(&self) -> bool {
-        const DATABASE_PORTS: [u16; 4] = [3306, 5432, 6379, 27017];
         matches!(self.origin, Origin::Variable { .. })
-            && self.port.is_some_and(|port| DATABASE_PORTS.contains(&port))
+            && self.port.is_some_and(|port| port == REDIS_PORT || DATABASE_PORTS.contains(&port))
             && (self.is_loopback() || !self.host.contains(['.', ':']))
     }
 
