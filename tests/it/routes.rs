@@ -151,3 +151,17 @@ fn a_middleware_is_missing_only_if_all_files_were_read() {
         assert_eq!(table.routes[0].lacks_middleware, is_missing, "{other}");
     }
 }
+
+#[test]
+fn a_server_lacks_ssl_only_if_it_has_a_certificate_that_it_does_not_use() {
+    for (directives, line) in [
+        ("listen 443; ssl_certificate a.crt;", Some(2)),
+        ("listen 443 ssl; ssl_certificate a.crt;", None),
+        ("listen 443; ssl on; ssl_certificate a.crt;", None),
+        ("listen 443;", None),
+    ] {
+        let text = format!("server {{\n{directives}\nlocation / {{ proxy_pass http://web; }} }}");
+        let table = RouteTable::from_files(Proxy::Nginx, &[("/a.conf".into(), text)]).unwrap();
+        assert_eq!(table.routes[0].plain_listen_line, line, "{directives}");
+    }
+}

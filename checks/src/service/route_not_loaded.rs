@@ -1,12 +1,13 @@
+mod without_tls;
+
 use super::serving::without_time;
 use std::collections::BTreeSet;
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::{GapReason, SignedDuration};
 use swarm_model::paths::{ClientService, Platform, Server, callers, place_of, workload_of};
-use swarm_model::service_change::update_command;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Finding, Findings, Remedy, Severity, Subject, Target, shell_quote,
+    CheckContext, CheckResult, Confidence, Finding, Findings, Remedy, Severity, Subject, Target,
 };
 
 check! {
@@ -15,7 +16,7 @@ check! {
     /// ## Why it matters
     /// A proxy drops a route that it cannot use, keeps running, and answers 404. The check compares what is declared with what
     /// Traefik's API lists, if `api.insecure` is on, and with the configuration that Caddy has saved. Without the API it reads Traefik's
-    /// log. It also finds a router at port 443 without TLS, and a file that nginx has not read since it changed, which is a warning.
+    /// log. It also finds a route at port 443 without TLS, and a file that nginx has not read since it changed, which is a warning.
     /// A route file that is malformed or too large leaves the check incomplete.
     ///
     /// ## How to fix it
@@ -76,11 +77,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         for route in others.into_iter().filter(|route| reported.insert(workload_of(route, proxy, ctx))) {
             report_rejected(route, proxy, ctx, out);
         }
-        for route in table.routes.iter().filter(|route| lacks_tls(route, table, proxy)) {
-            if is_due(route, proxy, ctx).is_some() {
-                report_without_tls(route, proxy, ctx, out);
-            }
-        }
+        without_tls::report_all(table, proxy, ctx, out);
     }
     // Only its tasks show whether the route of a service is missed.
     match ctx.snapshot.tasks.get() {
@@ -174,53 +171,6 @@ fn report_rejected<'a>(
         remedy!("paths/correct-route", proxy.node(), route, advice = "correct what the error names", place);
     let summary = format!("{name} rejects the route {route}: {}", without_time(reason));
     report(route, summary, remedy, proxy, ctx, out).with(proxy.evidence(format!("{name}: {reason}")));
-}
-
-/// Whether a router of Traefik is only at the port of https, and takes only plain HTTP there.
-fn lacks_tls(route: &Route, table: &RouteTable, proxy: &ClientService<'_>) -> bool {
-    let [port] = route.ports[..] else { return false };
-    table.proxy == Proxy::Traefik
-        && !route.tls
-        && route.is_loaded != Some(false)
-        && proxy.published().contains(&(443, port))
-        && !table
-            .routes
-            .iter()
-            .any(|other| other.tls && (&other.hosts, &other.path) == (&route.hosts, &route.path))
-}
-
-fn report_without_tls<'a>(
-    route: &'a Route,
-    proxy: &ClientService<'a>,
-    ctx: &CheckContext<'a>,
-    out: &mut Findings<'_>,
-) {
-    let router = route.name.split('@').next().unwrap_or_default();
-    let summary =
-        format!("{} answers 404 for https://{route} because the router {router} has no tls key", proxy.name);
-    let label = |option: &str| format!("traefik.http.routers.{router}.{option}");
-    let service = route
-        .owner
-        .as_ref()
-        .and_then(|name| ctx.service_meant(name))
-        .filter(|service| service.labels.contains_key(&label("rule")));
-    let (site, command) =
-        match (service, route.file.as_ref().and_then(|file| Some((file.line, file.source.as_ref()?)))) {
-            (Some(service), _) => (
-                Target::AnyManager,
-                Some(update_command(
-                    format!("--label-add {}", shell_quote(&label("tls=true"))),
-                    &service.name,
-                )),
-            ),
-            (None, Some((line @ 1.., source))) if proxy.routing().is_some_and(RouteTable::watches_folder) => {
-                let script = format!("{line}s/^\\( *\\)rule:/\\1tls: {{}}\\n&/");
-                (proxy.node(), Some(format!("sed -i {} {}", shell_quote(&script), shell_quote(source))))
-            }
-            _ => (proxy.node(), None),
-        };
-    let remedy = remedy!("paths/add-router-tls", site, route, place = place_of(route)).running(command);
-    report(route, summary, remedy, proxy, ctx, out);
 }
 
 fn report<'a, 'f>(

@@ -5,10 +5,12 @@ use crate::service::lost_packet::{self, diverted};
 use crate::service::serving::{self, Hypothesis, Symptom};
 use swarm_facts::Host;
 use swarm_facts::connection::request::Reply;
+use swarm_facts::host::Protocol;
 use swarm_facts::loss::{Namespace, Obstacle};
 use swarm_model::Condition::{Entrance, Mesh, Request};
 use swarm_model::requests::describe;
-use swarm_model::{Condition, Findings, Flow, Severity, Target};
+use swarm_model::service_change::update_command;
+use swarm_model::{Condition, Findings, Flow, Severity, Target, port_option};
 
 /// Reports a request that did not get as far as an HTTP server.
 pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
@@ -129,5 +131,14 @@ pub(super) fn without_workload(case: &Case<'_, '_>) -> Hypothesis {
         Some((published, _)) => format!("; {} publishes its port {port} as {published}", proxy.name),
         None => format!("; {} has the route", proxy.name),
     };
+    if let Some(service) = proxy.service
+        && let Some(old) =
+            service.ports.iter().find(|own| own.target == port && own.protocol == Some(Protocol::Tcp))
+    {
+        let command =
+            update_command(format!("--publish-add {}", port_option::added_at(old, port)), proxy.name);
+        lead.remedy = remedy!("paths/publish-port-again", Target::AnyManager, port, name = proxy.name)
+            .running([command]);
+    }
     lead.with_update(proxy.service, false, case.ctx)
 }

@@ -10,7 +10,7 @@ use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::service::ConfigFile;
 
 /// The steps that write `new` in place of the address, and start the container with it.
-pub(super) fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &CheckContext<'_>) -> Vec<Step> {
+pub fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &CheckContext<'_>) -> Vec<Step> {
     let FileLine { path, source, line, written } = at;
     let script = format!("{line}s|\\b{}\\b|{new}|", written.replace('.', "\\."));
     if let Some(source) = source {

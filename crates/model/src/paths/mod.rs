@@ -14,6 +14,7 @@ mod target;
 mod trace;
 
 pub use client::{ClientService, caller_meant, callers, stopped_container};
+pub use edit::edit;
 pub use finding::{report, summary};
 pub use remedy::{is_internal, readdress};
 pub use route::{Platform, place_of, workload_of};

@@ -51,6 +51,8 @@ pub struct Route {
     pub ports: Vec<u16>,
     /// Whether it is served over TLS.
     pub tls: bool,
+    /// The line of its file in which a server of nginx that has a certificate listens on port 443 without `ssl`.
+    pub plain_listen_line: Option<u32>,
     /// Where requests go; empty where the proxy answers by itself.
     pub backends: Vec<Upstream>,
     /// The line that declares it, if a file does.

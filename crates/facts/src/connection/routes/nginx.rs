@@ -75,6 +75,14 @@ fn route_around(at: usize, configuration: &Configuration<'_>) -> Option<Route> {
                     route.tls |= words.contains(&"ssl");
                 }
                 route.ports.dedup();
+                route.tls |= arguments("ssl").any(|words| words == ["on"]);
+                if !route.tls && arguments("ssl_certificate").next().is_some() {
+                    let mut listens =
+                        configuration.inside(block, "listen").map(|(at, _)| &configuration.0[at]);
+                    let plain = listens
+                        .find(|listen| listen.file == directive.file && listen.words.get(1) == Some(&"443"));
+                    route.plain_listen_line = plain.map(|listen| *listen.lines.start());
+                }
             }
             _ => continue,
         }
