@@ -41,6 +41,12 @@ pub fn unrouted<'a>(
     }
 }
 
+/// How far a host is from that of the URL. A `www.` too many or too few counts as one letter.
+fn typos(host: &str, url: &Url) -> usize {
+    let is_same_site = host.trim_start_matches("www.") == url.host.trim_start_matches("www.");
+    levenshtein(host, &url.host).min(if is_same_site { 1 } else { usize::MAX })
+}
+
 /// The lead for a service that is meant to answer, and was stopped.
 pub fn scaled_down(service: &Service) -> Hypothesis {
     let remedy = remedy!("service/scale-up", Target::AnyManager, service = service.name);
@@ -95,9 +101,9 @@ fn in_table<'a>(
             return Some((name, Hypothesis::reason(clause, remedy!("paths/start-container", host, name))));
         }
         let mut clause = format!(" because it has no route for {}", url.host);
-        let hosts = routes.iter().flat_map(|route| {
-            route.hosts.iter().map(move |host| (levenshtein(host, &url.host), host, route))
-        });
+        let hosts = routes
+            .iter()
+            .flat_map(|route| route.hosts.iter().map(move |host| (typos(host, url), host, route)));
         return match hosts.min_by_key(|(distance, ..)| *distance) {
             Some((..=TYPOS, host, route)) => {
                 clause += &format!("; the closest is {host} in {}", place_of(route));
@@ -171,7 +177,7 @@ fn of_nginx(name: &str, url: &Url, Routing { routed, file, line }: &Routing) -> 
 fn meant<'a>(url: &Url, services: &'a [Service]) -> Option<&'a Service> {
     let distance = |service: &Service| {
         let quoted = service.labels.values().flat_map(|value| value.split(['`', '\'', '"']).skip(1));
-        quoted.map(|host| levenshtein(host, &url.host)).min().unwrap_or(usize::MAX)
+        quoted.map(|host| typos(host, url)).min().unwrap_or(usize::MAX)
     };
     let lacks_rule = |service: &&Service| {
         service.labels.keys().any(|label| label.starts_with("traefik.http.routers."))
@@ -228,9 +234,11 @@ fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Opti
         return lacks("traefik.enable", "true");
     }
     let routers = Router::all(std::slice::from_ref(service));
-    let Some(router) =
-        routers.max_by_key(|router| (router.matches(url) == Some(true), router.has_tls() == url.tls))
-    else {
+    let Some(router) = routers.max_by_key(|router| {
+        // The router that redirects to https matches more, and must not get TLS.
+        let is_for_https = url.tls && router.has_tls() && router.rule.contains(&url.host);
+        (is_for_https, router.matches(url) == Some(true), router.has_tls() == url.tls)
+    }) else {
         let router = service
             .labels
             .keys()

@@ -132,11 +132,12 @@ impl<'a> AnswerBuilder<'a, '_> {
                 }
             }
         }
-        self.behind_redirect(proxy, &request.first_backends);
+        let is_refused = request.first_backends.is_empty() && !request.front.succeeded();
+        self.behind_login(proxy, if is_refused { &request.backends } else { &request.first_backends });
     }
 
     /// The page that was asked for was never served, so an error of its application still stands.
-    fn behind_redirect(&mut self, proxy: &ClientService<'a>, backends: &[Backend]) {
+    fn behind_login(&mut self, proxy: &ClientService<'a>, backends: &[Backend]) {
         let [backend] = backends else { return };
         let Some(server) = Server::behind(&backend.host, proxy, self.ctx) else { return };
         let application = Subject::workload(server.name);
