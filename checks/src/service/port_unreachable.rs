@@ -1,15 +1,16 @@
+use super::lost_packet::diverted;
 use super::serving::name_port_setting;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::connection::PortProbe;
 use swarm_facts::link::Outcome;
 use swarm_facts::service::{PublishedPort, Service};
-use swarm_facts::{NodeName, SignedDuration, Sourced};
+use swarm_facts::{Host, NodeName, SignedDuration, Sourced};
 use swarm_model::paths::listening::{ListenerMismatch, deaf, listen_everywhere};
-use swarm_model::paths::{Instance, Server, unseen_reason};
+use swarm_model::paths::{ClientService, Instance, Server, unseen_reason};
 use swarm_model::phrase::join_names;
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Flow, Role, ServiceChange,
-    Severity, Step, Target,
+    Severity, Step, Subject, Target,
 };
 
 check! {
@@ -31,7 +32,7 @@ check! {
     /// Source: Docker docs, "Use Swarm mode routing mesh".
     "service/port-unreachable": Error, "a published port does not accept connections";
     healthy "the published ports accept connections on the nodes that were tried";
-    needs Connections, Services, Tasks, Nodes, Containers, TaskNetns;
+    needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Firewall, Interfaces;
     shows Entrance, Mesh;
     for each Cluster: run
 }
@@ -46,6 +47,7 @@ type Probes = Sourced<Vec<PortProbe>>;
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let Some(manager) = ctx.snapshot.hosts.first() else { return Ok(()) };
+    report_plain_proxy(manager, ctx, out);
     if services.iter().all(|service| service.ports.is_empty()) {
         return Ok(());
     }
@@ -67,6 +69,38 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
     }
     Ok(())
+}
+
+/// Reports a proxy in a plain container that listens, and that its own node does not reach at the published port.
+fn report_plain_proxy(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Option<()> {
+    let all = host.port_probes.get().ok()?;
+    let should_accept = |probe: &PortProbe| {
+        let (client, _) =
+            ClientService::called(&probe.service, ctx).filter(ClientService::is_plain)?.container?;
+        let inside = *client.published.get(&probe.addr.port())?;
+        Some(
+            ctx.age_of(client.started) >= PUBLISH_GRACE
+                && deaf(&client.listeners, &[probe.addr.ip()], inside).is_none(),
+        )
+    };
+    let mut failed =
+        all.iter().filter(|probe| probe.outcome != Outcome::Open && !probe.outcome.is_untested());
+    let PortProbe { service: name, addr, outcome, .. } =
+        failed.find(|probe| should_accept(probe) == Some(true))?;
+    let (port, subject) = (addr.port(), Subject::workload(name));
+    let summary = format!("port {port} of the container {name} accepts no connection on {}", host.name);
+    // Without a rule that explains it, the port may be closed only to this node.
+    let Some(rule) = diverted(host, *addr) else {
+        out.inconclusive(
+            subject,
+            all.undecidable(format!("{summary}, so it is unknown whether clients reach it")),
+        );
+        return None;
+    };
+    let finding = out.report(subject, summary, Evidence::value(all, format!("{addr}: {outcome}")));
+    finding.role = Role::showing(&[Condition::Entrance]);
+    rule.complete(finding.on_nodes([host.name.clone()]).about(Flow::tcp(port)));
+    Some(())
 }
 
 fn judge<'a>(

@@ -44,8 +44,10 @@ fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity>
         .dependencies
         .iter()
         .any(|other| other.port == Some(port) && Trace::of(trace.caller, other, ctx).has_connected());
-    let is_seen = database.replicas == Some(0) || trace.dependency.probe.is_some();
-    Some(if is_database && is_seen && !has_spare { Severity::Error } else { Severity::Warning })
+    // A cache may have been stopped because nothing uses it.
+    let is_certain =
+        if database.replicas == Some(0) { is_database } else { trace.dependency.probe.is_some() };
+    Some(if is_certain && !has_spare { Severity::Error } else { Severity::Warning })
 }
 
 /// Whether waiting will not help. Other checks say why a database that should run has no task.

@@ -60,6 +60,11 @@ impl Listed {
         self.tcp_ports(|port| !port.addr.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()))
     }
 
+    /// Those of them that are bound to every IPv4 address of the host.
+    pub(super) fn ports_at_all_addresses(&self) -> BTreeMap<u16, u16> {
+        self.tcp_ports(|port| port.addr == "0.0.0.0")
+    }
+
     fn tcp_ports(&self, is_wanted: fn(&Port) -> bool) -> BTreeMap<u16, u16> {
         let ports = self.ports.iter().flatten().filter(|port| port.r#type == "tcp" && is_wanted(port));
         ports.filter_map(|port| Some((port.public_port?, port.private_port))).collect()

@@ -1,4 +1,4 @@
-//! Half-open connections from a manager to the published ports of all nodes.
+//! Half-open connections from a manager to the published ports of all nodes, and to those of its own plain proxies.
 
 use super::Directory;
 use crate::probe::tcp;
@@ -6,7 +6,7 @@ use crate::{Artifact, ArtifactLocation, Session, join_at_most};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use swarm_facts::connection::PortProbe;
+use swarm_facts::connection::{PortProbe, Proxy};
 use swarm_facts::host::Protocol;
 use swarm_facts::service::{PublishedPort, Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
@@ -17,8 +17,19 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(crate) async fn port_probes(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::PortProbes>("a connection to each published port");
-    let services = Directory::of(session).await.services();
-    if session.elsewhere().is_some() || services.iter().all(|service| service.ports.is_empty()) {
+    let directory = Directory::of(session).await;
+    let services = directory.services();
+    let proxies = directory
+        .containers()
+        .iter()
+        .filter(|container| container.service().is_none() && Proxy::in_image(&container.image).is_some());
+    let of_proxies: Vec<_> = proxies
+        .flat_map(|proxy| proxy.ports_at_all_addresses().into_keys().map(|port| (proxy.name(), port)))
+        .collect();
+    if session.elsewhere().is_some()
+        || services.is_empty()
+        || of_proxies.is_empty() && services.iter().all(|service| service.ports.is_empty())
+    {
         return Vec::new();
     }
     let (nodes, tasks, sandboxes) = tokio::join!(
@@ -30,13 +41,20 @@ pub(crate) async fn port_probes(session: &Session) -> Vec<Artifact> {
     let has_mesh = sandboxes.items().iter().any(|sandbox| sandbox.backends.is_some());
 
     let mut targets = Vec::new();
+    if let Some(info) = session.fact::<artifact::Info>().await.peek()
+        && let Some(addr) = info.swarm.node_addr.filter(IpAddr::is_ipv4)
+        && let Some(here) = nodes.items().iter().find(|node| node.id == info.swarm.node_id)
+    {
+        targets
+            .extend(of_proxies.into_iter().map(|(name, port)| (0, name, here, SocketAddr::new(addr, port))));
+    }
     for service in services.iter().filter(|service| service.replicas != Some(0)) {
         let ports =
             service.ports.iter().filter(|port| port.protocol == Some(Protocol::Tcp) && port.published != 0);
         for port in ports.filter(|port| has_mesh || !port.ingress) {
             for (rank, (node, addr)) in serving_nodes(service, port, nodes.items(), tasks.items()).enumerate()
             {
-                targets.push((rank, service, node, SocketAddr::new(addr, port.published)));
+                targets.push((rank, service.name.as_str(), node, SocketAddr::new(addr, port.published)));
             }
         }
     }
@@ -44,7 +62,7 @@ pub(crate) async fn port_probes(session: &Session) -> Vec<Artifact> {
     targets.sort_by_key(|(rank, ..)| *rank);
     targets.truncate(MAX_PROBES.max(targets.partition_point(|(rank, ..)| *rank == 0)));
     let probes = targets.into_iter().map(async |(_, service, node, addr)| PortProbe {
-        service: service.name.clone(),
+        service: service.to_owned(),
         node: node.name.clone(),
         addr,
         outcome: tcp::connect_despite_loss(addr, CONNECT_TIMEOUT).await,

@@ -345,7 +345,15 @@ impl<'a, 't> Trace<'a, 't> {
             .filter(|it| it.error == Error::Unresolved && self.address().is_none());
         let logged = logged
             .filter(|_| self.caller.service.is_some() && (self.lasts(ctx) || self.similar(ctx).is_some()));
-        let unresolved = self.probe().map(|_| self.resolved().is_none()).or(logged.map(|_| true));
+        // A manager cannot resolve names for a task on another node, but it knows those of all services.
+        let is_mistyped = self.caller.container.is_none()
+            && self.dependency.is_inner_database()
+            && self.caller.service.is_some_and(|client| client.hosts.is_empty())
+            && self.similar(ctx).is_some();
+        let unresolved = self
+            .probe()
+            .map(|_| self.resolved().is_none())
+            .or((logged.is_some() || is_mistyped).then_some(true));
         match (unresolved, self.address()) {
             (Some(true), _) if host.ends_with(".docker.internal") => Some(PathFailure::DesktopName),
             (Some(true), _) if host.trim_start_matches("tasks.").contains('.') => {
