@@ -9,7 +9,6 @@ use swarm_facts::host::Protocol;
 use swarm_facts::loss::{Namespace, Obstacle};
 use swarm_model::Condition::{Entrance, Mesh, Request};
 use swarm_model::requests::describe;
-use swarm_model::service_change::update_command;
 use swarm_model::{Condition, Findings, Flow, Severity, Target, port_option};
 
 /// Reports a request that did not get as far as an HTTP server.
@@ -135,10 +134,11 @@ pub(super) fn without_workload(case: &Case<'_, '_>) -> Hypothesis {
         && let Some(old) =
             service.ports.iter().find(|own| own.target == port && own.protocol == Some(Protocol::Tcp))
     {
-        let command =
-            update_command(format!("--publish-add {}", port_option::added_at(old, port)), proxy.name);
+        // In host mode the engine binds only one published port for each target, so the other one has to go.
+        let commands =
+            port_option::replace(proxy.name, old, Some(port_option::added_at(old, port)), &service.ports);
         lead.remedy = remedy!("paths/publish-port-again", Target::AnyManager, port, name = proxy.name)
-            .running([command]);
+            .running(commands);
     }
     lead.with_update(proxy.service, false, case.ctx)
 }
