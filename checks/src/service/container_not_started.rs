@@ -73,7 +73,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         *last = line;
     }
     let lasting = by_state.into_values().filter(|(_, count, last)| {
-        let is_over = last.is_task_failure() && got_to_its_image(log, last);
+        let is_over = last.is_task_failure() && got_to_its_image(log, last) || has_started_since(last, host);
         !log.shows_less(*count, MIN_FAILURES)
             && age(last).is_some_and(|age| age.as_secs() <= MAX_LAST_FAILURE_AGE.as_secs())
             && !is_over
@@ -94,6 +94,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .remedy(remedy!("service/let-start", host, service).then([step]).then(ask));
     }
     Ok(())
+}
+
+/// Whether a container of the same service runs that is newer than the failure.
+fn has_started_since(failure: &Line, host: &Host) -> bool {
+    host.containers.items().iter().any(|container| {
+        failure.fields.get("service.id").is_some_and(|id| id == container.service.as_str())
+            && container.pid != 0
+            && container
+                .created
+                .zip(failure.at)
+                .is_some_and(|(created, failed)| created.as_second() >= failed.as_second())
+    })
 }
 
 /// The IDs of the tasks that were rejected for their image, or that log the error of their pull again and again.

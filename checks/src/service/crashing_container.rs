@@ -2,7 +2,8 @@ use std::collections::BTreeMap;
 use swarm_catalogue::claim::Writer;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::log::Line;
-use swarm_facts::{Host, SignedDuration};
+use swarm_facts::service::Service;
+use swarm_facts::{Host, SignedDuration, TaskState};
 use swarm_model::KnownRemedy as _;
 use swarm_model::engine_history::engine_starts;
 use swarm_model::freshness;
@@ -100,12 +101,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Drops what the log of a worker says about services that the managers no longer have. A worker alone cannot know.
-pub fn drop_removed_services(found: &mut Vec<Finding>, snapshot: &swarm_facts::Snapshot) {
+/// Drops what the log of a worker says about services that were removed, or repaired by an update. A worker alone cannot know.
+pub fn drop_outdated_crashes(found: &mut Vec<Finding>, snapshot: &swarm_facts::Snapshot) {
     let Ok(services) = snapshot.services.get() else { return };
-    let is_removed = |place: &Subject| matches!(place, Subject::Service(name) if services.iter().all(|service| service.name != *name));
+    let is_repaired = |service: &Service| {
+        let mut current = snapshot
+            .tasks
+            .items()
+            .iter()
+            .filter(|task| task.service == service.id && task.template == service.template);
+        current.clone().any(|task| task.state == TaskState::Running)
+            && current.all(|task| task.state != TaskState::Failed)
+    };
+    let is_over = |place: &Subject| matches!(place, Subject::Service(name) if services.iter().find(|service| service.name == *name).is_none_or(is_repaired));
     found.retain(|finding| {
-        !(finding.role.shows.contains(&Condition::Containers) && finding.places().any(is_removed))
+        !(finding.role.shows.contains(&Condition::Containers) && finding.places().any(is_over))
     });
 }
 

@@ -94,7 +94,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &update_conflict::CHECK,
 ];
 
-pub use crashing_container::drop_removed_services;
+pub use crashing_container::drop_outdated_crashes;
 
 /// The check of the requests that the user asks for.
 pub static REQUEST_FAILED: &swarm_model::Meta = &request_failed::CHECK.meta;
