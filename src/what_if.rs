@@ -17,7 +17,14 @@ pub(crate) async fn what_if(preflight: &Preflight, policy: &Policy) -> Result<Di
         ],
         paths => members(paths)?,
     };
-    predict(&preflight.change, members, policy)
+    let mut diagnosis = predict(&preflight.change, members, policy)?;
+    if let Some(node) = preflight.change.reboot.as_ref().filter(|_| preflight.bundle.is_empty())
+        && let Some(findings) =
+            swarm_fix::temporary_fixes(node, &preflight.source, &preflight.fixing.receipts.state_dir).await
+    {
+        diagnosis.add_first(findings, policy);
+    }
+    Ok(diagnosis)
 }
 
 /// Predicts a change from the facts of these nodes.

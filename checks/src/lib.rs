@@ -15,6 +15,7 @@ mod renamed;
 pub mod service;
 pub mod stack;
 pub mod swarm;
+pub mod temporary_fix;
 pub mod what_if;
 
 // The types of a finding, under the names that earlier releases gave them.

@@ -39,14 +39,19 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
     }
     if run.fleet.all_nodes {
         let plans_only = run.fixing.dry_run || run.fixing.emit_script.is_some();
-        if let (Via::Ssh, Some(Some(level)), false) = (run.fleet.via, run.fix, plans_only) {
+        let uses_ssh = run.fleet.via == Via::Ssh || run.fleet.via == Via::Auto && run.fleet.image.is_none();
+        // A script that gives no consent gets the command for each node.
+        let applies =
+            run.fixing.yes || io::stdin().is_terminal() || run.fleet.via == Via::Ssh && run.fix != Some(None);
+        if let Some(level) = run.fix.filter(|_| uses_ssh && applies && !plans_only) {
+            let level = level.unwrap_or(if run.fixing.yes { Level::Safe } else { Level::Disruptive });
             return to_the_end(async {
                 let ended = fixes::fix_all_nodes(run, level, &policy, &console(&run.output)).await?;
                 report_fix(ended, run, &policy, began)
             });
         }
         if plans_only || run.fixing.yes {
-            let what = "with --all-nodes, --fix prints the command for each node, and --via ssh --fix=LEVEL applies it";
+            let what = "with --all-nodes, fixes need --fix and ssh; --dry-run and --emit-script work only on one node";
             return Err(ExpectedError::usage(what));
         }
         return interruptible(examine_and_report(run, &policy, began));
@@ -155,6 +160,13 @@ async fn patiently(
 }
 
 pub(super) fn fix(fix: Fix, began: Instant) -> Result<ExitCode, ExpectedError> {
+    if let Some(order) = &fix.order {
+        return to_the_end(async {
+            let answer = fixes::serve_order(order, &fix).await?;
+            super::print(|out| out.write_all(answer.as_bytes()))?;
+            Ok(ExitCode::Healthy)
+        });
+    }
     let name = fix.check.clone();
     let run = Run::from(fix);
     let policy = Policy::of(&run.gate, &[])?.for_one().with_sites(run.sites);

@@ -7,10 +7,12 @@
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]
 
+mod boot_rules;
 mod fake;
 mod meanwhile;
 mod recovery;
 mod senders;
+mod stack_files;
 mod trial;
 mod unversioned;
 
@@ -24,7 +26,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 use swarm_doctor::fix::{Interrupts, Level, Plan, Signal, script};
 use swarm_fix::sequence::{Outcome, Verification};
-use swarm_model::{FirewallChange, Step, Target};
+use swarm_model::{Effect, FirewallChange, LineEdit, Repair, Step, Target};
 use trial::trial;
 
 const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
@@ -67,9 +69,14 @@ fn find_cases() -> Vec<Case> {
         for finding in diagnosis.all_findings() {
             let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
             let automatic = |step: &&Step| {
-                matches!(step.target(), Target::Node(_))
-                    && !step.is_manual()
-                    && !matches!(step, Step::DemoteManager { id: None, .. })
+                let is_question =
+                    |repair: &Repair| matches!(repair, Repair::SetVariable { .. } | Repair::SetImage { .. });
+                let is_offered = !step.is_alternative()
+                    && step.repairs().first().is_some_and(|repair| !is_question(repair));
+                is_offered
+                    || matches!(step.target(), Target::Node(_))
+                        && !step.is_manual()
+                        && !matches!(step, Step::DemoteManager { id: None, .. })
             };
             let mut by_host: BTreeMap<&Target, Vec<Step>> = BTreeMap::new();
             for step in steps.filter(automatic) {
@@ -84,6 +91,7 @@ fn find_cases() -> Vec<Case> {
         }
     }
     cases.extend(extra().map(|case| (case.name.clone(), case)));
+    cases.extend(boot_rules::cases().map(|case| (case.name.clone(), case)));
     cases.into_values().collect()
 }
 
@@ -122,6 +130,15 @@ fn extra() -> impl Iterator<Item = Case> {
     ];
     let restart = Step::restart_engine(node());
     let demote = Step::DemoteManager { node: node(), name: "node2".into(), id: Some("id2".into()) };
+    let offered =
+        |repair| vec![Step::manual(node(), Effect::Configures, "", [String::new()]).offering([repair])];
+    let edit = LineEdit { line: 2, old: "web:80".into(), new: "web:8000".into() };
+    let config = Repair::ReplaceConfig {
+        service: "web".into(),
+        config: "site".into(),
+        copy: "site.2".into(),
+        edit: edit.clone(),
+    };
     [
         ("leave and join", vec![Step::Leave { node: node(), force: true }, join(Some("192.0.2.9"))]),
         ("recreate the ingress network", vec![ingress]),
@@ -129,6 +146,16 @@ fn extra() -> impl Iterator<Item = Case> {
             "delete rules",
             vec![Step::ChangeFirewall { node: node(), text: String::new(), changes: deletions }],
         ),
+        ("roll back", offered(Repair::RollBack { service: "web".into() })),
+        (
+            "label",
+            offered(Repair::LabelNode { node: "node2".into(), label: "ssd".into(), value: "true".into() }),
+        ),
+        ("create a folder", offered(Repair::CreateFolder { path: "/srv/shop/data".into() })),
+        ("start a container", offered(Repair::StartContainer { name: "edge".into() })),
+        ("edit a mounted file", offered(Repair::EditFile { path: "/srv/site.conf".into(), edit })),
+        ("replace a config", offered(config)),
+        ("allow a port", offered(Repair::AllowPort { protocol: "tcp".into(), port: 80 })),
         ("demote", vec![demote]),
         ("create the ingress network", vec![Step::CreateIngress { node: node() }]),
         ("restart", vec![restart]),

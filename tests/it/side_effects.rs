@@ -178,5 +178,6 @@ fn update(change: &ServiceChange, service: &mut Service) {
         ServiceChange::StopFirst => service.update_config.start_first = false,
         ServiceChange::Unprinted { change, .. } => update(change, service),
         ServiceChange::Force => {}
+        offered => unreachable!("no unattended fix has {offered:?}"),
     }
 }

@@ -9,7 +9,7 @@ use swarm_doctor::bundle::{read, write};
 use swarm_doctor::examine::offline;
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
-use swarm_facts::connection::Client;
+use swarm_facts::connection::{Client, Dependency, Origin};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
 use swarm_model::remedies::after_all_nodes::replace_hint;
 use swarm_model::{Finding, Severity};
@@ -208,6 +208,8 @@ fn an_idle_application_needs_its_database() {
                 (client.repeated, client.errors, client.requests) = Default::default();
                 client.dependencies.iter_mut().for_each(|dependency| dependency.probe = None);
             }
+            let origin = Origin::Variable { variable: "DB_HOST".into(), port_variable: None };
+            client(snapshot, "shop_api").dependencies.push(Dependency::new("db", Some(5432), origin));
             for service in seen(&mut snapshot.services)
                 .iter_mut()
                 .filter(|service| names.contains(&service.name.as_str()))
@@ -219,4 +221,12 @@ fn an_idle_application_needs_its_database() {
     };
     assert_one_cause(&stopped(&["shop_db"]), "shop_api.*docker service scale shop_db=1");
     assert_eq!(errors(&stopped(&["shop_db", "shop_api", "shop_front"])), [""; 0]);
+}
+
+#[test]
+fn a_rollback_says_that_it_gives_up_tls() {
+    for (name, warns) in [("database-requires-tls", true), ("update-hangs", false)] {
+        let remedy = judged(name, |_| ()).findings.remove(0).finding.remedy.unwrap();
+        assert_eq!(remedy.impact.contains("TLS"), warns, "{}", remedy.impact);
+    }
 }

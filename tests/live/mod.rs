@@ -50,4 +50,4 @@ macro_rules! needs_a_lab {
         }
     };
 }
-use needs_a_lab;
+pub(crate) use needs_a_lab;

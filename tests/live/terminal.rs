@@ -27,9 +27,13 @@ impl<'a> Session<'a> {
     }
 
     fn of(node: &'a Node, check: &str) -> Self {
+        Self::running(node, &format!("swarm-doctor fix {check}"))
+    }
+
+    fn running(node: &'a Node, command: &str) -> Self {
         node.remove_file("/var/lib/swarm-doctor").unwrap();
         node.write_file("/run/screen", "").unwrap();
-        let words = ["script", "-qefc", &format!("swarm-doctor fix {check}"), "/run/screen"];
+        let words = ["script", "-qefc", command, "/run/screen"];
         let mut command = node.command(&words).unwrap().into_std();
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         let mut child = command.spawn().unwrap();
@@ -107,6 +111,46 @@ fn each_answer_of_the_dialogue_has_its_effect() {
     assert_eq!(code, Some(0));
     assert!(!now.contains("true"), "{now}");
     assert!(history().contains("  fixed  "), "{}", history());
+
+    a_missing_value_is_asked_for_and_written_into_the_stack_file(node);
+}
+
+fn a_missing_value_is_asked_for_and_written_into_the_stack_file(node: &Node) {
+    const STACK: &str = r#"version: "3.8"
+services:
+  mail:
+    image: lab/busybox:1 # pinned
+    command: [sh, -c, '[ "$$SMTP_HOST" ] && exec sleep 999; echo "error: SMTP_HOST is not set"; exit 1']
+    deploy: {endpoint_mode: dnsrr, restart_policy: {delay: 1s}}
+"#;
+    let shell = |script: &str| node.shell(script, &[]).unwrap();
+    let file = || String::from_utf8(node.read_file("/srv/stack.yml").unwrap()).unwrap();
+    let answered = || {
+        shell("until swarm-doctor run -o short | grep -q 'crash-loop.*SMTP_HOST=VALUE'; do sleep 1; done");
+        let mut session = Session::running(node, "swarm-doctor fix crash-loop --stack /srv/stack.yml");
+        session.sees("Value of SMTP_HOST");
+        session.types("localhost\n");
+        session.sees("SMTP_HOST: (none)");
+        session.sees(QUESTION);
+        session
+    };
+    node.write_file("/srv/stack.yml", STACK).unwrap();
+    shell("docker stack deploy --resolve-image never -c /srv/stack.yml shop");
+
+    let mut late = answered();
+    shell("docker service update -d --label-add team=mail shop_mail");
+    late.types("y\n");
+    late.sees("was changed by another program");
+    assert_eq!((late.ends().0, file()), (Some(5), STACK.to_owned()));
+
+    let mut yes = answered();
+    yes.types("y\n");
+    yes.sees("Fixed 1");
+    yes.ends();
+    assert_eq!(file(), format!("{STACK}    environment:\n      SMTP_HOST: localhost\n"));
+    assert!(shell("swarm-doctor history").contains("SMTP_HOST: (none)"));
+    shell("swarm-doctor undo --yes --level disruptive $(ls /var/lib/swarm-doctor/receipts)");
+    assert_eq!(file(), STACK);
 }
 
 #[test]

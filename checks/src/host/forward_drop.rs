@@ -10,8 +10,8 @@ use swarm_model::networks::gateway_bridge::{GATEWAY, working};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{
-    CheckContext, CheckResult, Effect, Evidence, Findings, FirewallChange, Remedy, Severity, Step, Subject,
-    Target,
+    CheckContext, CheckResult, Effect, Evidence, Findings, FirewallChange, Remedy, Repair, Severity, Step,
+    Subject, Target,
 };
 
 check! {
@@ -210,11 +210,16 @@ fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
 
 /// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.
 fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
-    let allow = |port: &Published<'_>| {
-        let protocol = if port.protocol == Protocol::Udp { "udp" } else { "tcp" };
-        format!("ufw route allow proto {protocol} from any to any port {}", port.forwarded())
-    };
-    remedy!("host/route-in-ufw", host).running(ports.iter().map(allow))
+    let opened = ports
+        .iter()
+        .map(|port| (if port.protocol == Protocol::Udp { "udp" } else { "tcp" }, port.forwarded()));
+    remedy!("host/route-in-ufw", host)
+        .running(
+            opened.clone().map(|(protocol, port)| {
+                format!("ufw route allow proto {protocol} from any to any port {port}")
+            }),
+        )
+        .offering(opened.map(|(protocol, port)| Repair::AllowPort { protocol: protocol.to_owned(), port }))
 }
 
 const ACCEPT_REPLIES: &str =

@@ -110,6 +110,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             true => remedy!("service/pull-image-again", node, image = short, service_name, text),
             false => remedy!("service/pull-image", node, image = short, service_name, text),
         };
+        remedy.asked_way =
+            Some(Box::new(step!("service/use-other-image", Target::AnyManager, service = service_name)));
         let runs = |old: &&String| {
             ctx.tasks_of(service).any(|it| it.state == TaskState::Running && it.image == **old)
         };

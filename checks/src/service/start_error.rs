@@ -10,7 +10,7 @@ use swarm_model::remedy::shell_quote;
 use swarm_model::service_change::update_command;
 use swarm_model::service_value::split_unprinted;
 use swarm_model::tasks::mounted_files::make_executable;
-use swarm_model::{Step, Target, port_option};
+use swarm_model::{Repair, Step, Target, port_option};
 
 /// What to do about an error on this node. A command that names a network or a published port is repeated for each.
 pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) -> Step {
@@ -57,16 +57,26 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
             vec![error.command(command)]
         }
     });
+    let missing = mount_of(&error, service)
+        .filter(|mount| error.row.id == "task-start/bind-source-missing" && is_folder(&mount.source));
+    let repairs = missing
+        .into_iter()
+        .flat_map(|mount| folders(&mount.source, service))
+        .map(|path| Repair::CreateFolder { path: path.to_owned() });
     Step::manual(error.target(node), error.row.effect, error.remedy(), None)
         .running(commands)
         .using(error.logged())
+        .offering(repairs)
+}
+
+/// Whether a path does not look like that of a file.
+fn is_folder(path: &str) -> bool {
+    !path.rsplit('/').next().is_some_and(|name| name.contains('.') || name.ends_with("file"))
 }
 
 /// A missing folder, and the mounted folders beside it: the engine names only the first one that it misses.
 fn folders<'a>(missing: &'a str, service: &'a Service) -> impl Iterator<Item = &'a str> {
     let parent = Path::new(missing).parent().filter(|it| it.components().count() > 2);
-    let is_folder =
-        |path: &str| !path.rsplit('/').next().is_some_and(|it| it.contains('.') || it.ends_with("file"));
     let sources = service.mounts.iter().filter(|it| it.kind == "bind").map(|it| it.source.as_str());
     let beside = sources.filter(move |it| {
         *it != missing && is_folder(it) && parent.is_some_and(|of| Path::new(it).starts_with(of))

@@ -1,24 +1,33 @@
 //! Fixes on all nodes, one node at a time. Each node examines itself, applies, verifies and rolls back as it does for a person
 //! who is logged in there. The next node is touched only when the swarm has no problem that it did not have before.
+//!
+//! Ordinary repairs rest on what all nodes have found, so they are a [`Conversation`] here, with orders to the nodes.
 
 use super::plan::note_open_steps;
 use super::unsettled::OutOfSight;
-use super::{Ended, Interrupts, Level, Plan, ensure_answerable, fix};
+use super::{
+    Ended, FixContext, Interrupts, Level, Plan, ensure_answerable, ensure_here, fix, real_stack_file,
+};
+use crate::consent::Permission;
+use crate::conversation::{Conversation, Nodes, REMOTE_FIX_TIMEOUT, Turn};
+use crate::journal::Shown;
+use crate::order::Order;
+use crate::session::{Session, Tally};
+use crate::system::real::RealSystem;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use swarm_diagnosis::judge::{Diagnosis, MapNode, NOT_EXAMINED, Role};
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::Reach;
-use swarm_facts::NodeName;
+use swarm_examine::request::{ExtraFacts, options};
 use swarm_facts::swarm::NodeState;
+use swarm_facts::{NodeName, Snapshot};
 use swarm_model::{Finding, Severity};
 use swarm_options::{Fixing, Fleet, Run};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind};
 
-/// Timeout of a fix on another node. The node finishes or rolls back without the connection, too.
-const REMOTE_FIX_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long the swarm may take to recover from a fix.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause between two examinations.
@@ -51,6 +60,7 @@ struct Rollout<'a> {
 
 /// One examination of all nodes.
 struct Swarm {
+    snapshot: Snapshot,
     diagnosis: Diagnosis,
     reach: Vec<(NodeName, Reach)>,
 }
@@ -71,13 +81,56 @@ enum Mode {
 impl Rollout<'_> {
     async fn run(&self) -> Expected<Ended> {
         let mut swarm = self.examine().await?;
-        let (mut tried, mut fixed, mut failure) = (BTreeSet::new(), Vec::new(), None);
-        let earlier: Vec<Finding> =
-            swarm.diagnosis.findings.iter().map(|cause| cause.finding.clone()).collect();
+        let here =
+            swarm.reach.iter().find(|(_, reach)| matches!(reach, Reach::Here)).map(|(name, _)| name.clone());
+        let system = match here {
+            Some(_) => RealSystem::new(options(&self.run.source, ExtraFacts::default())?),
+            None => RealSystem::of_files(),
+        };
+        here.iter().try_for_each(|_| ensure_here(false, &system))?;
+        let mut context =
+            FixContext::new(&system, here.unwrap_or_else(|| system.hostname()), self.interrupts.clone())
+                .await;
+        let session = self.session()?;
+        let (mut tally, mut tried, mut failure) = (Tally::default(), BTreeSet::new(), None);
+        tally.earlier = swarm.diagnosis.findings.iter().map(|cause| cause.finding.clone()).collect();
         let mut out_of_sight = OutOfSight::default();
         while failure.is_none() && !out_of_sight.has_outage() {
-            let is_new = |fix: &NodeFix| tried.insert((fix.node.clone(), fix.plan.finding.check.clone()));
-            let Some(next) = swarm.fixes(self.level).find(is_new) else { break };
+            context.renew(&swarm.diagnosis).await;
+            let Swarm { snapshot, diagnosis, reach } = &swarm;
+            let key = |finding: &Finding| (finding.check.to_string(), finding.subject.to_string());
+            let Some(finding) = diagnosis
+                .findings
+                .iter()
+                .map(|cause| &cause.finding)
+                .find(|finding| !tally.tried.contains(&key(finding)))
+            else {
+                break;
+            };
+            let nodes = Nodes {
+                reach,
+                context: &context,
+                state_dir: &self.run.fixing.receipts.state_dir,
+                state: None,
+            };
+            let conversation =
+                Conversation { session: &session, nodes: &nodes, snapshot, diagnosis, finding };
+            if conversation.is_due() {
+                tally.tried.insert(key(finding));
+                match Box::pin(conversation.hold(&mut tally)).await? {
+                    Turn::Tried => swarm = self.after_start().await?,
+                    Turn::Left => {}
+                    Turn::Quit => break,
+                }
+                failure = (self.run.fixing.yes && tally.failed > 0)
+                    .then(|| " Stopped after the failure.".to_owned());
+                continue;
+            }
+            let is_new = |fix: &NodeFix| tried.insert((fix.node.clone(), finding.check.clone()));
+            let Some(mut next) = swarm.fixes(finding, self.level).find(is_new) else {
+                tally.tried.insert(key(finding));
+                continue;
+            };
             self.console.say(MessageKind::Plain, &format!("On {}:", next.node));
             match self.confirm(&next).await? {
                 Some(true) => {}
@@ -87,31 +140,63 @@ impl Rollout<'_> {
             let applied = self.start(&next, Mode::Apply).await?;
             let time = if applied { SETTLE_TIMEOUT } else { Duration::ZERO };
             let (after, problem) = self.settled(&swarm, &next.plan, time).await?;
-            out_of_sight = OutOfSight::between(&swarm.diagnosis, &after.diagnosis);
-            swarm = after;
             let problem = if applied { problem } else { Some("the fix failed".to_owned()) };
             failure = problem.map(|problem| format!(" Stopped after {}: {problem}.", next.node));
-            fixed.extend(failure.is_none().then_some(next.plan));
+            if failure.is_none() {
+                let shown: Shown = nodes.send(&next.reach, Order::Recall).await?;
+                tally.note_expiries(&mut next.plan, &shown.expiries, &next.node.into());
+                tally.note_fixed(next.plan);
+            }
+            out_of_sight = OutOfSight::between(diagnosis, &after.diagnosis);
+            swarm = after;
         }
-        let mut lines = out_of_sight.note(&earlier, &mut swarm.diagnosis);
-        let left =
-            swarm.diagnosis.findings.len() + lines.len() + note_open_steps(&fixed, &mut swarm.diagnosis);
-        lines.push(format!(
-            "Fixed {}, {left} left for you.{}",
-            fixed.len(),
-            failure.as_deref().unwrap_or_default()
-        ));
+        let mut lines = out_of_sight.note(&tally.earlier, &mut swarm.diagnosis);
+        let left = swarm.diagnosis.findings.len()
+            + lines.len()
+            + note_open_steps(&tally.applied, &mut swarm.diagnosis);
+        lines.push(tally.summary(left) + failure.as_deref().unwrap_or_default());
         Ok(Ended {
             diagnosis: Some(swarm.diagnosis),
-            exit: failure.is_some().then_some(ExitCode::Refused),
+            exit: (failure.is_some() || tally.failed > 0).then_some(ExitCode::Refused),
             summary: lines.join("\n"),
         })
     }
 
+    /// The session of the repairs, which all nodes verify together.
+    fn session(&self) -> Expected<Session<'_>> {
+        let Self { run, policy, console, .. } = *self;
+        let permission = Permission { yes: run.fixing.yes, level: Some(self.level), confirm: &[] };
+        Ok(Session {
+            run,
+            fixing: &run.fixing,
+            permission,
+            only: None,
+            policy,
+            console,
+            interrupts: self.interrupts.clone(),
+            stack_file: real_stack_file(run)?,
+        })
+    }
+
     async fn examine(&self) -> Expected<Swarm> {
-        let mut gathered = self.interrupts.unless_caught(swarm_examine::gather(self.run)).await??;
+        let run =
+            Run { source: swarm_examine::requesting(&self.run.source, self.policy), ..self.run.clone() };
+        let mut gathered = self.interrupts.unless_caught(swarm_examine::gather(&run)).await??;
         let reach = std::mem::take(&mut gathered.reach);
-        Ok(Swarm { diagnosis: swarm_examine::all_nodes(gathered, self.policy)?.1, reach })
+        let (snapshot, diagnosis) = swarm_examine::all_nodes(gathered, self.policy)?;
+        Ok(Swarm { snapshot, diagnosis, reach })
+    }
+
+    /// The swarm once it is no longer too early to tell, or at the time limit.
+    async fn after_start(&self) -> Expected<Swarm> {
+        let began = Instant::now();
+        loop {
+            let swarm = self.examine().await?;
+            if !swarm.diagnosis.is_starting() || began.elapsed() >= SETTLE_TIMEOUT {
+                return Ok(swarm);
+            }
+            self.interrupts.unless_caught(tokio::time::sleep(POLL_INTERVAL)).await?;
+        }
     }
 
     /// Shows what the node would do, and asks; `None` to quit.
@@ -138,13 +223,14 @@ impl Rollout<'_> {
         // The node may find more to do than this plan, but nothing of a higher risk.
         let (check, level) = (next.plan.finding.check.as_ref(), next.plan.level());
         let Reach::Ssh(login) = &next.reach else {
-            let fixing = Fixing { yes: true, dry_run: mode == Mode::DryRun, ..self.run.fixing.clone() };
+            let fixing =
+                Fixing { yes: true, dry_run: mode == Mode::DryRun, exact: true, ..self.run.fixing.clone() };
             let here = Run { fleet: Fleet::default(), save: None, ..self.run.clone() };
             let ended = fix(&here, &fixing, Some(level), Some(check), self.policy, self.console).await?;
             return Ok(ended.exit.is_none());
         };
-        let flag = if mode == Mode::Apply { "--yes" } else { "--dry-run" };
-        let command = ["fix", check, flag, "--level", level.as_str(), "-o", "short"];
+        let flags: &[&str] = if mode == Mode::Apply { &["--yes"] } else { &["--dry-run", "--exact"] };
+        let command = [&["fix", check, "--level", level.as_str(), "-o", "short"], flags].concat();
         // An undo needs the program on the node.
         let output = login.run(&command, REMOTE_FIX_TIMEOUT, mode == Mode::Apply).await?;
         let text = String::from_utf8_lossy(&output.bytes);
@@ -182,17 +268,15 @@ impl Rollout<'_> {
 }
 
 impl Swarm {
-    /// What can be applied up to a level, the first cause first. A hostname that two hosts have names neither.
-    fn fixes(&self, level: Level) -> impl Iterator<Item = NodeFix> {
-        self.diagnosis.findings.iter().flat_map(move |cause| {
-            self.reach.iter().filter_map(move |(node, reach)| {
-                let level =
-                    if is_needed_for_quorum(node, &self.diagnosis.map.spots) { Level::Safe } else { level };
-                let plan = Plan::of(&cause.finding, node).within(level);
-                let is_unique = || self.reach.iter().filter(|(other, _)| other == node).count() == 1;
-                let applies = !plan.here.is_empty() && plan.level() <= level && is_unique();
-                applies.then(|| NodeFix { node: node.clone(), reach: reach.clone(), plan })
-            })
+    /// What can be applied up to a level. A hostname that two hosts have names neither.
+    fn fixes(&self, finding: &Finding, level: Level) -> impl Iterator<Item = NodeFix> {
+        self.reach.iter().filter_map(move |(node, reach)| {
+            let level =
+                if is_needed_for_quorum(node, &self.diagnosis.map.spots) { Level::Safe } else { level };
+            let plan = Plan::of(finding, node).within(level);
+            let is_unique = || self.reach.iter().filter(|(other, _)| other == node).count() == 1;
+            let applies = !plan.here.is_empty() && plan.level() <= level && is_unique();
+            applies.then(|| NodeFix { node: node.clone(), reach: reach.clone(), plan })
         })
     }
 

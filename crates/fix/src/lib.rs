@@ -6,30 +6,38 @@
 mod all_nodes;
 pub mod backup;
 mod consent;
+mod conversation;
 pub mod error;
 mod interrupted;
 mod journal;
+pub mod lasting;
 mod lock;
 mod ops;
+mod order;
 mod plan;
 mod raft;
 mod run;
 mod script;
 pub mod sequence;
 mod session;
+pub mod settings;
 pub mod show;
 mod signals;
+pub mod stack_file;
 pub mod system;
+mod temporary;
 mod undo;
 mod unsettled;
 mod workload;
 
 pub use all_nodes::fix_all_nodes;
 pub use interrupted::interrupted_fixes;
+pub use order::serve_order;
 pub use plan::Plan;
 pub use script::script;
 pub use signals::{Interrupts, Signal};
 pub use swarm_options::Level;
+pub use temporary::temporary_fixes;
 
 use consent::{Consent, Permission};
 use error::{FixError, Result};
@@ -193,11 +201,32 @@ pub async fn fix(
             ensure_answerable(fixing.yes, "--fix=safe --yes applies what is safe, --dry-run shows it")?;
         }
         let permission = Permission { yes: fixing.yes, level: allowed, confirm: &fixing.confirm };
-        let session =
-            Session { run, fixing, permission, only, policy, console, interrupts: interrupts.clone() };
+        let session = Session {
+            run,
+            fixing,
+            permission,
+            only,
+            policy,
+            console,
+            interrupts: interrupts.clone(),
+            stack_file: real_stack_file(run)?,
+        };
         session.run(&system, plans_only).await
     };
     interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+}
+
+/// The path of `--stack` without links. Refuses a file that could not be edited, before anything is changed.
+fn real_stack_file(run: &Run) -> std::result::Result<Option<PathBuf>, ExpectedError> {
+    let Some(given) = &run.stack_file else { return Ok(None) };
+    let path = given.canonicalize().map_err(|error| ExpectedError::file("read", given, &error))?;
+    let refused =
+        |why: &dyn std::fmt::Display| ExpectedError::usage(format!("cannot edit {}: {why}", given.display()));
+    let content =
+        RealSystem::of_files().config(&path).map_err(|error| ExpectedError::usage(error.to_string()))?;
+    let text = String::from_utf8(content.unwrap_or_default()).map_err(|_| refused(&"it is not UTF-8"))?;
+    stack_file::validate(&text).map_err(|obstacle| refused(&obstacle))?;
+    Ok(Some(path))
 }
 
 /// Refuses where changes of this process would not reach the host of the engine.
@@ -323,7 +352,10 @@ pub fn history(kept: &Receipts) -> std::result::Result<(Vec<String>, bool), Expe
                 _ => "",
             };
             let begun = &record.begun;
-            format!("{id}  {outcome}{undo}  {} on {}: {}", begun.check, begun.subject, begun.title)
+            let mut shown = begun.shown.changes.clone();
+            shown.extend(lasting::limit(&begun.shown.expiries).map(str::to_owned));
+            let shown = if shown.is_empty() { String::new() } else { format!(" ({})", shown.join("; ")) };
+            format!("{id}  {outcome}{undo}  {} on {}: {}{shown}", begun.check, begun.subject, begun.title)
         }
         Err(error) => format!("{id}  damaged  {error}"),
     };

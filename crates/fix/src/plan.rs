@@ -163,13 +163,17 @@ impl Plan {
     }
 
     /// Why `--fix` on this node has not resolved it.
-    pub(super) fn why_left(&self, here: &NodeName) -> String {
+    pub(super) fn why_left(&self, here: &NodeName, is_unattended: bool) -> String {
         let manual = self.rest.iter().find(|step| step.is_manual() && !step.is_alternative());
         let elsewhere = self.rest.first().filter(|step| !step.is_manual() && !step.target().is(here));
         match (&self.too_weak, elsewhere, manual) {
             _ if !self.here.is_empty() => "its fix was declined, refused or not enough; see above".to_owned(),
             (Some(why), ..) => why.to_string(),
-            (_, Some(step), _) => format!("run the fix on {}", step.target()),
+            (_, Some(step), _) => format!("run the fix on {}, or add --all-nodes", step.target()),
+            (.., Some(step)) if !step.repairs().is_empty() && is_unattended => {
+                "it needs your decision; --fix without --yes asks for it".to_owned()
+            }
+            (.., Some(_)) if !is_unattended => "its steps are still open; see above".to_owned(),
             (.., Some(step)) if step.effect() == swarm_model::Effect::GrantsAccess => {
                 "the remedy widens access, so it is your decision".to_owned()
             }

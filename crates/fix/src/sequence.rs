@@ -3,10 +3,11 @@
 //! The caller has the user's consent, and supplies the verification.
 
 use crate::error::{FixError, Result};
-use crate::journal::{self, Receipt, ReceiptHeader};
+use crate::journal::{self, Receipt, ReceiptHeader, Shown};
 use crate::ops::{Operation, show_aftermath};
 use crate::run::{self, Interrupted};
 use crate::{FixContext, workload};
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::Duration;
 use swarm_model::Step;
@@ -71,20 +72,15 @@ impl<'a> Sequence<'a> {
         mut planned: Planned,
         verify: impl AsyncFnOnce(&Planned) -> Result<Verification>,
     ) -> Result<Attempt> {
-        let Self { context, console, .. } = *self;
-        let Purpose { check, subject, title, is_shared } = *purpose;
-        let identity = context.ensure_same_engine().await?;
-        let header =
-            ReceiptHeader::new(check, subject, title, planned.operations.len(), is_shared, identity, context);
-        let mut receipt = Receipt::begin(self.receipts, header, context.system)?;
-
-        if let Err(error) = run::apply_all(&mut planned.operations, &mut receipt, context, console).await {
-            return self.fail(receipt, error).await;
-        }
+        let shown = Shown { changes: planned.changes(), expiries: planned.all_expiries() };
+        let mut receipt = match self.begin(purpose, &mut planned, shown).await? {
+            ControlFlow::Continue(receipt) => receipt,
+            ControlFlow::Break(failed) => return Ok(failed),
+        };
         if planned.operations.iter().any(Operation::cycles_engine) {
             self.wait_for_tasks().await;
         }
-        let outcome = if is_shared {
+        let outcome = if purpose.is_shared {
             Outcome::DoneHere
         } else {
             match verify(&planned).await {
@@ -97,6 +93,25 @@ impl<'a> Sequence<'a> {
         };
         receipt.close(outcome).await?;
         Ok(Attempt { outcome: Some(outcome), record: receipt.record()?, error: None })
+    }
+
+    /// Applies the operations, and leaves the receipt open for the verification. If one fails, all are rolled back.
+    pub(crate) async fn begin(
+        &self,
+        purpose: &Purpose<'_>,
+        planned: &mut Planned,
+        shown: Shown,
+    ) -> Result<ControlFlow<Attempt, Receipt<'a>>> {
+        let Self { context, console, .. } = *self;
+        let Purpose { check, subject, title, is_shared } = *purpose;
+        let identity = context.ensure_same_engine().await?;
+        let header =
+            ReceiptHeader::new(check, subject, title, planned.operations.len(), is_shared, identity, context);
+        let mut receipt = Receipt::begin(self.receipts, ReceiptHeader { shown, ..header }, context.system)?;
+        Ok(match run::apply_all(&mut planned.operations, &mut receipt, context, console).await {
+            Ok(()) => ControlFlow::Continue(receipt),
+            Err(error) => ControlFlow::Break(self.fail(receipt, error).await?),
+        })
     }
 
     async fn fail(&self, mut receipt: Receipt<'_>, error: FixError) -> Result<Attempt> {

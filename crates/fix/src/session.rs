@@ -2,13 +2,15 @@
 
 mod dialogue;
 mod recheck;
+mod tally;
 
 use crate::backup::relocate;
 use crate::consent::Permission;
+use crate::conversation::{Conversation, Nodes, Turn};
 use crate::error::{FixError, Result};
 use crate::journal::{Outcome, Record};
 use crate::lock::State;
-use crate::ops::{FileEdit, Operation, Planned, show_aftermath};
+use crate::ops::{Operation, Planned, show_aftermath};
 use crate::plan::note_open_steps;
 use crate::sequence::{self, Attempt, Purpose, Sequence};
 use crate::system::real::RealSystem;
@@ -16,20 +18,22 @@ use crate::unsettled::OutOfSight;
 use crate::{Ended, FixContext, Interrupts, Level, Plan, script, show};
 use dialogue::Decision;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
+use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
+use swarm_model::Step;
 use swarm_model::remedies::rejoin::promote_again;
 use swarm_model::remedy::Relocation;
-use swarm_model::{Finding, Step};
 use swarm_options::{Fixing, Run};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind};
 
 pub(super) use dialogue::confirmed;
+pub(super) use tally::Tally;
 
 /// How long the effects of a fix on other checks may take to settle.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -46,29 +50,16 @@ pub(super) struct Session<'a> {
     pub(super) policy: &'a Policy,
     pub(super) console: &'a Console,
     pub(super) interrupts: Interrupts,
-}
-
-/// What was done so far.
-#[derive(Default)]
-struct Tally {
-    tried: BTreeSet<(String, String)>,
-    applied: Vec<Plan>,
-    /// The last receipt that can be undone.
-    undoable: Option<String>,
-    /// The findings, by check and subject, that these fixes resolved.
-    resolved: BTreeSet<(String, String)>,
-    failed: usize,
-    /// The root causes from before the first fix, without those that a fix resolved.
-    earlier: Vec<Finding>,
-    /// When the wait for the tasks ended, if a fix stopped or started dockerd.
-    engine_cycled: Option<Duration>,
+    /// The real path of `--stack`.
+    pub(super) stack_file: Option<PathBuf>,
 }
 
 type Expected<T> = std::result::Result<T, ExpectedError>;
 
 impl Session<'_> {
     pub(super) async fn run(&self, system: &RealSystem, plans_only: bool) -> Expected<Ended> {
-        let (mut diagnosis, here) = self.examine_all().await?;
+        let (mut snapshot, mut diagnosis) = self.examine().await?;
+        let here = snapshot.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
         let mut context = FixContext::new(system, here, self.interrupts.clone()).await;
         context.cluster = diagnosis.header.cluster_id.clone();
         context.manager = self.fixing.manager.clone();
@@ -85,7 +76,7 @@ impl Session<'_> {
             );
             relocate(relocation, consent, &self.run.source, self.fixing, &context, self.console).await?;
             let summary = if plans_only { String::new() } else { MOVED.to_owned() };
-            return Ok(Ended { diagnosis: Some(self.examine().await?), summary, exit: None });
+            return Ok(Ended { diagnosis: Some(self.examine().await?.1), summary, exit: None });
         }
         if plans_only {
             self.show(&diagnosis, &context).await?;
@@ -95,28 +86,53 @@ impl Session<'_> {
         let mut tally = Tally::default();
         if self.recover(&state.receipts, &context, &mut tally).await? {
             // What was rolled back may have been the membership.
-            diagnosis = self.examine().await?;
+            (snapshot, diagnosis) = self.examine().await?;
             context.renew(&diagnosis).await;
         }
         let has_work = |plan: &Plan| self.wanted(plan) && !plan.here.is_empty();
         if diagnosis.is_starting() && !Plan::all(&diagnosis, &context.here).iter().any(has_work) {
             self.console
                 .say(MessageKind::Plain, "The swarm is still starting. Waiting to see what stays broken...");
-            diagnosis = self.after_start(&context).await?;
+            (snapshot, diagnosis) = self.after_start(&context).await?;
             context.renew(&diagnosis).await;
         }
         let familiar: BTreeSet<_> = Plan::all(&diagnosis, &context.here).iter().map(Plan::key).collect();
         tally.earlier = diagnosis.findings.iter().map(|cause| cause.finding.clone()).collect();
         while let Some(plan) = self.next(&diagnosis, &context, &tally) {
             tally.tried.insert(plan.key());
-            match self.ask(plan, &tally, &mut context).await? {
-                Decision::Apply(plan, planned) => {
-                    self.apply(&plan, planned, &state.receipts, &context, &mut tally).await?;
-                    diagnosis = self.settled(&familiar, &tally, &context).await?;
+            let reach = [(context.here.clone(), Reach::Here)];
+            let nodes = Nodes {
+                reach: &reach,
+                context: &context,
+                state_dir: &self.fixing.receipts.state_dir,
+                state: Some(&state),
+            };
+            let conversation = Conversation {
+                session: self,
+                nodes: &nodes,
+                snapshot: &snapshot,
+                diagnosis: &diagnosis,
+                finding: &plan.finding,
+            };
+            let turn = if conversation.is_due() {
+                Box::pin(conversation.hold(&mut tally)).await?
+            } else {
+                match self.ask(plan, &tally, &mut context).await? {
+                    Decision::Apply(plan, planned) => {
+                        self.apply(&plan, planned, &state.receipts, &context, &mut tally).await?;
+                        Turn::Tried
+                    }
+                    Decision::Skip => Turn::Left,
+                    Decision::Quit => Turn::Quit,
+                }
+            };
+            match turn {
+                Turn::Tried => {
+                    (snapshot, diagnosis) = self.settled(&familiar, &tally, &context).await?;
                     context.renew(&diagnosis).await;
                 }
-                Decision::Skip => {}
-                Decision::Quit => break,
+                Turn::Left => {}
+                Turn::Quit => break,
             }
         }
         Ok(self.ended(diagnosis, &context, &tally).await)
@@ -146,7 +162,7 @@ impl Session<'_> {
                 "Left: {} ({}): {}.\n",
                 plan.finding.subject,
                 plan.finding.check,
-                plan.why_left(&context.here)
+                plan.why_left(&context.here, self.permission.yes)
             )
         };
         let mut reasons: String = plans.iter().map(reason).collect();
@@ -158,12 +174,11 @@ impl Session<'_> {
         let unsettled = out_of_sight.note(&tally.earlier, &mut diagnosis);
         reasons.extend(unsettled.iter().flat_map(|line| [line.as_str(), "\n"]));
         let left = plans.len() + unsettled.len() + note_open_steps(&tally.applied, &mut diagnosis);
-        let failed = if tally.failed > 0 { format!(", {} failed", tally.failed) } else { String::new() };
         let undo =
             tally.undoable.as_ref().map(|id| format!(" Undo: swarm-doctor undo {id}")).unwrap_or_default();
         Ended {
             diagnosis: Some(diagnosis),
-            summary: format!("{reasons}Fixed {}{failed}, {left} left for you.{undo}", tally.applied.len()),
+            summary: format!("{reasons}{}{undo}", tally.summary(left)),
             // A fix that failed must not look like a finding that was left alone.
             exit: (tally.failed > 0).then_some(ExitCode::Refused),
         }
@@ -179,11 +194,21 @@ impl Session<'_> {
             return std::fs::write(path, text).map_err(|error| ExpectedError::file("write", path, &error));
         }
         for (number, plan) in plans.iter().enumerate() {
+            if self.fixing.exact {
+                let plan = plan.clone().within(self.permission.limit());
+                match Planned::new(&plan.here, context).await {
+                    Ok(planned) => show::prepared(self.console, &plan, number + 1, &planned),
+                    Err(why) => {
+                        self.console.say(MessageKind::Bad, &format!("This fix would be refused: {why}"))
+                    }
+                }
+                continue;
+            }
             // Only file changes are prepared: the others ask programs, and a dry run starts none.
             let of_files = |step: &&Step| matches!(step, Step::EditJson { .. } | Step::RepairJson { .. });
             let steps: Vec<Step> = plan.here.iter().filter(of_files).cloned().collect();
             let (diff, why) = match Planned::new(&steps, context).await {
-                Ok(planned) => (planned.files().flat_map(FileEdit::diff).collect(), None),
+                Ok(planned) => (planned.diff(2), None),
                 Err(why) => (Vec::new(), Some(why)),
             };
             show::plan(self.console, plan, number + 1, &[], &diff);
@@ -193,7 +218,7 @@ impl Session<'_> {
         }
         if plans.is_empty() {
             self.console.say(MessageKind::Good, "There is nothing to fix.");
-        } else {
+        } else if !self.fixing.exact {
             self.console.say(MessageKind::Plain, "Nothing was changed.");
         }
         Ok(())
@@ -241,7 +266,7 @@ impl Session<'_> {
 
         match (error, outcome) {
             (None, Some(outcome)) => {
-                self.report(&with_lost_role(plan, context).await, outcome, &record, tally);
+                self.report(with_lost_role(plan, context).await, outcome, &record, &context.here, tally);
                 show_aftermath(&record, receipts, context, self.console).await;
             }
             (Some(FixError::Interrupted(signal)), _) => {
@@ -260,7 +285,7 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn report(&self, plan: &Plan, outcome: Outcome, record: &Record, tally: &mut Tally) {
+    fn report(&self, mut plan: Plan, outcome: Outcome, record: &Record, here: &NodeName, tally: &mut Tally) {
         let id = &record.id;
         let undo = if record.may_be_irreversible() {
             format!("It cannot be undone (receipt {id}).")
@@ -270,21 +295,15 @@ impl Session<'_> {
             tally.undoable = Some(id.clone());
             format!("Undo: swarm-doctor undo {id}")
         };
+        let expiries = &record.begun.shown.expiries;
         let result = match outcome {
-            Outcome::DoneHere => "Done on this node. The other nodes still need their steps.",
-            _ if !plan.open_steps().is_empty() => {
-                "The check passes now, but the steps by hand are still open."
-            }
-            _ => "Fixed.",
+            Outcome::DoneHere => "Done on this node. The other nodes still need their steps.".to_owned(),
+            _ => show::result(&plan, expiries),
         };
         self.console.say(MessageKind::Good, &format!("{result} {undo}"));
-        tally.applied.push(plan.clone());
-        if outcome == Outcome::Fixed {
-            tally.resolved.insert(plan.key());
-            tally
-                .earlier
-                .retain(|old| old.check != plan.finding.check || old.subject != plan.finding.subject);
-        }
+        show::to_make_it_last(self.console, expiries);
+        tally.note_expiries(&mut plan, expiries, &here.into());
+        if outcome == Outcome::Fixed { tally.note_fixed(plan) } else { tally.applied.push(plan) }
     }
 
     /// Closes what earlier fixes left open, and returns whether there was anything.

@@ -1,22 +1,21 @@
 //! A plan as a person reads it.
 
 use super::plan::Plan;
-use swarm_model::Risk;
+use crate::lasting::{Expiry, limit};
+use crate::ops::Planned;
+use std::io;
+use swarm_facts::NodeName;
+use swarm_model::{Finding, Risk};
 use swarm_options::Level;
 use swarm_terminal::text::sentence;
-use swarm_terminal::writer::{Indent, Span, Style};
-use swarm_terminal::{Console, risk_line, steps};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_terminal::{Console, MessageKind, risk_line, steps};
 
 /// Writes a plan: the finding, what would be done here with its risk, and what is left to do by hand. Without
 /// operations, the steps of the remedy are shown.
 pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String], difference: &[String]) {
+    problem(console, &plan.finding, number);
     console.write(|writer| {
-        let (check, subject) = plan.key();
-        let style = Style::of(plan.finding.severity);
-        writer.blank()?;
-        let head = [Span::solid(style, format!("{number} {check}")), Span::plain(format!(" on {subject}"))];
-        writer.flow(Indent(0, 2), &head)?;
-        writer.flow(Indent(2, 2), &[Span::plain(plan.finding.summary.as_str())])?;
         let Some(remedy) = &plan.finding.remedy else {
             return writer.flow(Indent(2, 2), &[Span::plain("No remedy is known.")]);
         };
@@ -55,14 +54,7 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String]
                 writer.flow(Indent(4, 7), &[Span::plain(format!("{}. {operation}", at + 1))])?;
             }
         }
-        for line in difference {
-            let style = match line.as_bytes().first() {
-                Some(b'+') => Style::Green,
-                Some(b'-') => Style::Red,
-                _ => Style::Faint,
-            };
-            writer.line(6, style, line)?;
-        }
+        diff(writer, difference)?;
         if !is_last_resort && !plan.rest.is_empty() {
             let lead = if plan.here.is_empty() { "By hand:" } else { "Then, by hand:" };
             writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
@@ -73,4 +65,112 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String]
         }
         Ok(())
     });
+}
+
+/// The same with its exact operations, and with how long they last.
+pub(crate) fn prepared(console: &Console, of: &Plan, number: usize, planned: &Planned) {
+    plan(console, of, number, &planned.changes(), &planned.diff(2));
+    planned.notes.iter().for_each(|note| console.say(MessageKind::Plain, note));
+    let expiries = planned.all_expiries();
+    if !planned.is_empty() && of.open_steps().is_empty() || !expiries.is_empty() {
+        duration(console, &expiries);
+    }
+}
+
+pub(crate) fn problem(console: &Console, finding: &Finding, number: usize) {
+    console.write(|writer| {
+        writer.blank()?;
+        let head = [
+            Span::solid(Style::of(finding.severity), format!("{number} {}", finding.check)),
+            Span::plain(format!(" on {}", finding.subject)),
+        ];
+        writer.flow(Indent(0, 2), &head)?;
+        writer.flow(Indent(2, 2), &[Span::plain(finding.summary.as_str())])
+    });
+}
+
+pub(crate) fn changes(console: &Console, node: &NodeName, changes: &[String], difference: &[String]) {
+    console.write(|writer| {
+        writer.flow(Indent(2, 4), &[Span::plain(format!("On {node}:"))])?;
+        for change in changes {
+            writer.flow(Indent(4, 6), &[Span::new(Style::Bold, change.as_str())])?;
+        }
+        diff(writer, &shortened(difference))
+    });
+}
+
+/// Leaves out the middle of what a long line has in common with its replacement.
+fn shortened(difference: &[String]) -> Vec<String> {
+    const WIDTH: usize = 74;
+    const KEPT: usize = 14;
+    let cut = |common: &[char]| match common.len() {
+        length if length > 2 * KEPT + 3 => format!(
+            "{}...{}",
+            String::from_iter(&common[..KEPT]),
+            String::from_iter(&common[length - KEPT..])
+        ),
+        _ => String::from_iter(common),
+    };
+    let mut lines = difference.to_vec();
+    for (at, pair) in difference.windows(2).enumerate() {
+        let Some((old, new)) = pair[0].strip_prefix('-').zip(pair[1].strip_prefix('+')) else { continue };
+        let [old, new] = [old, new].map(|line| Vec::from_iter(line.chars()));
+        let start = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
+        let end = old[start..]
+            .iter()
+            .rev()
+            .zip(new[start..].iter().rev())
+            .take_while(|(old, new)| old == new)
+            .count();
+        if start > 0 && old.len().max(new.len()) >= WIDTH {
+            let short = |sign: char, line: &[char]| {
+                let (own, after) = line[start..].split_at(line.len() - start - end);
+                format!("{sign}{}{}{}", cut(&line[..start]), String::from_iter(own), cut(after))
+            };
+            (lines[at], lines[at + 1]) = (short('-', &old), short('+', &new));
+        }
+    }
+    lines
+}
+
+fn diff(writer: &mut ReportWriter<'_>, difference: &[String]) -> io::Result<()> {
+    for line in difference {
+        let style = match line.as_bytes().first() {
+            Some(b'+') => Style::Green,
+            Some(b'-') => Style::Red,
+            _ => Style::Faint,
+        };
+        writer.line(6, style, line)?;
+    }
+    Ok(())
+}
+
+/// Says before a fix how long it will last.
+pub(crate) fn duration(console: &Console, expiries: &[Expiry]) {
+    let duration = match limit(expiries) {
+        Some(limit) => Span::new(Style::Yellow, format!("{limit}.")),
+        None => Span::plain("through reboots and deploys."),
+    };
+    console.write(|writer| writer.flow(Indent(2, 4), &[Span::plain("Lasts: "), duration]));
+}
+
+/// The sentence for a fix that its check has confirmed.
+pub(crate) fn result(plan: &Plan, expiries: &[Expiry]) -> String {
+    match limit(expiries) {
+        _ if !plan.open_steps().is_empty() => {
+            "The check passes now, but the steps by hand are still open.".to_owned()
+        }
+        Some(limit) => format!("Fixed {limit}."),
+        None => "Fixed.".to_owned(),
+    }
+}
+
+pub(crate) fn to_make_it_last(console: &Console, expiries: &[Expiry]) {
+    for Expiry { advice, lines, .. } in expiries {
+        console.say(
+            MessageKind::Plain,
+            &format!("To make it last, {advice}{}", if lines.is_empty() { '.' } else { ':' }),
+        );
+        console.lines(lines);
+    }
 }

@@ -53,6 +53,11 @@ pub enum FirewallChange {
         /// The interface.
         interface: &'static str,
     },
+    /// Allow forwarding to a port in ufw.
+    UfwRoutePort {
+        /// The port, such as `80/tcp`.
+        port: String,
+    },
     /// Allow a port in ufw.
     UfwAllow {
         /// The port, such as `7946/udp`.
@@ -169,6 +174,11 @@ impl FirewallChange {
                 put(&["ufw", "route"]);
                 put(if revert { &["delete"] } else { &[] });
                 put(&["allow", "in", "on", interface]);
+            }
+            Self::UfwRoutePort { port } => {
+                put(&["ufw", "route"]);
+                put(if revert { &["delete"] } else { &[] });
+                put(&["allow", port]);
             }
             Self::UfwAllow { port, out, first } => {
                 put(&["ufw"]);

@@ -53,7 +53,9 @@ pub use links::table::{Path, paths};
 pub use remedies::fit::fit_remedies;
 pub use remedy::Remedy;
 pub use service_change::ServiceChange;
-pub use steps::{Command, Effect, Instruction, KnownRemedy, SYSCTL_FILE, Step, add_address};
+pub use steps::{
+    Command, Effect, Instruction, KnownRemedy, LineEdit, Repair, SYSCTL_FILE, Step, add_address,
+};
 pub use swarm_catalogue::claim::{Claim, Logged, ValueOrigin};
 pub use swarm_catalogue::{Risk, Severity, shell_quote};
 pub use swarm_facts::JsonRepair;

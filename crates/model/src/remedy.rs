@@ -1,6 +1,6 @@
 //! What to do about a finding. Checks describe it; nothing in this crate carries it out.
 
-use crate::{Command, Effect, Step, Str};
+use crate::{Command, Effect, Repair, Step, Str};
 use std::net::IpAddr;
 use swarm_catalogue::Risk;
 pub use swarm_catalogue::quote::{shell_line, shell_quote};
@@ -19,6 +19,8 @@ pub struct Remedy {
     pub steps: Vec<Step>,
     /// The values of an alternative that moves the swarm. `--fix` applies it on request.
     pub relocation: Option<Relocation>,
+    /// Another way that reports leave out, because it begins with a question. `--fix` offers it at a terminal.
+    pub asked_way: Option<Box<Step>>,
 }
 
 impl Remedy {
@@ -30,6 +32,7 @@ impl Remedy {
             impact: impact.into(),
             steps: Vec::new(),
             relocation: None,
+            asked_way: None,
         }
         .then(steps)
     }
@@ -52,6 +55,14 @@ impl Remedy {
         self
     }
 
+    /// Declares the repairs that do the same as the commands of the first step.
+    pub fn offering(mut self, repairs: impl IntoIterator<Item = Repair>) -> Self {
+        if let Some(Step::Manual(first)) = self.steps.first_mut() {
+            first.repairs.extend(repairs);
+        }
+        self
+    }
+
     /// Adds steps that a check computes, or that `--fix` can apply.
     pub fn then(mut self, more: impl IntoIterator<Item = Step>) -> Self {
         self.steps.extend(more);
@@ -66,7 +77,7 @@ impl Remedy {
         }
     }
 
-    /// The same remedy where `--fix` must not apply it.
+    /// The same remedy where `--fix` must not apply it unattended.
     pub fn not_automatic(self, is_doubtful: bool) -> Self {
         if is_doubtful {
             Self { steps: self.steps.iter().map(Step::by_hand).collect(), ..self }
@@ -75,7 +86,7 @@ impl Remedy {
         }
     }
 
-    /// The same remedy where only the output of a program asks for it. `--fix` leaves it alone, and if it would widen access, it is
+    /// The same remedy where only the output of a program asks for it. A person has to agree to it, and if it would widen access, it is
     /// advice without commands.
     pub fn on_claim(self) -> Self {
         let mut remedy = self.not_automatic(true);

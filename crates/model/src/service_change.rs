@@ -2,12 +2,14 @@
 
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Effect, Step, Target, port_option};
+use serde::{Deserialize, Serialize};
 use std::fmt::Display;
 use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 
 /// One change of the specification of a service.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum ServiceChange {
     /// Set the hostname of the tasks (`--hostname`); may be a template.
     Hostname(String),
@@ -62,6 +64,22 @@ pub enum ServiceChange {
     HealthCommand(String),
     /// Let updates stop the old task before they start the new one (`--update-order stop-first`).
     StopFirst,
+    /// Set the number of tasks (`--replicas`).
+    Replicas(u64),
+    /// Run another image (`--image`).
+    Image(String),
+    /// Set the arguments, as a line for a shell (`--args`).
+    Arguments(String),
+    /// Set the entrypoint, as a line for a shell (`--entrypoint`).
+    Entrypoint(String),
+    /// Set the limit of CPUs, or remove it with 0 (`--limit-cpu`).
+    CpuLimit(u8),
+    /// Set the limit of processes and threads (`--limit-pids`).
+    ProcessLimit(u64),
+    /// Set the limit of open files (`--ulimit-add`).
+    FileLimit(u64),
+    /// Set for how many minutes a failed health check does not count (`--health-start-period`).
+    HealthStartPeriod(u32),
     /// A change whose value may have a secret.
     Unprinted {
         /// The change, with the whole value.
@@ -96,6 +114,8 @@ impl ServiceChange {
             | Self::Constraint(text)
             | Self::ConstraintGone(text)
             | Self::Label(_, text)
+            | Self::Arguments(text)
+            | Self::Entrypoint(text)
             | Self::HealthCommand(text) => Some(text),
             Self::Unprinted { change, .. } => change.text(),
             _ => None,
@@ -133,6 +153,14 @@ impl ServiceChange {
             Self::RestartAny => option("--restart-condition", "any"),
             Self::AttemptsUnlimited => option("--restart-max-attempts", "0"),
             Self::HealthCommand(line) => option("--health-cmd", line),
+            Self::Replicas(count) => format!("--replicas {count}"),
+            Self::Image(image) => option("--image", image),
+            Self::Arguments(line) => option("--args", line),
+            Self::Entrypoint(line) => option("--entrypoint", line),
+            Self::CpuLimit(cpus) => format!("--limit-cpu {cpus}"),
+            Self::ProcessLimit(count) => format!("--limit-pids {count}"),
+            Self::FileLimit(count) => format!("--ulimit-add nofile={count}"),
+            Self::HealthStartPeriod(minutes) => format!("--health-start-period {minutes}m"),
             Self::StopFirst => option("--update-order", "stop-first"),
             Self::Port { published, from, to, ingress, .. } => {
                 let old = PublishedPort {

@@ -58,7 +58,7 @@ pub(crate) fn create_config(read: &str, script: &str, name: &str) -> String {
 }
 
 /// `site.2` after `site`, and `site.3` after that.
-fn next_name(name: &str) -> String {
+pub(crate) fn next_name(name: &str) -> String {
     match name.rsplit_once('.').and_then(|(stem, version)| Some((stem, version.parse::<u16>().ok()?))) {
         Some((stem, version)) => format!("{stem}.{}", u32::from(version) + 1),
         None => format!("{name}.2"),

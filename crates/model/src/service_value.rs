@@ -2,7 +2,7 @@
 //!
 //! Such a value is not printed. The option reads it from the service, and passes it through `sed`.
 
-use crate::shell_quote;
+use crate::{ServiceChange, shell_quote};
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 use std::ops::Range;
 use swarm_facts::service::Service;
@@ -49,6 +49,23 @@ impl ServiceValue<'_> {
         let script = sed_script(&old, &new, &withheld).filter(|_| !old.contains("***"))?;
         let [template, name, script] = [&template, &service.name, &script].map(|word| shell_quote(word));
         Some(format!("{flag} \"$(docker service inspect -f {template} {name} | sed {script})\""))
+    }
+
+    /// The change that sets it, and that prints as [`Self::option`].
+    pub fn change(self, service: &Service, new: &str) -> Option<ServiceChange> {
+        let (option, new) = (self.option(service, new)?, new.to_owned());
+        let change = match self {
+            Self::Arguments => ServiceChange::Arguments(new),
+            Self::Entrypoint => ServiceChange::Entrypoint(new),
+            Self::Variable(name) => ServiceChange::Environment { name: name.to_owned(), value: new },
+            Self::Label(name) => ServiceChange::Label(name.to_owned(), new),
+            Self::HealthCheck => ServiceChange::HealthCommand(new),
+        };
+        Some(if option == change.flag() {
+            change
+        } else {
+            ServiceChange::Unprinted { change: Box::new(change), option }
+        })
     }
 
     fn is_list(self, service: &Service) -> bool {

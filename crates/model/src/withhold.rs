@@ -80,12 +80,6 @@ fn printable(
         _ => return Some(change.clone()),
     };
     // A worker does not have the specification.
-    let option = service.map_or_else(|| Some(change.flag()), |service| place.option(service, new))?;
-    if !withheld.places(&option).is_empty() {
-        return None;
-    }
-    Some(match option == change.flag() {
-        true => change.clone(),
-        false => ServiceChange::Unprinted { change: Box::new(change.clone()), option },
-    })
+    let change = service.map_or_else(|| Some(change.clone()), |service| place.change(service, new))?;
+    withheld.places(&change.flag()).is_empty().then_some(change)
 }

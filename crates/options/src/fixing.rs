@@ -48,6 +48,14 @@ pub struct Fix {
     /// Highest risk that --yes applies
     #[arg(long, value_name = "LEVEL", help_heading = "Fix options")]
     pub level: Option<Level>,
+    /// Write the fixes of services into this stack file too
+    ///
+    /// Shows the diff first, and keeps comments and layout. `undo` restores the file.
+    #[arg(long = "stack", value_name = "PATH", conflicts_with_all = ["dry_run", "emit_script"], hide_short_help = true, help_heading = "Fix options")]
+    pub stack_file: Option<PathBuf>,
+    /// What a fix on another node asks of this one, as JSON
+    #[arg(long, hide = true)]
+    pub order: Option<String>,
     /// Where facts are collected from.
     #[command(flatten)]
     pub source: Source,
@@ -62,7 +70,7 @@ pub struct Fix {
 impl From<Fix> for Run {
     /// A fix examines what every run examines.
     fn from(fix: Fix) -> Self {
-        let Fix { level, source, output, fixing, .. } = fix;
+        let Fix { level, source, output, fixing, stack_file, .. } = fix;
         Self {
             source,
             fleet: Fleet::default(),
@@ -77,6 +85,7 @@ impl From<Fix> for Run {
             stats: false,
             fix: Some(level),
             fixing,
+            stack_file,
         }
     }
 }
@@ -91,6 +100,9 @@ pub struct Fixing {
     /// Print what would be done and change nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// Work out each operation of a dry run, also where that takes other programs
+    #[arg(long, hide = true, requires = "dry_run")]
+    pub exact: bool,
     /// Write the steps as a script and change nothing
     #[arg(long, value_name = "PATH")]
     pub emit_script: Option<PathBuf>,

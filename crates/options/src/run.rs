@@ -89,6 +89,11 @@ pub struct Run {
     /// Asks before each one. With --yes it applies those up to LEVEL without asking.
     #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, help_heading = "Fix options")]
     pub fix: Option<Option<Level>>,
+    /// Write the fixes of services into this stack file too
+    ///
+    /// Shows the diff first, and keeps comments and layout. `undo` restores the file.
+    #[arg(long = "stack", value_name = "PATH", requires = "fix", conflicts_with_all = ["dry_run", "emit_script"], hide_short_help = true, help_heading = "Fix options")]
+    pub stack_file: Option<PathBuf>,
     /// How remedies are applied.
     #[command(flatten)]
     pub fixing: Fixing,

@@ -31,7 +31,10 @@ impl Resolved {
 
 /// The check of an id, or of an old id.
 pub fn exact(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
-    let of_changes = || swarm_checks::what_if::metas().chain([&swarm_checks::interrupted_fix::META]);
+    let of_changes = || {
+        swarm_checks::what_if::metas()
+            .chain([&swarm_checks::interrupted_fix::META, &swarm_checks::temporary_fix::META])
+    };
     let by_id = |id: &str| catalogue.metas().chain(of_changes()).find(|meta| meta.id == id);
     if let Some(meta) = by_id(text) {
         return Ok(Resolved { meta, old: None });

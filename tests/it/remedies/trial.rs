@@ -6,6 +6,7 @@ use std::path::Path;
 use swarm_collect::Secret;
 use swarm_fix::error::Result;
 use swarm_fix::sequence::{Outcome, Planned, Purpose, Record, Sequence, Verification, prepare};
+use swarm_fix::settings::ServiceDiff;
 use swarm_fix::system::System as _;
 use swarm_fix::{FixContext, Interrupts, Level};
 use swarm_model::Step;
@@ -58,6 +59,13 @@ impl<'a> Trial<'a> {
         }
         let mut sequence = Sequence::new(&context, Path::new(RECEIPTS), &self.console);
         Ok(sequence.apply(&PURPOSE, planned, async |planned| verify(planned, &context).await).await?.outcome)
+    }
+
+    pub(super) async fn write_stack_file(&self, path: &Path, diff: &ServiceDiff) -> Result<Option<Outcome>> {
+        let (context, mut planned) = (self.context().await, Planned::default());
+        planned.write_stack_file(path, diff, &context)?;
+        let mut sequence = Sequence::new(&context, Path::new(RECEIPTS), &self.console);
+        Ok(sequence.apply(&PURPOSE, planned, async |_| Ok(Verification::Fixed)).await?.outcome)
     }
 
     pub(super) async fn recover(&self) -> Result<Option<Outcome>> {

@@ -4,7 +4,7 @@ use super::Reason;
 use swarm_facts::service::Service;
 use swarm_model::remedies::spec_value;
 use swarm_model::tasks::exit_output::Explained;
-use swarm_model::{CheckContext, Step, Target};
+use swarm_model::{CheckContext, Repair, Step, Target};
 
 /// `None` where the service sets it, or where its value is empty, which `service/value-lost` reports.
 pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
@@ -26,6 +26,7 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContex
     let secret = service.secrets.iter().find(|(_, file)| file.to_ascii_uppercase().ends_with(variable));
     let all = ctx.snapshot.services.get().ok()?;
     let mut of_stack = all.iter().filter(|it| it.stack().is_some() && it.stack() == service.stack());
+    let mut question = None;
     let (clause, text, value) = if let Some(own) = service.env.keys().filter(is_plain).find(is_near) {
         (
             format!("{required}, but the service calls it {own}"),
@@ -45,6 +46,7 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContex
         let step = step!("service/share-variable", Target::AnyManager, name, other = other.name);
         return Some(Reason { clause, remedy: set.then([step]).on_claim() });
     } else {
+        question = Some(Repair::SetVariable { service: name.clone(), name: variable.to_owned() });
         let text =
             "write the value that the documentation of its image asks for in place of VALUE".to_owned();
         (format!("{variable} is not set"), text, Some("VALUE".to_owned()))
@@ -53,6 +55,6 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContex
     let option =
         confirmed.as_ref().map(|(variable, value)| format!("--env-add \"{}={value}\"", variable.as_str()));
     let step = Step::update_by_hand(name, format!("{text}, in the stack file too"), option);
-    let step = step.using(confirmed.map(|(variable, _)| variable));
+    let step = step.using(confirmed.map(|(variable, _)| variable)).offering(question);
     Some(Reason { clause, remedy: set.then([step]) })
 }

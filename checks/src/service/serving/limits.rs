@@ -5,7 +5,7 @@ use swarm_catalogue::quote::field;
 use swarm_facts::NodeName;
 use swarm_facts::usage::{Gauge, Resource, Usage};
 use swarm_model::phrase::bytes;
-use swarm_model::{CheckContext, Remedy, Step, Target, shell_quote};
+use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target, shell_quote};
 
 /// What the examined tasks of a service use, each with its node.
 pub fn usage_of<'a>(
@@ -108,18 +108,20 @@ pub fn describe(gauge: &Gauge) -> String {
 
 pub(in crate::service) fn raise(name: &str, gauge: &Gauge) -> Remedy {
     let doubled = |at_least: u64| gauge.limit.saturating_mul(2).max(at_least);
-    let (what, option) = match &gauge.resource {
+    let text = "relax the limit here and in the stack file; if the service reaches it again, look for a leak or a flood of requests";
+    let set = |change| Step::update(name, text, [change]).by_hand();
+    let (what, step) = match &gauge.resource {
         // A limit above the number of CPUs of the node would be rejected.
-        Resource::Cpu => ("CPU time", format!("--limit-cpu {}", u8::from(gauge.limit < 1000))),
-        Resource::Memory => ("memory", format!("--limit-memory {}M", doubled(256 << 20) >> 20)),
-        Resource::Processes => ("processes", format!("--limit-pids {}", doubled(256))),
-        Resource::Files => ("open files", format!("--ulimit-add nofile={}", doubled(8192).min(1 << 20))),
+        Resource::Cpu => ("CPU time", set(ServiceChange::CpuLimit(u8::from(gauge.limit < 1000)))),
+        Resource::Memory => {
+            ("memory", set(ServiceChange::MemoryLimit((doubled(256 << 20) >> 20).cast_signed())))
+        }
+        Resource::Processes => ("processes", set(ServiceChange::ProcessLimit(doubled(256)))),
+        Resource::Files => ("open files", set(ServiceChange::FileLimit(doubled(8192).min(1 << 20)))),
         Resource::Space(path) => {
             let mount = format!("type=tmpfs,{},tmpfs-size={}", field("target", path), doubled(256 << 20));
-            ("space", format!("--mount-add {}", shell_quote(&mount)))
+            ("space", Step::update_by_hand(name, text, format!("--mount-add {}", shell_quote(&mount))))
         }
     };
-    let text = "relax the limit here and in the stack file; if the service reaches it again, look for a leak or a flood of requests";
-    remedy!("service/relax-limit", Target::AnyManager, name, what)
-        .then([Step::update_by_hand(name, text, option)])
+    remedy!("service/relax-limit", Target::AnyManager, name, what).then([step])
 }

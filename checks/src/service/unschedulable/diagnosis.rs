@@ -10,7 +10,7 @@ use swarm_model::port_option::{free_port, published};
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::remedies::remove_service::save_and_remove;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{Remedy, Risk, ServiceChange, Step, Target};
+use swarm_model::{Remedy, Repair, Risk, ServiceChange, Step, Target};
 
 /// Why the scheduler finds no node, and what to do about it.
 pub(super) struct Diagnosis {
@@ -340,7 +340,9 @@ impl Scheduling<'_> {
             false => (
                 format!("it needs {wanted} tasks, but {open} nodes may run only {most} each{closed}"),
                 wanted.div_ceil(open.max(1) as u64),
-                step!("scheduling/run-fewer-tasks", Target::AnyManager, name, room),
+                step!("scheduling/run-fewer-tasks", Target::AnyManager, name, room).offering([
+                    Repair::Update { service: name.clone(), changes: vec![ServiceChange::Replicas(room)] },
+                ]),
             ),
         };
         let allow = step!("scheduling/allow-more-tasks", Target::AnyManager, name, count);

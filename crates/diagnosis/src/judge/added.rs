@@ -7,7 +7,7 @@ use std::time::Duration;
 use swarm_model::Findings;
 
 impl Diagnosis {
-    /// Puts these findings first, unless the policy excludes their check by name or ignores them.
+    /// Puts these findings first among those of their severity, unless the policy excludes their check by name or ignores them.
     pub fn add_first(&mut self, mut out: Findings<'_>, policy: &Policy) {
         if out.found.is_empty() || policy.selection.excludes(out.meta) {
             return;
@@ -21,7 +21,10 @@ impl Diagnosis {
         for (finding, excuse) in out.found.into_iter().zip(excuses).rev() {
             match excuse {
                 Some(excuse) => self.ignored.push(Ignored { finding, excuse }),
-                None => self.findings.insert(0, Cause { finding, consequences: Vec::new() }),
+                None => {
+                    let at = self.findings.partition_point(|cause| cause.severity() > finding.severity);
+                    self.findings.insert(at, Cause { finding, consequences: Vec::new() });
+                }
             }
         }
     }

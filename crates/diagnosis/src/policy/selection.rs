@@ -167,7 +167,8 @@ fn category(meta: &'static Meta) -> &'static str {
 
 /// The ids that a word selects.
 fn named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String> {
-    let all = catalogue.metas().chain([&swarm_checks::interrupted_fix::META]);
+    let all =
+        catalogue.metas().chain([&swarm_checks::interrupted_fix::META, &swarm_checks::temporary_fix::META]);
     let found: Vec<_> = all.filter(|meta| id(meta) == word || category(meta) == word).map(id).collect();
     if found.is_empty() {
         let known: BTreeSet<_> = catalogue.metas().flat_map(|meta| [category(meta), id(meta)]).collect();

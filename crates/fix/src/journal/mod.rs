@@ -5,6 +5,7 @@ mod unversioned;
 
 use super::FixContext;
 use super::error::{FixError, Result};
+use super::lasting::Expiry;
 use super::ops::Operation;
 use super::system::{Identity, System};
 use serde::{Deserialize, Serialize};
@@ -72,6 +73,16 @@ pub(super) struct ReceiptHeader {
     pub(super) shared: bool,
     /// The engine and the host before; none in an unversioned journal.
     pub(super) identity: Option<Identity>,
+    /// What the user was told; empty in receipts that do not record it.
+    #[serde(default)]
+    pub(super) shown: Shown,
+}
+
+/// What a fix said that it would do.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Shown {
+    pub(super) changes: Vec<String>,
+    pub(super) expiries: Vec<Expiry>,
 }
 
 /// How a fix ended.
@@ -336,6 +347,7 @@ impl ReceiptHeader {
             operations: Some(operations),
             shared,
             identity: Some(identity),
+            shown: Shown::default(),
         }
     }
 }

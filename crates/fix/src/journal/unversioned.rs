@@ -74,6 +74,7 @@ impl From<Line> for Event {
                 operations: None,
                 shared: false,
                 identity: None,
+                shown: super::Shown::default(),
             }),
             Line::Acting(operation) => {
                 Self::Applying { operation: Box::new(Operation::Unversioned(operation)) }

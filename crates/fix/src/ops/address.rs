@@ -2,6 +2,7 @@
 
 use super::{Change, Operation, Planned};
 use crate::error::{FixError, Result};
+use crate::lasting::Expiry;
 use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
@@ -43,6 +44,7 @@ pub(super) async fn plan(planned: &mut Planned, add: AddressAdd, context: &FixCo
     if is_taken(addr, context).await {
         return Err(FixError::Refused(format!("another host holds {addr}")));
     }
+    planned.expiries.push(add.expiry());
     planned.push(Operation::Address(add));
     Ok(())
 }
@@ -60,6 +62,21 @@ async fn is_taken(addr: IpAddr, context: &FixContext<'_>) -> bool {
 }
 
 impl AddressAdd {
+    /// Too many programs can own the network configuration, and a mistake there locks the user out.
+    fn expiry(&self) -> Expiry {
+        let Self { device, addr, prefix, as_source } = self;
+        let order =
+            if *as_source { ", before its other addresses, so that packets leave from it" } else { "" };
+        let lines = vec![
+            format!("netplan, under addresses of {device}:  - {addr}/{prefix}"),
+            format!("systemd-networkd, under [Network]:  Address={addr}/{prefix}"),
+        ];
+        Expiry::at_reboot(
+            format!("add {addr}/{prefix} to the network configuration of {device}{order}"),
+            lines,
+        )
+    }
+
     fn commands(&self) -> Vec<Vec<String>> {
         add_address(&self.device, Address { addr: self.addr, prefix: self.prefix }, self.as_source)
     }

@@ -160,22 +160,27 @@ impl FileEdit {
         Err(FixError::Changed { what: self.path.display().to_string() })
     }
 
-    /// The changed lines with two unchanged ones around them, in the form of `diff -u`.
-    pub(crate) fn diff(&self) -> Vec<String> {
-        let lines = |content: Option<&[u8]>| -> Vec<String> {
-            let text = String::from_utf8_lossy(content.unwrap_or_default()).into_owned();
-            text.lines().map(str::to_owned).collect()
-        };
-        let (old, new) = (lines(self.before.planned()), lines(self.after.planned()));
-        let path = self.path.display();
-        let mut diff = vec![format!("--- {path}"), format!("+++ {path}")];
-        let hunks =
-            similar::group_diff_ops(similar::capture_diff_slices(similar::Algorithm::Myers, &old, &new), 2);
-        for (at, hunk) in hunks.iter().enumerate() {
-            diff.extend((at > 0).then(|| "@@".to_owned()));
-            let changes = hunk.iter().flat_map(|op| op.iter_changes(&old, &new));
-            diff.extend(changes.map(|change| format!("{}{}", change.tag(), change.value())));
-        }
-        diff
+    /// The changed lines, with so many unchanged ones around them.
+    pub(crate) fn diff(&self, around: usize) -> Vec<String> {
+        let [old, new] = [&self.before, &self.after]
+            .map(|content| String::from_utf8_lossy(content.planned().unwrap_or_default()));
+        let path = self.path.to_string_lossy();
+        diff([&path, &path], [&old, &new], around)
     }
+}
+
+/// The difference of two texts in the form of `diff -u`, without secrets.
+pub(super) fn diff(names: [&str; 2], texts: [&str; 2], around: usize) -> Vec<String> {
+    let [old, new] = texts.map(|text| text.lines().collect::<Vec<_>>());
+    let mut diff = vec![format!("--- {}", names[0]), format!("+++ {}", names[1])];
+    let hunks =
+        similar::group_diff_ops(similar::capture_diff_slices(similar::Algorithm::Myers, &old, &new), around);
+    for (at, hunk) in hunks.iter().enumerate() {
+        diff.extend((at > 0).then(|| "@@".to_owned()));
+        let changes = hunk.iter().flat_map(|op| op.iter_changes(&old, &new));
+        diff.extend(
+            changes.map(|change| format!("{}{}", change.tag(), swarm_redaction::redact(change.value()))),
+        );
+    }
+    diff
 }

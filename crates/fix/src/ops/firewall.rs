@@ -1,7 +1,7 @@
 //! Changing firewall rules through the program that manages them.
 
 use super::saved::Saved;
-use super::{Change, Operation, Planned};
+use super::{Change, Operation, Planned, boot_rules};
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
 use crate::{FixContext, Level};
@@ -103,6 +103,7 @@ pub(super) fn plan(
         }
         if !in_effect {
             planned.push(Operation::Firewall(edit));
+            boot_rules::plan(planned, &change, context);
         }
     }
     Ok(())
@@ -172,6 +173,7 @@ impl FirewallEdit {
                 return Err(FixError::Refused(why.into()));
             }
             FirewallChange::UfwRoute { .. }
+            | FirewallChange::UfwRoutePort { .. }
             | FirewallChange::UfwAllow { .. }
             | FirewallChange::UfwAllowFrom { .. } => {
                 let query = Query::Ufw { rule: ufw_rule(&argv), listed: true };
@@ -323,7 +325,7 @@ fn verbatim(change: &FirewallChange, context: &FixContext<'_>) -> FirewallChange
 }
 
 /// What a rule does: without comments, match modules and defaults.
-fn essence(rule: &[String]) -> Vec<&str> {
+pub(super) fn essence(rule: &[String]) -> Vec<&str> {
     let mut words: Vec<&str> = Vec::new();
     let mut rest = rule.iter().map(String::as_str);
     while let Some(word) = rest.next() {
@@ -407,7 +409,7 @@ impl NftRule {
 }
 
 /// The rules of a chain as nft lists them, with their handles.
-fn nft_rules(chain: &[String; 3], context: &FixContext<'_>) -> Result<Vec<(String, u64)>> {
+pub(super) fn nft_rules(chain: &[String; 3], context: &FixContext<'_>) -> Result<Vec<(String, u64)>> {
     let mut argv = words(&["nft", "--handle", "--stateless", "list", "chain"]);
     argv.extend(chain.iter().cloned());
     let text = run(&argv, context)?;

@@ -3,10 +3,14 @@
 mod address;
 mod aftermath;
 mod before_undo;
+mod boot_rules;
+mod config;
+mod container;
 mod daemon_json;
 mod engine;
 mod file;
 mod firewall;
+mod folder;
 mod gossip;
 mod ingress;
 mod json;
@@ -15,13 +19,16 @@ mod membership;
 mod mesh_ports;
 mod module;
 mod new_cluster;
+mod node_label;
 mod nodes;
 mod raft_compare;
+mod repairs;
 mod restore;
 mod restored_swarm;
 mod revival;
 mod saved;
 mod service;
+mod service_spec;
 mod sysctl;
 mod unit;
 mod unversioned;
@@ -29,7 +36,6 @@ mod unversioned;
 pub(super) use aftermath::show_aftermath;
 pub(super) use before_undo::{check_undo, undo_notes};
 pub(super) use engine::{start as start_engine, stop as stop_engine};
-pub(super) use file::FileEdit;
 pub(super) use membership::COPY;
 pub(super) use new_cluster::settle as settle_new_cluster;
 pub(super) use revival::Revival;
@@ -37,6 +43,8 @@ pub(super) use unversioned::Unversioned;
 
 use super::error::{FixError, Result};
 use super::journal::Receipt;
+use super::lasting::Expiry;
+use super::settings::ServiceDiff;
 use super::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -152,6 +160,10 @@ operations! {
     Unit(unit::UnitChange),
     Address(address::AddressAdd),
     Service(service::ServiceEdit),
+    Config(config::ConfigSwap),
+    Container(container::ContainerStart),
+    Folder(folder::FolderCreate),
+    NodeLabel(node_label::NodeLabel),
     MeshPorts(mesh_ports::MeshPorts),
     IngressRemove(ingress::IngressRemove),
     IngressCreate(ingress::IngressCreate),
@@ -187,6 +199,12 @@ pub struct Planned {
     pub(super) operations: Vec<Operation>,
     /// What a person has to know before they are allowed.
     pub(super) notes: Vec<String>,
+    /// What they change in services.
+    pub(super) services: Vec<ServiceDiff>,
+    /// Why they do not last, apart from those changes.
+    pub(super) expiries: Vec<Expiry>,
+    /// The changed lines of what is no file.
+    other_diffs: Vec<String>,
 }
 
 impl Planned {
@@ -225,8 +243,36 @@ impl Planned {
         Ok(())
     }
 
+    /// The changed lines of files and configs, with so many unchanged ones around them.
+    pub(super) fn diff(&self, around: usize) -> Vec<String> {
+        self.files().flat_map(|edit| edit.diff(around)).chain(self.other_diffs.clone()).collect()
+    }
+
+    /// One line for each changed setting of a service, and for each other operation.
+    pub(super) fn changes(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for operation in &self.operations {
+            let is_its = |diff: &&ServiceDiff| matches!(operation, Operation::Service(edit) if edit.name == diff.service);
+            match self.services.iter().find(is_its) {
+                Some(diff) if diff.settings.is_empty() => {
+                    lines.push(format!("replace the tasks of {}", diff.service))
+                }
+                Some(diff) => {
+                    lines.extend(diff.settings.iter().map(|setting| format!("{} {setting}", diff.service)))
+                }
+                None => lines.push(operation.describe()),
+            }
+        }
+        lines
+    }
+
+    /// All reasons why they do not last, if no stack file is edited.
+    pub(super) fn all_expiries(&self) -> Vec<Expiry> {
+        self.services.iter().filter_map(Expiry::of_service).chain(self.expiries.clone()).collect()
+    }
+
     /// The changes of files among them.
-    pub(super) fn files(&self) -> impl Iterator<Item = &FileEdit> {
+    pub(super) fn files(&self) -> impl Iterator<Item = &file::FileEdit> {
         self.operations.iter().filter_map(|operation| match operation {
             Operation::File(edit) => Some(edit),
             _ => None,
@@ -277,6 +323,12 @@ impl Planned {
             Step::Init { advertise, .. } => membership::plan_init(self, advertise, context).await,
             Step::ForceNewCluster { .. } => new_cluster::plan(self, context).await,
             Step::RenewCertificate { .. } => new_cluster::plan_renewal(self, context).await,
+            Step::Manual(_) | Step::Alternative(_) if !step.repairs().is_empty() => {
+                for repair in step.repairs() {
+                    self.repair(&repair, context).await?;
+                }
+                Ok(())
+            }
             Step::DemoteManager { id: None, .. } | Step::Manual { .. } | Step::Alternative { .. } => {
                 Err(FixError::Refused(format!("only a person can do this: {}", step.text())))
             }
@@ -294,7 +346,7 @@ pub(super) fn swarm_state(info: &Value) -> PathBuf {
 }
 
 /// An id or a name as part of a path of the API: it must not lead to another path.
-fn path_segment(id: &str) -> Result<&str> {
+pub(super) fn path_segment(id: &str) -> Result<&str> {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if !id.is_empty() && !id.starts_with('.') && id.bytes().all(fits) {
         Ok(id)

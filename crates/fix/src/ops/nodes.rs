@@ -70,7 +70,7 @@ async fn ensure_quorum_without(id: &str, context: &FixContext<'_>) -> Result<()>
     )))
 }
 
-async fn node(id: &str, context: &FixContext<'_>) -> Result<Value> {
+pub(super) async fn node(id: &str, context: &FixContext<'_>) -> Result<Value> {
     context.get(&format!("/nodes/{}", path_segment(id)?)).await
 }
 

@@ -3,14 +3,14 @@
 use super::{Expected, Session, Tally};
 use crate::consent::Consent;
 use crate::error::{FixError, Result};
-use crate::ops::{FileEdit, Operation, Planned};
+use crate::ops::{Operation, Planned};
 use crate::{FixContext, Interrupts, Plan, show};
 use std::io::IsTerminal as _;
 use swarm_collect::Secret;
 use swarm_facts::NodeName;
 use swarm_model::phrase::join_names;
 use swarm_model::remedies::rejoin::role_name;
-use swarm_model::{Evidence, Step};
+use swarm_model::{Evidence, Finding, Step};
 use swarm_terminal::{Console, MessageKind};
 
 /// The answer to a plan.
@@ -50,16 +50,9 @@ impl Session<'_> {
             self.secrets(&plan, context).await;
         }
         let planned = self.prepare(&plan, context).await;
-        let (operations, diff) = match &planned {
-            Ok(planned) => (
-                planned.operations.iter().map(Operation::describe).collect(),
-                planned.files().flat_map(FileEdit::diff).collect(),
-            ),
-            Err(_) => (Vec::new(), Vec::new()),
-        };
-        show::plan(self.console, &plan, number, &operations, &diff);
-        for note in planned.iter().flat_map(|planned| &planned.notes) {
-            self.console.say(MessageKind::Plain, note);
+        match &planned {
+            Ok(planned) => show::prepared(self.console, &plan, number, planned),
+            Err(_) => show::plan(self.console, &plan, number, &[], &[]),
         }
         match (consent, planned) {
             (Consent::Withheld(why), _) => {
@@ -100,10 +93,14 @@ impl Session<'_> {
         }
     }
 
+    pub(crate) fn show_evidence(&self, finding: &Finding) {
+        self.console.say(MessageKind::Plain, "Evidence:");
+        self.console.lines(&finding.evidence().iter().map(shown).collect::<Vec<_>>());
+    }
+
     /// The evidence, where backups go, and how to undo it.
     fn show_more(&self, plan: &Plan, planned: &Planned) {
-        self.console.say(MessageKind::Plain, "Evidence:");
-        self.console.lines(&plan.finding.evidence().iter().map(shown).collect::<Vec<_>>());
+        self.show_evidence(&plan.finding);
         self.console.say(MessageKind::Plain, "Operations, in order; then the check runs again:");
         self.console.lines(&planned.operations.iter().map(Operation::describe).collect::<Vec<_>>());
         let receipts = self.fixing.receipts.state_dir.join("receipts");

@@ -11,8 +11,9 @@ use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::{Policy, Selection};
 use swarm_examine::examine;
 use swarm_examine::request::ExtraFacts;
-use swarm_facts::NodeName;
-use swarm_model::{Finding, Severity, Subject};
+use swarm_facts::{SignedDuration, Snapshot, TaskState};
+use swarm_model::tasks::purpose::describe_rest;
+use swarm_model::{CheckContext, Finding, Severity, Subject};
 use swarm_options::Run;
 use swarm_terminal::MessageKind;
 
@@ -21,6 +22,9 @@ const WARM_UP_TIME: Duration = Duration::from_secs(30);
 
 /// How much longer a fix waits for a swarm that is still starting.
 const STARTING_GRACE: Duration = Duration::from_secs(100);
+
+/// How long a new task has to run before its service counts as working.
+const MIN_UPTIME: SignedDuration = SignedDuration::from_secs(9);
 
 /// The pause between two examinations.
 const POLL_INTERVAL: Duration = Duration::from_millis(700);
@@ -35,23 +39,17 @@ const NEXT_START: [&str; 5] = [
 ];
 
 impl Session<'_> {
-    pub(super) async fn examine_all(&self) -> Expected<(Diagnosis, NodeName)> {
-        let work = examine(self.run, self.policy, ExtraFacts::default());
-        let (snapshot, diagnosis) = self.interrupts.unless_caught(work).await??;
-        Ok((diagnosis, snapshot.hosts.first().map(|host| host.name.clone()).unwrap_or_default()))
-    }
-
-    pub(super) async fn examine(&self) -> Expected<Diagnosis> {
-        Ok(self.examine_all().await?.0)
+    pub(super) async fn examine(&self) -> Expected<(Snapshot, Diagnosis)> {
+        self.interrupts.unless_caught(examine(self.run, self.policy, ExtraFacts::default())).await?
     }
 
     /// The diagnosis once the swarm has started, or at the time limit.
-    pub(super) async fn after_start(&self, context: &FixContext<'_>) -> Expected<Diagnosis> {
+    pub(super) async fn after_start(&self, context: &FixContext<'_>) -> Expected<(Snapshot, Diagnosis)> {
         let deadline = context.system.uptime() + STARTING_GRACE;
         loop {
-            let diagnosis = self.examine().await?;
+            let (snapshot, diagnosis) = self.examine().await?;
             if !diagnosis.is_starting() || context.system.uptime() >= deadline {
-                return Ok(diagnosis);
+                return Ok((snapshot, diagnosis));
             }
             self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
         }
@@ -112,16 +110,53 @@ impl Session<'_> {
         }
     }
 
+    /// The same for a repair. A new task has not failed yet, so these services also have to run for a while. Returns one that does not work.
+    pub(crate) async fn verify_services(
+        &self,
+        (check, subject): &(String, String),
+        services: &BTreeSet<&str>,
+        tally: &Tally,
+        limit: Duration,
+        context: &FixContext<'_>,
+    ) -> Result<(Verification, Option<String>)> {
+        self.console.say(MessageKind::Plain, "Checking again...");
+        let deadline = context.system.uptime() + limit;
+        loop {
+            let (snapshot, diagnosis) =
+                self.examine().await.map_err(|error| FixError::Failed(error.to_string()))?;
+            let verification = match verification(check, subject, &diagnosis) {
+                Verification::Fixed => returned(&tally.resolved, &diagnosis).unwrap_or(Verification::Fixed),
+                other => other,
+            };
+            let ctx = CheckContext::new(&snapshot);
+            let has_error = |name: &&str| {
+                diagnosis.all_findings().any(|finding| {
+                    finding.severity == Severity::Error && finding.subject == Subject::workload(name)
+                })
+            };
+            let unsteady = services.iter().copied().find(|name| !runs_steadily(name, &ctx));
+            if verification == Verification::Fixed && unsteady.is_none()
+                || context.system.uptime() >= deadline
+            {
+                return Ok((
+                    verification,
+                    unsteady.or_else(|| services.iter().copied().find(has_error)).map(str::to_owned),
+                ));
+            }
+            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL * 2)).await?;
+        }
+    }
+
     /// The diagnosis once it finds nothing new and new tasks had the time to fail like the old ones, or after some time.
     pub(super) async fn settled(
         &self,
         familiar: &BTreeSet<(String, String)>,
         tally: &Tally,
         context: &FixContext<'_>,
-    ) -> Expected<Diagnosis> {
+    ) -> Expected<(Snapshot, Diagnosis)> {
         let deadline = context.system.uptime() + SETTLE_TIMEOUT;
         loop {
-            let diagnosis = self.after_start(context).await?;
+            let (snapshot, diagnosis) = self.after_start(context).await?;
             let plans = Plan::all(&diagnosis, &context.here);
             let known = plans.iter().all(|plan| familiar.contains(&plan.key()));
             let now = context.system.uptime();
@@ -130,9 +165,23 @@ impl Session<'_> {
                     .iter()
                     .any(|old| matches!(old.subject, Subject::Service(_)));
             if !may_return && (known || now >= deadline) {
-                return Ok(diagnosis);
+                return Ok((snapshot, diagnosis));
             }
             self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
         }
     }
+}
+
+/// Whether all tasks that a service should have are up, and not only just.
+fn runs_steadily(name: &str, ctx: &CheckContext<'_>) -> bool {
+    let Some(service) = ctx.services_called(name).find(|service| service.name == name) else { return true };
+    let mut wanted = ctx
+        .tasks_of(service)
+        .filter(|task| matches!(task.desired, TaskState::Ready | TaskState::Running))
+        .peekable();
+    service.job
+        || service.replicas == Some(0)
+        || describe_rest(service, ctx).is_some()
+        || wanted.peek().is_some()
+            && wanted.all(|task| task.state == TaskState::Running && ctx.age_of(task.since) >= MIN_UPTIME)
 }

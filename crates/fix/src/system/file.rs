@@ -92,7 +92,7 @@ fn remove_partial(path: &Path) -> Result<()> {
     }
 }
 
-/// A file that may be changed: a regular file of root or of this user, reached by no link.
+/// A file that may be changed: a regular file of root, of this user or of the one who called sudo, reached by no link.
 fn open(path: &Path) -> Result<Option<Opened>> {
     let refused = |reason: String| FixError::Protected { path: path.to_owned(), reason };
     let parent = path.parent().unwrap_or(Path::new("/"));
@@ -119,7 +119,8 @@ fn open(path: &Path) -> Result<Option<Opened>> {
         return Err(refused(what.into()));
     }
     let own = nix::unistd::geteuid().as_raw();
-    if metadata.uid() != 0 && metadata.uid() != own {
+    let caller = std::env::var("SUDO_UID").ok().and_then(|uid| uid.parse().ok()).unwrap_or(own);
+    if ![0, own, caller].contains(&metadata.uid()) {
         return Err(refused(format!("it belongs to the user {}", metadata.uid())));
     }
     if metadata.nlink() > 1 {

@@ -1,10 +1,10 @@
 //! Changes an address in a file of a container, wherever the file comes from: a mount, a config, or the image.
 
-use super::ClientService;
+use super::{ClientService, Platform};
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
-use crate::service_edit::{create_config, edit_config, mounted};
-use crate::{CheckContext, Effect, ServiceChange, Step, Target};
+use crate::service_edit::{create_config, edit_config, mounted, next_name};
+use crate::{CheckContext, Effect, LineEdit, Repair, ServiceChange, Step, Target};
 use swarm_facts::connection::FileLine;
 use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::service::ConfigFile;
@@ -12,9 +12,13 @@ use swarm_facts::service::ConfigFile;
 /// The steps that write `new` in place of the address, and start the container with it.
 pub fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &CheckContext<'_>) -> Vec<Step> {
     let FileLine { path, source, line, written } = at;
-    let script = format!("{line}s|\\b{}\\b|{new}|", written.replace('.', "\\."));
+    let edit = LineEdit { line: *line, old: written.clone(), new: new.to_owned() };
+    let script = edit.sed_script();
     if let Some(source) = source {
         let write = step!("paths/edit-mounted-file", owner.node(), new, line, source, script);
+        // A platform would overwrite the file.
+        let is_own = Platform::with_proxy(owner.name).is_none() && !Platform::generates(source);
+        let write = write.offering(is_own.then(|| Repair::EditFile { path: source.clone(), edit }));
         if owner.routing().is_some_and(RouteTable::watches_folder) {
             return vec![write];
         }
@@ -22,7 +26,13 @@ pub fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &CheckCont
     }
     if let Some(config) = owner.service.and_then(|it| it.configs.iter().find(|it| it.path == *path)) {
         let write = step!("paths/edit-config", Target::AnyManager, new, line, path, config = config.name);
-        return vec![write.running(edit_config(owner.name, config, &script))];
+        let repair = Repair::ReplaceConfig {
+            service: owner.name.to_owned(),
+            config: config.name.clone(),
+            copy: next_name(&config.name),
+            edit,
+        };
+        return vec![write.running(edit_config(owner.name, config, &script)).offering([repair])];
     }
     let on_manager =
         owner.container.filter(|(_, node)| owner.service.is_some() && ctx.manager().as_ref() == Some(node));

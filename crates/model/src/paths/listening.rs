@@ -6,7 +6,7 @@ use crate::apps::loopback_servers::loopback_server;
 use crate::phrase::join_names;
 use crate::remedy::shell_line;
 use crate::service_value::ServiceValue;
-use crate::{CheckContext, Effect, Remedy, Step, Target};
+use crate::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -97,8 +97,8 @@ pub fn listen_everywhere(
     port: u16,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    let option = service.and_then(|service| unbound(service, port));
-    if let Some(owner) = ClientService::called(name, ctx).filter(|_| option.is_none())
+    let change = service.and_then(|service| unbound(service, port));
+    if let Some(owner) = ClientService::called(name, ctx).filter(|_| change.is_none())
         && let Some(line) = owner.read.and_then(|(client, _)| client.loopback.as_ref())
     {
         let mut steps = edit(&owner, line, "0.0.0.0", ctx).into_iter();
@@ -116,14 +116,18 @@ pub fn listen_everywhere(
     let by_command =
         by_command.or(of_node.then_some("listen(PORT, '0.0.0.0'); for Next.js set HOSTNAME=0.0.0.0"));
     let setting = setting.or(by_command).map(|it| format!(" ({})", it.replace("PORT", &port.to_string())));
-    let option =
-        option.or_else(|| is_next_js(program, service).then(|| "--env-add HOSTNAME=0.0.0.0".to_owned()));
+    let of_next_js = || ServiceChange::Environment { name: "HOSTNAME".into(), value: "0.0.0.0".into() };
+    let change = change.or_else(|| is_next_js(program, service).then(of_next_js));
     let text = format!(
         "let the program listen on all addresses{}, in the stack file too",
         setting.unwrap_or_default()
     );
-    remedy!("paths/listen-on-all-addresses", Target::AnyManager, name, port)
-        .then([Step::update_by_hand(name, text, option).with_effect(Effect::GrantsAccess)])
+    remedy!("paths/listen-on-all-addresses", Target::AnyManager, name, port).then([Step::update(
+        name,
+        text,
+        Vec::from_iter(change),
+    )
+    .with_effect(Effect::GrantsAccess)])
 }
 
 /// Whether the settings of a service have the loopback address where a program takes the address that it binds.
@@ -142,8 +146,8 @@ pub(super) fn names_loopback(service: &Service, port: u16) -> bool {
         || variables.chain(&service.command).chain(&service.args).any(is_local)
 }
 
-/// The option of `docker service update` that replaces the only loopback address in the settings that may be the one it binds.
-fn unbound(service: &Service, port: u16) -> Option<String> {
+/// The change that replaces the only loopback address in the settings that may be the one it binds.
+fn unbound(service: &Service, port: u16) -> Option<ServiceChange> {
     let opened = |text: &str| {
         let (at, local) =
             ["127.0.0.1", "localhost"].iter().find_map(|local| Some((text.find(local)?, local.len())))?;
@@ -154,12 +158,12 @@ fn unbound(service: &Service, port: u16) -> Option<String> {
     };
     let of_words = [(ServiceValue::Arguments, &service.args), (ServiceValue::Entrypoint, &service.command)]
         .into_iter()
-        .filter_map(|(place, words)| place.option(service, &opened(&shell_line(words))?));
+        .filter_map(|(place, words)| place.change(service, &opened(&shell_line(words))?));
     let variables = service.env.iter().filter(|(name, _)| binds(name));
     let of_env =
-        variables.filter_map(|(name, value)| ServiceValue::Variable(name).option(service, &opened(value)?));
-    let mut options = of_words.chain(of_env);
-    options.next().filter(|_| options.next().is_none())
+        variables.filter_map(|(name, value)| ServiceValue::Variable(name).change(service, &opened(value)?));
+    let mut changes = of_words.chain(of_env);
+    changes.next().filter(|_| changes.next().is_none())
 }
 
 /// Whether a variable of this name may hold the address at which a program listens.

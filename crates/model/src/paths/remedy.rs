@@ -267,13 +267,16 @@ pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, ctx: &Che
             vec![Step::update(client, format!("write {new} in {variable}"), Vec::from_iter(change))]
         }
         Origin::Argument => {
-            let option = service.and_then(|service| replaced(&shell_line(&service.args), trace, host, port));
-            let option = option.and_then(|line| ServiceValue::Arguments.option(service?, &line));
-            vec![Step::update_by_hand(
-                client,
-                format!("write {new} in its command, in the stack file too"),
-                option,
-            )]
+            let line = service.and_then(|service| replaced(&shell_line(&service.args), trace, host, port));
+            let change = line.and_then(|line| ServiceValue::Arguments.change(service?, &line));
+            vec![
+                Step::update(
+                    client,
+                    format!("write {new} in its command, in the stack file too"),
+                    Vec::from_iter(change),
+                )
+                .by_hand(),
+            ]
         }
         Origin::File { at, port_line: Some(line), .. } if host == old.host => {
             let of_port =

@@ -17,6 +17,12 @@ pub enum Platform {
 }
 
 impl Platform {
+    /// Whether a file on a node is in the folder of a platform, or among the stacks of Portainer.
+    pub fn generates(path: &str) -> bool {
+        ["/etc/dokploy/", "/captain/"].iter().any(|folder| path.starts_with(folder))
+            || path.contains("data/compose/")
+    }
+
     /// The one whose proxy has this name.
     pub fn with_proxy(name: &str) -> Option<Self> {
         match name {

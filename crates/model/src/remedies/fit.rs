@@ -59,6 +59,7 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
         // The docker command cannot send the setting that prevents it.
         warnings.push("If the root CA was ever rotated, the docker command rotates it again and the join tokens change; --fix keeps both.".to_owned());
     }
+    warnings.extend(remedy.steps.iter().flat_map(|step| super::trade_offs::trade_offs(step, ctx)));
     let alternative = remedy.steps.iter().filter(|step| step.is_alternative()).map(Step::effect).max();
     if let Some(risk) = alternative.map(Effect::risk).filter(|risk| *risk > effect.risk().max(Risk::Manual)) {
         warnings.push(format!("The alternative is {}.", risk.as_str()));

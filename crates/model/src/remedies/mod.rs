@@ -24,6 +24,7 @@ pub mod restore_address;
 pub mod retry_join;
 pub mod roll_back;
 pub mod state_files;
+pub mod trade_offs;
 pub mod unmanage;
 
 /// The command that saves the state of a manager before a step that may lose it.

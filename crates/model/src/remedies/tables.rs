@@ -3,6 +3,7 @@
 //! A table has a `title` and steps, and an `impact` where there is more to say than the effects of the steps do.
 //! A step is a `text` with its [`effect`](Effect) and `commands`, or `engine = "start"` or `"restart"`.
 //! With `replace-tasks = true` in place of commands it forces an update of `{service}`.
+//! `repair` is the [`Repair`] that does the same as its commands.
 //! With `alternative = true` it takes the place of the steps before it. Steps that a check computes follow with [`Remedy::then`].
 //! A table with only the keys of a step is one step, which a check names with [`step!`].
 //! A table with only a `title` and an `edit` changes a file of a stack before its deployment; a check names it with [`edit!`].
@@ -13,7 +14,7 @@
 //! `{name}` is a value of the check, and one word in a command; a name that begins with `shell_` is inserted as it is. `{node}` is
 //! the site. The command `{ engine = "restart" }` is written for the service manager of the node.
 
-use crate::{Command, Effect, Instruction, Remedy, ServiceChange, Step, Target, shell_quote};
+use crate::{Command, Effect, Instruction, Remedy, Repair, ServiceChange, Step, Target, shell_quote};
 use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::OnceLock;
@@ -80,6 +81,7 @@ struct Written {
     effect: Effect,
     text: String,
     commands: Vec<Command>,
+    repair: Option<serde_json::Value>,
 }
 
 #[derive(Clone, Copy, Deserialize)]
@@ -177,6 +179,20 @@ impl Call<'_> {
         Remedy::new(self.text(title), self.text(impact), steps)
     }
 
+    fn repair(&self, mut written: serde_json::Value) -> Repair {
+        let mut parts = vec![&mut written];
+        while let Some(part) = parts.pop() {
+            match part {
+                serde_json::Value::String(text) => *text = self.text(text),
+                serde_json::Value::Array(items) => parts.extend(items),
+                serde_json::Value::Object(entries) => parts.extend(entries.values_mut()),
+                _ => {}
+            }
+        }
+        serde_json::from_value(written)
+            .unwrap_or_else(|error| unreachable!("a table has a wrong repair: {error}"))
+    }
+
     fn step(&self, step: &Written) -> Step {
         let node = match (step.on, self.given("other_site")) {
             (Some(On::Manager), _) => Target::AnyManager,
@@ -190,8 +206,15 @@ impl Call<'_> {
         let commands =
             step.commands.iter().map(|command| command.filled(|line| self.command(line))).collect();
         let text = self.text(&step.text);
-        let instruction =
-            |node, text| Instruction { node, effect: step.effect, text, commands, logged: Vec::new() };
+        let repairs = Vec::from_iter(step.repair.clone().map(|repair| self.repair(repair)));
+        let instruction = |node, text| Instruction {
+            node,
+            effect: step.effect,
+            text,
+            commands,
+            logged: Vec::new(),
+            repairs,
+        };
         match step.engine {
             Some(Engine::Start) => Step::start_engine(node),
             Some(Engine::Restart) => Step::restart_engine(node),

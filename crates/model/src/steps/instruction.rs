@@ -1,6 +1,6 @@
 //! Steps that a person carries out.
 
-use super::{Effect, Step};
+use super::{Effect, Repair, Step};
 use crate::{Logged, Target};
 use swarm_catalogue::Command;
 use swarm_facts::engine::EngineAction;
@@ -18,6 +18,8 @@ pub struct Instruction {
     pub commands: Vec<Command>,
     /// The values in the commands that were read from a message. All others come from the engine's API or from the kernel.
     pub logged: Vec<Logged>,
+    /// What does the same as the commands. `--fix` offers it only at a terminal.
+    pub repairs: Vec<Repair>,
 }
 
 impl Step {
@@ -35,6 +37,7 @@ impl Step {
             text: text.into(),
             commands,
             logged: Vec::new(),
+            repairs: Vec::new(),
         })
     }
 
@@ -51,7 +54,31 @@ impl Step {
 
     /// Adds commands that a check computes.
     pub fn running(self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
-        self.edited(|instruction| instruction.commands.extend(more.into_iter().map(Into::into)))
+        self.edited(|instruction| {
+            instruction.commands.extend(more.into_iter().map(Into::into));
+            instruction.repairs.clear();
+        })
+    }
+
+    /// Declares the repairs that do the same as all its commands.
+    pub fn offering(self, repairs: impl IntoIterator<Item = Repair>) -> Self {
+        self.edited(|instruction| instruction.repairs.extend(repairs))
+    }
+
+    /// The repairs that carry it out; none if it is no ordinary repair.
+    pub fn repairs(&self) -> Vec<Repair> {
+        match self {
+            Self::UpdateService { service, changes, .. } => {
+                vec![Repair::Update { service: service.clone(), changes: changes.clone() }]
+            }
+            Self::Manual(instruction) | Self::Alternative(instruction) => match &instruction.commands[..] {
+                // The commands were withheld, or only a claim asks for them.
+                [] => Vec::new(),
+                [Command::Rollback { service }] => vec![Repair::RollBack { service: service.clone() }],
+                _ => instruction.repairs.clone(),
+            },
+            _ => Vec::new(),
+        }
     }
 
     /// Declares that it has this effect, too.
@@ -72,7 +99,7 @@ impl Step {
         })
     }
 
-    /// Whether only a person carries it out.
+    /// Whether it needs a person.
     pub fn is_manual(&self) -> bool {
         matches!(self, Self::Manual(_) | Self::Alternative(_))
     }
@@ -107,6 +134,6 @@ impl Step {
             _ => self.commands().into_iter().map(Command::Shell).collect(),
         };
         let (node, effect, text) = (self.target().clone(), self.effect(), self.text());
-        Instruction { node, effect, text, commands, logged: Vec::new() }
+        Instruction { node, effect, text, commands, logged: Vec::new(), repairs: self.repairs() }
     }
 }

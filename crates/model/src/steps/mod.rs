@@ -3,10 +3,12 @@
 mod address;
 mod instruction;
 mod known_error;
+mod repair;
 
 pub use address::add_address;
 pub use instruction::Instruction;
 pub use known_error::KnownRemedy;
+pub use repair::{LineEdit, Repair};
 pub use swarm_catalogue::{Command, Effect};
 
 use crate::remedies::BACKUP;
@@ -227,7 +229,7 @@ pub enum Step {
         /// Whether packets to its subnet have to leave from it, and not from another address of the interface.
         as_source: bool,
     },
-    /// An instruction that only a person can carry out.
+    /// An instruction that a person has to carry out, or to agree to.
     Manual(Instruction),
     /// Another way for a person, in place of the steps before it. Its text starts with "or".
     Alternative(Instruction),

@@ -39,6 +39,12 @@ impl State {
                 }))
             }
             ["tasks"] | ["containers", _] => Ok(json!([])),
+            ["containers", name, "json"] => {
+                Ok(json!({"Id": name, "State": {"Running": self.running_containers.contains(*name)}}))
+            }
+            ["configs", name] => {
+                self.configs.get(*name).map(|spec| json!({"ID": name, "Spec": spec})).ok_or_else(absent)
+            }
             ["nodes"] => Ok(list(&self.nodes)),
             ["nodes", id] => self.nodes.get(*id).cloned().ok_or_else(absent),
             ["services"] => Ok(list(&self.services)),
@@ -85,6 +91,12 @@ impl State {
                 }
                 self.networks.insert(network["Id"].as_str().unwrap_or_default().into(), network);
             }
+            ("POST", ["containers", name, "start"]) => drop(self.running_containers.insert((*name).into())),
+            ("POST", ["containers", name, "stop"]) => drop(self.running_containers.remove(*name)),
+            ("POST", ["configs", "create"]) => {
+                drop(self.configs.insert(body["Name"].as_str().unwrap_or_default().into(), body.clone()))
+            }
+            ("DELETE", ["configs", name]) => drop(self.configs.remove(*name)),
             ("DELETE", ["networks", id]) => drop(self.networks.remove(*id)),
             ("POST", ["swarm", "leave"]) => self.remove(Path::new(STATE)),
             ("POST", ["swarm", "join"]) => {

@@ -78,6 +78,8 @@ pub(crate) struct State {
     nodes: BTreeMap<String, Value>,
     services: BTreeMap<String, Value>,
     networks: BTreeMap<String, Value>,
+    configs: BTreeMap<String, Value>,
+    running_containers: BTreeSet<String>,
 }
 
 /// A host in memory.
@@ -111,6 +113,7 @@ impl FakeSystem {
     pub(crate) fn for_steps(steps: &[Step], files: Vec<(PathBuf, Vec<u8>)>) -> Self {
         let mut state = State { engine_runs: true, ..State::default() };
         state.files.extend(files);
+        state.enabled_units.extend(["netfilter-persistent", "nftables"].map(String::from));
         state.files.insert("/proc/net/tcp".into(), b"0: 00000000:1F0A 00000000:0000 0A".to_vec());
         state.files.insert(CERTIFICATE.into(), PEM.into());
         state.files.insert(format!("{STATE}/state.json").into(), b"[]".to_vec());

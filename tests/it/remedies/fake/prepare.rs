@@ -1,9 +1,10 @@
 //! The state that a step expects to find.
 
 use super::{CERTIFICATE, NODE, PEM, State};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use std::net::IpAddr;
-use swarm_model::{FirewallChange, ServiceChange, Step};
+use swarm_model::{FirewallChange, LineEdit, Repair, ServiceChange, Step};
 
 impl State {
     /// Makes room for a step: what it changes exists in the old form.
@@ -36,7 +37,6 @@ impl State {
                 self.nodes.insert(NODE.into(), node(NODE, "manager", "ready"));
             }
             Step::StartEngine { .. } => self.engine_runs = false,
-            Step::UpdateService { service, changes, .. } => self.prepare_service(service, changes),
             Step::RecreateIngress { network, .. } => {
                 let ingress = json!({
                     "Id": "net1", "Name": network, "Driver": "overlay", "Ingress": true,
@@ -58,6 +58,31 @@ impl State {
             Step::Join { advertise: Some(addr), .. } | Step::Init { advertise: addr, .. } => {
                 self.addresses.extend(addr.parse::<IpAddr>());
             }
+            _ => step.repairs().into_iter().for_each(|repair| self.prepare_repair(repair)),
+        }
+    }
+
+    fn prepare_repair(&mut self, repair: Repair) {
+        let file = |edit: LineEdit| format!("{}use {};\n", "\n".repeat(edit.line as usize - 1), edit.old);
+        match repair {
+            Repair::Update { service, changes } => self.prepare_service(&service, &changes),
+            Repair::RollBack { service } => {
+                self.prepare_service(&service, &[]);
+                self.services.get_mut(&service).unwrap()["PreviousSpec"] = json!({"Name": service});
+            }
+            Repair::ReplaceConfig { service, config, edit, .. } => {
+                self.prepare_service(&service, &[]);
+                self.services.get_mut(&service).unwrap()["Spec"]["TaskTemplate"]["ContainerSpec"]["Configs"] =
+                    json!([{"ConfigID": config, "ConfigName": config}]);
+                self.configs.insert(
+                    config.clone(),
+                    json!({"Name": config, "Data": BASE64_STANDARD.encode(file(edit))}),
+                );
+            }
+            Repair::LabelNode { node, .. } => {
+                drop(self.nodes.insert(node.clone(), json!({"ID": node, "Spec": {"Labels": {}}})))
+            }
+            Repair::EditFile { path, edit } => drop(self.files.insert(path.into(), file(edit).into())),
             _ => {}
         }
     }
@@ -116,18 +141,7 @@ impl State {
                 ServiceChange::Network(name) => {
                     self.networks.insert(name.clone(), json!({"Id": name, "Name": name}));
                 }
-                ServiceChange::Hostname(_)
-                | ServiceChange::Environment { .. }
-                | ServiceChange::Force
-                | ServiceChange::Constraint(_)
-                | ServiceChange::Label(..)
-                | ServiceChange::HostEntry(..)
-                | ServiceChange::MemoryLimit(_)
-                | ServiceChange::RestartAny
-                | ServiceChange::AttemptsUnlimited
-                | ServiceChange::HealthCommand(_)
-                | ServiceChange::Unprinted { .. }
-                | ServiceChange::StopFirst => {}
+                _ => {}
             }
         }
         let service = json!({"ID": name, "Version": {"Index": 1}, "Spec": spec});

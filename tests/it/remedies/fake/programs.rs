@@ -22,6 +22,8 @@ impl State {
                 let failure = CommandFailure::Start(ErrorKind::NotFound.into());
                 return Err(FixError::Command { command: argv.join(" "), failure });
             }
+            ["mkdir", .., path] => drop(self.directories.insert(path.into())),
+            ["rmdir", "--", path] => drop(self.directories.remove(std::path::Path::new(path))),
             ["modprobe", "-r", name] => drop(self.modules.remove(*name)),
             ["modprobe", name] => drop(self.modules.insert((*name).into(), 0)),
             ["ip", "addr", verb, addr, "dev", _] => {

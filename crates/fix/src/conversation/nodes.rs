@@ -1,0 +1,70 @@
+//! The nodes on which a repair can be made, and how orders get there.
+
+use crate::FixContext;
+use crate::error::{FixError, Result};
+use crate::lock::State;
+use crate::order::Order;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use std::path::Path;
+use std::time::Duration;
+use swarm_diagnosis::judge::{Diagnosis, Role};
+use swarm_examine::fleet::Reach;
+use swarm_facts::NodeName;
+use swarm_model::Target;
+
+/// Timeout of a fix on another node. The node finishes or rolls back without the connection, too.
+pub(crate) const REMOTE_FIX_TIMEOUT: Duration = Duration::from_secs(600);
+
+pub(crate) struct Nodes<'a> {
+    pub(crate) reach: &'a [(NodeName, Reach)],
+    /// This host, which may be no node.
+    pub(crate) context: &'a FixContext<'a>,
+    pub(crate) state_dir: &'a Path,
+    /// The lock on that directory, if the caller holds it.
+    pub(crate) state: Option<&'a State>,
+}
+
+impl Nodes<'_> {
+    /// The node for a step. This one is the first choice among managers, and a hostname that two hosts have names neither.
+    pub(super) fn find(&self, target: &Target, diagnosis: &Diagnosis) -> Option<&(NodeName, Reach)> {
+        let is_manager = |name: &NodeName| {
+            diagnosis.map.spots.iter().any(|spot| {
+                spot.label == name.as_str()
+                    && spot.role <= Role::Manager
+                    && spot.state.as_deref() == Some("ready")
+            })
+        };
+        let is_unique = |name: &NodeName| self.reach.iter().filter(|(other, _)| other == name).count() == 1;
+        let fitting = self.reach.iter().filter(|(name, _)| {
+            (target.is(name) || *target == Target::AnyManager && is_manager(name)) && is_unique(name)
+        });
+        fitting.min_by_key(|(name, reach)| (!matches!(reach, Reach::Here), name))
+    }
+
+    pub(crate) async fn send<T: DeserializeOwned>(&self, reach: &Reach, order: Order) -> Result<T> {
+        let malformed = |error| FixError::Failed(format!("the answer of the node is malformed: {error}"));
+        let answer = match (reach, self.state) {
+            (Reach::Here, Some(state)) => order.carry_out(&state.receipts, self.context).await?,
+            (Reach::Here, None) => {
+                order.carry_out(&State::lock(self.state_dir)?.receipts, self.context).await?
+            }
+            (Reach::Ssh(login), _) => {
+                // An undo needs the program on the node.
+                let keeps_program = !matches!(order, Order::Preview(_));
+                let command = ["fix", "order", "--order", &json!(order).to_string()];
+                let output = login
+                    .run(&command, REMOTE_FIX_TIMEOUT, keeps_program)
+                    .await
+                    .map_err(|error| FixError::Failed(error.to_string()))?;
+                if let Some(why) = output.failure {
+                    return Err(FixError::Failed(why.to_string()));
+                }
+                let answer: std::result::Result<Value, String> =
+                    serde_json::from_slice(&output.bytes).map_err(malformed)?;
+                answer.map_err(FixError::Failed)?
+            }
+        };
+        serde_json::from_value(answer).map_err(malformed)
+    }
+}

@@ -1,0 +1,82 @@
+//! Starting a plain container.
+
+use super::{Change, Operation, Planned, path_segment, text};
+use crate::error::{FixError, Result};
+use crate::lasting::Expiry;
+use crate::{FixContext, Level};
+use hyper::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::path::Path;
+use std::time::Duration;
+
+/// A container that has stopped.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ContainerStart {
+    id: String,
+    name: String,
+}
+
+pub(super) async fn plan(planned: &mut Planned, name: &str, context: &FixContext<'_>) -> Result<()> {
+    let container = inspect(name, context).await?;
+    if container["State"]["Running"] == true {
+        return Err(FixError::Refused(format!("the container {name} runs already")));
+    }
+    if !["always", "unless-stopped"].contains(&text(&container["HostConfig"]["RestartPolicy"]["Name"])) {
+        let command = format!("docker update --restart unless-stopped {name}");
+        planned
+            .expiries
+            .push(Expiry::at_reboot(format!("give the container {name} a restart policy"), vec![command]));
+    }
+    planned.push(Operation::Container(ContainerStart {
+        id: text(&container["Id"]).to_owned(),
+        name: name.to_owned(),
+    }));
+    Ok(())
+}
+
+async fn inspect(name: &str, context: &FixContext<'_>) -> Result<Value> {
+    context.get(&format!("/containers/{}/json", path_segment(name)?)).await
+}
+
+impl ContainerStart {
+    async fn request(&self, verb: &str, context: &FixContext<'_>) -> Result<()> {
+        context
+            .change(Method::POST, &format!("/containers/{}/{verb}", path_segment(&self.id)?), &Value::Null)
+            .await
+    }
+}
+
+impl Change for ContainerStart {
+    fn describe(&self) -> String {
+        format!("start the container {}", self.name)
+    }
+
+    fn describe_revert(&self) -> String {
+        format!("stop the container {}", self.name)
+    }
+
+    fn level(&self) -> Level {
+        Level::Disruptive
+    }
+
+    fn settles_within(&self) -> Duration {
+        Duration::from_secs(30)
+    }
+
+    fn needs_engine(&self) -> bool {
+        true
+    }
+
+    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        self.request("start", context).await
+    }
+
+    async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        Ok(inspect(&self.id, context).await?["State"]["Running"] == true)
+    }
+
+    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        if self.is_applied(context).await? { self.request("stop", context).await } else { Ok(()) }
+    }
+}

@@ -1,0 +1,76 @@
+//! Creating a folder that a service mounts.
+
+use super::{Change, Operation, Planned};
+use crate::error::Result;
+use crate::lasting::Expiry;
+use crate::{FixContext, Level};
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A new folder whose parent exists.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FolderCreate {
+    path: PathBuf,
+}
+
+pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
+    let missing: Vec<&Path> =
+        path.ancestors().take_while(|folder| !context.system.is_directory(folder)).collect();
+    for folder in missing.into_iter().rev() {
+        let operation = Operation::Folder(FolderCreate { path: folder.to_owned() });
+        if !planned.operations.contains(&operation) {
+            planned.push(operation);
+        }
+    }
+    planned.notes.push(format!(
+        "{} will be empty. If it should have data, mount or copy that instead.",
+        path.display()
+    ));
+    if ["/tmp", "/run", "/var/run", "/dev"].iter().any(|volatile| path.starts_with(volatile)) {
+        planned.expiries.push(Expiry::at_reboot(
+            "let a file in /etc/tmpfiles.d create the folder",
+            vec![format!("d {path:?} 0755")],
+        ));
+    }
+}
+
+impl FolderCreate {
+    fn run(&self, command: &[&str], context: &FixContext<'_>) -> Result<()> {
+        let path = self.path.to_string_lossy();
+        let argv: Vec<String> = [command, &["--", &path]].concat().into_iter().map(str::to_owned).collect();
+        context.system.run(&argv, COMMAND_TIMEOUT).map(drop)
+    }
+}
+
+impl Change for FolderCreate {
+    fn describe(&self) -> String {
+        format!("create the folder {}", self.path.display())
+    }
+
+    fn describe_revert(&self) -> String {
+        format!("remove the folder {}, unless it has files", self.path.display())
+    }
+
+    fn level(&self) -> Level {
+        Level::Safe
+    }
+
+    fn settles_within(&self) -> Duration {
+        Duration::from_secs(60)
+    }
+
+    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        self.run(&["mkdir", "-m", "755"], context)
+    }
+
+    async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        Ok(context.system.is_directory(&self.path))
+    }
+
+    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        if context.system.is_directory(&self.path) { self.run(&["rmdir"], context) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,97 @@
+//! Giving a node a label.
+
+use super::nodes::node;
+use super::{Change, Operation, Planned, path_segment, text};
+use crate::error::{FixError, Result};
+use crate::{FixContext, Level};
+use hyper::Method;
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+use std::time::Duration;
+
+/// A new value of a label.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct NodeLabel {
+    id: String,
+    name: String,
+    label: String,
+    before: Option<String>,
+    after: String,
+}
+
+pub(super) async fn plan(
+    planned: &mut Planned,
+    name: &str,
+    label: &str,
+    value: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let node = node(name, context).await?;
+    let before = node["Spec"]["Labels"][label].as_str().map(str::to_owned);
+    if let Some(old) = &before {
+        planned.notes.push(format!("Tasks that need {label}={old} will leave {name}."));
+    }
+    planned.push(Operation::NodeLabel(NodeLabel {
+        id: text(&node["ID"]).to_owned(),
+        name: name.to_owned(),
+        label: label.to_owned(),
+        before,
+        after: value.to_owned(),
+    }));
+    Ok(())
+}
+
+impl NodeLabel {
+    async fn set(&self, from: Option<&str>, to: Option<&str>, context: &FixContext<'_>) -> Result<()> {
+        let mut node = node(&self.id, context).await?;
+        let labels = &mut node["Spec"]["Labels"];
+        match (labels[&self.label].as_str(), to) {
+            (now, _) if now == to => return Ok(()),
+            (now, _) if now != from => {
+                return Err(FixError::Changed { what: format!("the label {} of {}", self.label, self.name) });
+            }
+            (_, Some(value)) => labels[&self.label] = value.into(),
+            (_, None) => drop(labels.as_object_mut().and_then(|all| all.remove(&self.label))),
+        }
+        let path = format!("/nodes/{}/update?version={}", path_segment(&self.id)?, node["Version"]["Index"]);
+        context.change(Method::POST, &path, &node["Spec"]).await
+    }
+
+    fn old_value(&self) -> &str {
+        self.before.as_deref().unwrap_or("(none)")
+    }
+}
+
+impl Change for NodeLabel {
+    fn describe(&self) -> String {
+        format!("label {} of {}: {} → {}", self.label, self.name, self.old_value(), self.after)
+    }
+
+    fn describe_revert(&self) -> String {
+        format!("label {} of {}: {} → {}", self.label, self.name, self.after, self.old_value())
+    }
+
+    fn level(&self) -> Level {
+        Level::Disruptive
+    }
+
+    fn settles_within(&self) -> Duration {
+        Duration::from_secs(60)
+    }
+
+    fn needs_engine(&self) -> bool {
+        true
+    }
+
+    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        self.set(self.before.as_deref(), Some(&self.after), context).await
+    }
+
+    async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        Ok(node(&self.id, context).await?["Spec"]["Labels"][&self.label] == self.after)
+    }
+
+    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        self.set(Some(&self.after), self.before.as_deref(), context).await
+    }
+}

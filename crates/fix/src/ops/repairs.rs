@@ -1,0 +1,63 @@
+//! The operations of an ordinary repair.
+
+use super::{Planned, config, container, file, firewall, folder, node_label, service};
+use crate::error::{FixError, Result};
+use crate::lasting::Owner;
+use crate::settings::ServiceDiff;
+use crate::{FixContext, stack_file};
+use std::path::Path;
+use swarm_model::paths::Platform;
+use swarm_model::{FirewallChange, Repair};
+
+impl Planned {
+    pub(crate) async fn repair(&mut self, repair: &Repair, context: &FixContext<'_>) -> Result<()> {
+        match repair {
+            Repair::Update { service, changes } => service::plan(self, service, changes, context).await,
+            Repair::RollBack { service } => service::plan_rollback(self, service, context).await,
+            Repair::LabelNode { node, label, value } => {
+                node_label::plan(self, node, label, value, context).await
+            }
+            Repair::StartContainer { name } => container::plan(self, name, context).await,
+            Repair::ReplaceConfig { service, config, copy, edit } => {
+                config::plan(self, service, config, copy, edit, context).await
+            }
+            Repair::CreateFolder { path } => {
+                folder::plan(self, Path::new(path), context);
+                Ok(())
+            }
+            Repair::EditFile { path, edit } => file::edit(self, Path::new(path), context, |text| {
+                edit.apply(text).ok_or_else(|| FixError::Changed { what: path.clone() })
+            }),
+            Repair::AllowPort { protocol, port } => firewall::plan(
+                self,
+                &[FirewallChange::UfwRoutePort { port: format!("{port}/{protocol}") }],
+                context,
+            ),
+            Repair::SetVariable { .. } | Repair::SetImage { .. } => {
+                Err(FixError::Refused("it needs a value from you".into()))
+            }
+        }
+    }
+
+    /// Adds the edit of a stack file that makes these changes last.
+    ///
+    /// # Errors
+    /// If the file has to be left alone.
+    pub fn write_stack_file(
+        &mut self,
+        path: &Path,
+        diff: &ServiceDiff,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
+        let refused = |reason: String| FixError::Protected { path: path.to_owned(), reason };
+        match &diff.owner {
+            _ if Platform::generates(&path.to_string_lossy()) => {
+                Err(refused("a platform generates it".into()))
+            }
+            Owner::Stack { name, .. } => file::edit(self, path, context, |text| {
+                stack_file::edited(text, diff, name).map_err(|obstacle| refused(obstacle.to_string()))
+            }),
+            _ => Err(refused(format!("{} is not deployed from a stack file", diff.service))),
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! What `--fix` can do for a person who has agreed to a step.
+
+use crate::ServiceChange;
+use serde::{Deserialize, Serialize};
+
+/// An ordinary repair. It is data, so that the node which finds a problem can hand it to the node which can mend it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub enum Repair {
+    Update {
+        service: String,
+        changes: Vec<ServiceChange>,
+    },
+    RollBack {
+        service: String,
+    },
+    /// The user is asked for the value.
+    SetVariable {
+        service: String,
+        name: String,
+    },
+    /// The user is asked for the image.
+    SetImage {
+        service: String,
+    },
+    /// The user is asked for the node; this one is the suggestion.
+    LabelNode {
+        node: String,
+        label: String,
+        value: String,
+    },
+    CreateFolder {
+        path: String,
+    },
+    StartContainer {
+        name: String,
+    },
+    /// Edits a file on the node that a container mounts.
+    EditFile {
+        path: String,
+        edit: LineEdit,
+    },
+    /// Gives a service an edited copy of one of its configs.
+    ReplaceConfig {
+        service: String,
+        config: String,
+        copy: String,
+        edit: LineEdit,
+    },
+    /// Lets ufw forward new connections to a port of a container.
+    AllowPort {
+        protocol: String,
+        port: u16,
+    },
+}
+
+impl Repair {
+    /// The service whose specification it changes.
+    pub fn service(&self) -> Option<&str> {
+        match self {
+            Self::Update { service, .. }
+            | Self::RollBack { service }
+            | Self::SetVariable { service, .. }
+            | Self::SetImage { service }
+            | Self::ReplaceConfig { service, .. } => Some(service),
+            _ => None,
+        }
+    }
+}
+
+/// The replacement of one word in one line of a file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineEdit {
+    /// From 1.
+    pub line: u32,
+    pub old: String,
+    pub new: String,
+}
+
+impl LineEdit {
+    pub(crate) fn sed_script(&self) -> String {
+        format!("{}s|\\b{}\\b|{}|", self.line, self.old.replace('.', "\\."), self.new)
+    }
+
+    /// What that script makes of a text. `None` if the line no longer has the word.
+    pub fn apply(&self, text: &str) -> Option<String> {
+        let mut lines = text.split_inclusive('\n');
+        let start: usize = lines.by_ref().take(self.line.checked_sub(1)? as usize).map(str::len).sum();
+        let line = lines.next()?;
+        let is_letter = |char: char| char.is_alphanumeric() || char == '_';
+        let (at, _) = line.match_indices(&self.old).find(|(at, old)| {
+            !line[..*at].ends_with(is_letter) && !line[at + old.len()..].starts_with(is_letter)
+        })?;
+        Some([&text[..start + at], &self.new, &text[start + at + self.old.len()..]].concat())
+    }
+}
