@@ -5,7 +5,7 @@ use swarm_facts::container::{Container, Netns};
 use swarm_model::apps::app_member::members;
 use swarm_model::remedies::app_address::restart;
 use swarm_model::service_edit::edit_config;
-use swarm_model::{CheckContext, Effect, Findings, Meta, Remedy, Step, Target, shell_quote};
+use swarm_model::{CheckContext, Effect, Findings, Meta, Remedy, ServiceChange, Step, Target, shell_quote};
 
 /// Makes the web server listen on each interface by name; `None` for another program or port.
 pub(super) fn listen_by_interface(
@@ -18,8 +18,16 @@ pub(super) fn listen_by_interface(
     let name = &container.service_name;
     let member = members(ctx, &mut Findings::new(check)).into_iter().find(|member| member.service == name)?;
     let setting = &member.bound().find(|(endpoint, _)| endpoint.port == Some(port))?.1.setting;
-    let scheme = setting.name.strip_suffix(".host").filter(|scheme| scheme.starts_with("nifi.web."))?;
-    let Origin::File { path, .. } = &setting.origin else { return None };
+    let scheme = match setting.name.as_str() {
+        "nifi.web.http.host" | "NIFI_WEB_HTTP_HOST" => "nifi.web.http",
+        "nifi.web.https.host" | "NIFI_WEB_HTTPS_HOST" => "nifi.web.https",
+        _ => return None,
+    };
+    let path = match &setting.origin {
+        Origin::File { path, .. } => path.as_str(),
+        // The official image writes its variables into this file.
+        _ => member.program.files.first()?,
+    };
     let links = netns.interfaces.iter().filter(|link| link.up && link.name != "lo");
     let lines: Vec<String> =
         links.map(|link| format!("{scheme}.network.interface.{0}={0}", link.name)).collect();
@@ -31,7 +39,7 @@ pub(super) fn listen_by_interface(
     let on_node = mounted
         .filter_map(|mount| Some(format!("{}{}", mount.source, path.strip_prefix(&mount.target)?)))
         .next();
-    let config = member.spec.and_then(|spec| spec.configs.iter().find(|config| config.path == *path));
+    let config = member.spec.and_then(|spec| spec.configs.iter().find(|config| config.path == path));
     let steps = match (on_node.zip(member.host(ctx)), config) {
         (Some((file, host)), _) => {
             vec![Step::manual(host.name.clone(), Effect::GrantsAccess, text, [edit(&file)]), restart(name)]
@@ -51,9 +59,9 @@ pub(super) fn listen_by_interface(
             let is_official = member.spec.is_some_and(|spec| {
                 spec.command.is_empty() && spec.args.is_empty() && spec.image.contains("apache/nifi")
             });
-            let option = is_official.then(|| format!("--entrypoint {}", shell_quote(&start)));
+            let change = Vec::from_iter(is_official.then_some(ServiceChange::Entrypoint(start)));
             vec![
-                Step::update_by_hand(name, format!("{text} at each start, in the stack file too"), option)
+                Step::update(name, format!("{text} at each start, in the stack file too"), change)
                     .with_effect(Effect::GrantsAccess),
             ]
         }
