@@ -30,6 +30,9 @@ pub(crate) struct Generated {
     /// Reboot servers of a healthy swarm instead, and run the doctor every two seconds meanwhile
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments"])]
     reboots: bool,
+    /// Let `--fix` repair a stack on servers instead, then deploy it again and reboot them
+    #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments", "reboots"])]
+    repairs: bool,
     /// Change a site with a proxy, an API and databases instead, and compare `run`, `why URL` and `why --wait` with curl
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "drains"])]
     site: bool,
@@ -85,9 +88,11 @@ impl Generated {
             return Ok(Some(if lines == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
         }
         let Some(count) = self.generate else { return Ok(None) };
-        if self.drains || self.deployments || self.reboots {
+        if self.drains || self.deployments || self.reboots || self.repairs {
             let run = if self.drains {
                 swarm_bench::generated::drains
+            } else if self.repairs {
+                swarm_bench::generated::repairs
             } else if self.reboots {
                 swarm_bench::generated::reboots
             } else {

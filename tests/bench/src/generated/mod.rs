@@ -7,6 +7,7 @@ mod oracle;
 mod parts;
 mod reboots;
 pub mod recoveries;
+mod repairs;
 pub mod restores;
 pub mod site;
 mod workloads;
@@ -16,6 +17,7 @@ pub use drains::drains;
 pub use grade::{Grade, LayersOf};
 pub use parts::Layer;
 pub use reboots::reboots;
+pub use repairs::repairs;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
