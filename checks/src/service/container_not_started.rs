@@ -89,6 +89,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let why = if is_quoted { format!(": {state}") } else { because(&state) };
         let summary = format!("{} cannot start {service}{why}", host.name);
         let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
+        finding.logged_service = last.fields.get("service.id").map(|id| id.as_str().into());
         finding
             .known_error(&known)
             .remedy(remedy!("service/let-start", host, service).then([step]).then(ask));

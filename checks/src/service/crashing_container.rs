@@ -2,16 +2,13 @@ use std::collections::BTreeMap;
 use swarm_catalogue::claim::Writer;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::log::Line;
-use swarm_facts::service::Service;
-use swarm_facts::{Host, SignedDuration, TaskState};
+use swarm_facts::{Host, SignedDuration};
 use swarm_model::KnownRemedy as _;
 use swarm_model::engine_history::engine_starts;
 use swarm_model::freshness;
 use swarm_model::phrase::because;
 use swarm_model::tasks::exit_output::{exit_output, exited, explained, last_lines};
-use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Subject, Target,
-};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
 check! {
     /// The containers of a service exit again and again on a node.
@@ -83,6 +80,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("{service} crashes on {}{why} ({how}, {count} times in 10 minutes){quoted}", host.name);
         let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
         finding.confidence(Confidence::Medium).also_affects(Subject::Service(service.clone()));
+        finding.logged_service = Some(id.into());
         finding.known_error(cause.as_ref().map(|cause| &cause.error));
         for line in last_lines(container, cause.as_ref()) {
             finding.with(line);
@@ -99,24 +97,6 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         });
     }
     Ok(())
-}
-
-/// Drops what the log of a worker says about services that were removed, or repaired by an update. A worker alone cannot know.
-pub fn drop_outdated_crashes(found: &mut Vec<Finding>, snapshot: &swarm_facts::Snapshot) {
-    let Ok(services) = snapshot.services.get() else { return };
-    let is_repaired = |service: &Service| {
-        let mut current = snapshot
-            .tasks
-            .items()
-            .iter()
-            .filter(|task| task.service == service.id && task.template == service.template);
-        current.clone().any(|task| task.state == TaskState::Running)
-            && current.all(|task| task.state != TaskState::Failed)
-    };
-    let is_over = |place: &Subject| matches!(place, Subject::Service(name) if services.iter().find(|service| service.name == *name).is_none_or(is_repaired));
-    found.retain(|finding| {
-        !(finding.role.shows.contains(&Condition::Containers) && finding.places().any(is_over))
-    });
 }
 
 /// Whether the engine reports the end of a program, or that a health check ended it.

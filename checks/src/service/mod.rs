@@ -20,6 +20,7 @@ pub mod lost_packet;
 mod nifi_interfaces;
 mod not_listening;
 mod not_restarted;
+mod outdated;
 mod port_holder;
 mod port_shadows_program;
 mod port_unreachable;
@@ -94,7 +95,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &update_conflict::CHECK,
 ];
 
-pub use crashing_container::drop_outdated_crashes;
+pub use outdated::drop_outdated;
 
 /// The check of the requests that the user asks for.
 pub static REQUEST_FAILED: &swarm_model::Meta = &request_failed::CHECK.meta;

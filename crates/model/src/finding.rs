@@ -73,6 +73,8 @@ pub struct Finding {
     pub rests_on: Vec<Condition>,
     /// A service that the subject depends on. An error of that service becomes the cause.
     pub needs: Option<Subject>,
+    /// The service whose tasks fail, if only the log of a worker says so.
+    pub logged_service: Option<swarm_facts::ServiceId>,
     /// Limits a finding about a proxy to its routes to these workloads.
     pub leads_to: Vec<Subject>,
     /// The connections that it is about, each as the client and its `HOST:PORT`.

@@ -46,7 +46,7 @@ pub(super) fn conclude(
     }
 
     // Adapt the findings to this swarm, and take its secrets out of them.
-    swarm_checks::service::drop_outdated_crashes(&mut found, snapshot);
+    swarm_checks::service::drop_outdated(&mut found, snapshot);
     swarm_checks::engine::name_in_effects(&mut found, snapshot);
     swarm_model::fit_remedies(&mut found, snapshot);
     for finding in &mut found {

@@ -47,6 +47,7 @@ impl<'a> Findings<'a> {
             role: self.meta.role,
             rests_on: Vec::new(),
             needs: None,
+            logged_service: None,
             leads_to: Vec::new(),
             connections: Vec::new(),
             urls: Vec::new(),
