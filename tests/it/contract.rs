@@ -65,6 +65,7 @@ fn checks_read_only_what_they_say_they_need() {
         "join-rejected",
         "join-rejected-on-worker",
         "managers-restarted",
+        "nat-before-plain-proxy",
         "node-firewall",
         "same-name-in-proxy",
         "stale-log-line",

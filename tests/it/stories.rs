@@ -59,6 +59,7 @@ fn the_true_cause_is_the_only_error() {
         ("database-rights-revoked", "lacks a privilege on table.*comes from shop_db"),
         ("database-requires-tls", "requires a client certificate.*=> Roll back the last update of shop_db"),
         ("update-hangs", r"changed the command => [^$]*\$ docker service rollback shop_api"),
+        ("nat-before-plain-proxy", "port 80 of the container dokploy-traefik.*NAT rule.*-D DOCKER"),
         ("service-removed", "cannot resolve cart.*=> Deploy the service cart"),
         ("descriptors-used-up", "shop_front has reached its limit of 64 open files"),
         ("variable-set-twice", "API_HOST is set more than once"),

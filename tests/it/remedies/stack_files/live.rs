@@ -121,7 +121,7 @@ fn expected(key: &str, new: &Value) -> String {
 /// What docker makes of a file, without its extension fields.
 fn stack_config(node: &swarm_lab::Node, text: &str) -> String {
     node.write_file("/srv/stack.yml", text).unwrap();
-    let config = node.docker(&["stack", "config", "-c", "/srv/stack.yml"]).expect(text);
+    let config = node.docker(&["stack", "config", "-c", "/srv/stack.yml"]).unwrap();
     config.split("x-base:").next().unwrap().trim().to_owned()
 }
 
