@@ -110,6 +110,7 @@ impl Rollout<'_> {
             let nodes = Nodes {
                 reach,
                 context: &context,
+                console: self.console,
                 state_dir: &self.run.fixing.receipts.state_dir,
                 state: None,
             };

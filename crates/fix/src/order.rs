@@ -66,11 +66,19 @@ fn digest(operations: &[Operation]) -> String {
     swarm_os::sha256::of(json!(operations).to_string())
 }
 
+/// For work whose outcome the sender reports.
+fn silence() -> Console {
+    Console::new(Terminal::PLAIN, Stream::Discard)
+}
+
 impl Order {
     /// Carries it out on this host. The caller holds the lock.
-    pub(crate) async fn carry_out(self, receipts: &Path, context: &FixContext<'_>) -> Result<Value> {
-        // The sender reports the outcome.
-        let console = &Console::new(Terminal::PLAIN, Stream::Discard);
+    pub(crate) async fn carry_out(
+        self,
+        receipts: &Path,
+        context: &FixContext<'_>,
+        console: &Console,
+    ) -> Result<Value> {
         match self {
             Self::Preview(work) => {
                 for (id, record) in journal::records(receipts, context.system)? {
@@ -98,7 +106,10 @@ impl Order {
                     return Err(FixError::Changed { what: "the object of this fix".into() });
                 }
                 let purpose = Purpose { check: &check, subject: &subject, title: &title, is_shared: false };
-                match Sequence::new(context, receipts, console).begin(&purpose, &mut planned, shown).await? {
+                match Sequence::new(context, receipts, &silence())
+                    .begin(&purpose, &mut planned, shown)
+                    .await?
+                {
                     ControlFlow::Continue(receipt) => Ok(receipt.id.into()),
                     ControlFlow::Break(failed) => {
                         let why = failed.error.map(|error| error.to_string()).unwrap_or_default();
@@ -143,7 +154,7 @@ pub async fn serve_order(order: &str, fix: &Fix) -> std::result::Result<String, 
     let work = async {
         let state = State::lock(&fix.fixing.receipts.state_dir)?;
         let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
-        order.carry_out(&state.receipts, &context).await
+        order.carry_out(&state.receipts, &context, &silence()).await
     };
     let answer = interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?;
     Ok(json!(answer.map_err(|error| error.to_string())).to_string())

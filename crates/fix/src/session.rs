@@ -104,6 +104,7 @@ impl Session<'_> {
             let nodes = Nodes {
                 reach: &reach,
                 context: &context,
+                console: self.console,
                 state_dir: &self.fixing.receipts.state_dir,
                 state: Some(&state),
             };
@@ -174,8 +175,11 @@ impl Session<'_> {
         let unsettled = out_of_sight.note(&tally.earlier, &mut diagnosis);
         reasons.extend(unsettled.iter().flat_map(|line| [line.as_str(), "\n"]));
         let left = plans.len() + unsettled.len() + note_open_steps(&tally.applied, &mut diagnosis);
-        let undo =
-            tally.undoable.as_ref().map(|id| format!(" Undo: swarm-doctor undo {id}")).unwrap_or_default();
+        let undo = tally
+            .undoable
+            .as_ref()
+            .map(|id| format!(" Undo: {}", self.fixing.receipts.undo_command(id)))
+            .unwrap_or_default();
         Ended {
             diagnosis: Some(diagnosis),
             summary: format!("{reasons}{}{undo}", tally.summary(left)),
@@ -293,7 +297,7 @@ impl Session<'_> {
             format!("Nothing to undo (receipt {id}).")
         } else {
             tally.undoable = Some(id.clone());
-            format!("Undo: swarm-doctor undo {id}")
+            format!("Undo: {}", self.fixing.receipts.undo_command(id))
         };
         let expiries = &record.begun.shown.expiries;
         let result = match outcome {

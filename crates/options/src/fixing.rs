@@ -23,6 +23,17 @@ impl Receipts {
     const DEFAULT: &str = "/var/lib/swarm-doctor";
     const VARIABLE: &str = "SWARM_DOCTOR_STATE_DIR";
 
+    /// The command that undoes one of these receipts.
+    pub fn undo_command(&self, id: &str) -> String {
+        if self.state_dir == Self::from_environment().state_dir {
+            return format!("swarm-doctor undo {id}");
+        }
+        format!(
+            "swarm-doctor undo {id} --state-dir {}",
+            swarm_model::shell_quote(&self.state_dir.to_string_lossy())
+        )
+    }
+
     /// For a command without `--state-dir`.
     pub fn from_environment() -> Self {
         Self { state_dir: std::env::var_os(Self::VARIABLE).unwrap_or_else(|| Self::DEFAULT.into()).into() }
@@ -100,7 +111,7 @@ pub struct Fixing {
     /// Print what would be done and change nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// Work out each operation of a dry run, also where that takes other programs
+    /// Let a dry run ask other programs for its exact operations
     #[arg(long, hide = true, requires = "dry_run")]
     pub exact: bool,
     /// Write the steps as a script and change nothing

@@ -157,10 +157,11 @@ impl Conversation<'_> {
         };
         self.session.console.say(MessageKind::Good, &result);
         for (job, id) in receipts.iter().rev() {
-            let place =
-                if matches!(job.reach, Reach::Here) { String::new() } else { format!(" on {}", job.node) };
-            self.say(&format!("Undo{place}: swarm-doctor undo {id}"));
-            tally.undoable = (place.is_empty() && receipts.len() == 1).then(|| id.clone());
+            self.say(&match job.reach {
+                Reach::Here => format!("Undo: {}", self.session.fixing.receipts.undo_command(id)),
+                Reach::Ssh(_) => format!("Undo on {}: swarm-doctor undo {id}", job.node),
+            });
+            tally.undoable = (matches!(job.reach, Reach::Here) && receipts.len() == 1).then(|| id.clone());
         }
         show::to_make_it_last(self.session.console, &proposal.expiries);
         let node = receipts.first().map_or(Target::AnyManager, |(job, _)| job.node.clone().into());

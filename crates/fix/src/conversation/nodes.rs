@@ -12,6 +12,7 @@ use swarm_diagnosis::judge::{Diagnosis, Role};
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
 use swarm_model::Target;
+use swarm_terminal::Console;
 
 /// Timeout of a fix on another node. The node finishes or rolls back without the connection, too.
 pub(crate) const REMOTE_FIX_TIMEOUT: Duration = Duration::from_secs(600);
@@ -20,6 +21,7 @@ pub(crate) struct Nodes<'a> {
     pub(crate) reach: &'a [(NodeName, Reach)],
     /// This host, which may be no node.
     pub(crate) context: &'a FixContext<'a>,
+    pub(crate) console: &'a Console,
     pub(crate) state_dir: &'a Path,
     /// The lock on that directory, if the caller holds it.
     pub(crate) state: Option<&'a State>,
@@ -45,9 +47,11 @@ impl Nodes<'_> {
     pub(crate) async fn send<T: DeserializeOwned>(&self, reach: &Reach, order: Order) -> Result<T> {
         let malformed = |error| FixError::Failed(format!("the answer of the node is malformed: {error}"));
         let answer = match (reach, self.state) {
-            (Reach::Here, Some(state)) => order.carry_out(&state.receipts, self.context).await?,
+            (Reach::Here, Some(state)) => {
+                order.carry_out(&state.receipts, self.context, self.console).await?
+            }
             (Reach::Here, None) => {
-                order.carry_out(&State::lock(self.state_dir)?.receipts, self.context).await?
+                order.carry_out(&State::lock(self.state_dir)?.receipts, self.context, self.console).await?
             }
             (Reach::Ssh(login), _) => {
                 // An undo needs the program on the node.

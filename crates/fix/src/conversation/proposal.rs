@@ -84,7 +84,11 @@ impl Conversation<'_> {
         let is_destructive =
             self.finding.remedy.as_ref()?.risk().max(step.effect().risk()) == Risk::Destructive;
         let target = if repairs.first()?.service().is_some() { &Target::AnyManager } else { step.target() };
-        let place = self.nodes.find(target, self.diagnosis).filter(|_| !is_destructive)?;
+        let place = self
+            .nodes
+            .find(target, self.diagnosis)
+            .or_else(|| self.nodes.find(step.target(), self.diagnosis))
+            .filter(|_| !is_destructive)?;
         (matches!(place.1, Reach::Here) || !repairs.iter().any(has_secret)).then_some(place)
     }
 

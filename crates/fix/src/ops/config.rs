@@ -47,7 +47,6 @@ pub(super) async fn plan(
     (spec["Name"], spec["Data"]) = (new.into(), BASE64_STANDARD.encode(&after).into());
 
     planned.other_diffs.extend(file::diff([old, new], [&before, &after], 0));
-    planned.notes.push(format!("The tasks of {service} restart."));
     let advice = format!(
         "change line {} in the source of the config {old}, and deploy it under a new name",
         edit.line

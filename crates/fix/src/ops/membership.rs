@@ -2,6 +2,7 @@
 
 use super::{Change, Operation, Planned, Reversal, engine, items, swarm_state, text};
 use crate::error::{FixError, Result};
+use crate::lasting::Expiry;
 use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
@@ -101,6 +102,9 @@ pub(super) fn plan_unlock(planned: &mut Planned, context: &FixContext<'_>) -> Re
             "there is no unlock key; it is read from the terminal, or from standard input with --key-stdin";
         return Err(FixError::Refused(why.into()));
     }
+    let advice =
+        "turn autolock off if you can do without its protection; otherwise unlock after each restart";
+    planned.expiries.push(Expiry::at_reboot(advice, Vec::new()));
     planned.push(Operation::Unlock(Unlock {}));
     Ok(())
 }

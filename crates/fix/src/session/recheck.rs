@@ -122,8 +122,12 @@ impl Session<'_> {
         self.console.say(MessageKind::Plain, "Checking again...");
         let deadline = context.system.uptime() + limit;
         loop {
-            let (snapshot, diagnosis) =
-                self.examine().await.map_err(|error| FixError::Failed(error.to_string()))?;
+            let work = examine(self.run, self.policy, ExtraFacts::default());
+            let (snapshot, diagnosis) = self
+                .interrupts
+                .unless_caught(work)
+                .await?
+                .map_err(|error| FixError::Failed(error.to_string()))?;
             let verification = match verification(check, subject, &diagnosis) {
                 Verification::Fixed => returned(&tally.resolved, &diagnosis).unwrap_or(Verification::Fixed),
                 other => other,

@@ -40,7 +40,7 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
         (Vec::<(Node, usize)>::new(), BTreeMap::<usize, Value>::new(), 0);
     for event in Parser::new_from_str(content) {
         let (event, span) = event.map_err(|error| Obstacle::Malformed(error.marker().line()))?;
-        let (start, end) = (offset(span.start), offset(span.end));
+        let (start, end) = (after_anchor(text, offset(span.start)), offset(span.end));
         let node = |end: usize, kind, value| Node {
             place: start..end.max(start),
             kind,
@@ -105,6 +105,12 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
         }
     }
     Err(Obstacle::Malformed(1))
+}
+
+/// Where a value itself begins. The parser's span includes its anchor.
+fn after_anchor(text: &str, start: usize) -> usize {
+    let rest = text[start..].strip_prefix('&').and_then(|anchor| anchor.split_once(char::is_whitespace));
+    rest.map_or(start, |(_, value)| text.len() - value.trim_start().len())
 }
 
 /// The length of the quoted scalar at the start of a text. The parser's own span includes the comment after it.
