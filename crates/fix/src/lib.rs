@@ -53,7 +53,7 @@ use swarm_collect::Secret;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::request::{ExtraFacts, options};
-use swarm_facts::NodeName;
+use swarm_facts::{GapReason, NodeName};
 use swarm_options::{Fixing, Receipts, Run, Source};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
@@ -113,6 +113,14 @@ impl<'a> FixContext<'a> {
 
     async fn get(&self, path: &str) -> Result<Value> {
         self.system.api(Method::GET, path, &Value::Null).await
+    }
+
+    /// The object at this path; `None` if the engine has none.
+    async fn find(&self, path: &str) -> Result<Option<Value>> {
+        match self.get(path).await {
+            Err(FixError::Api { why: GapReason::Refused { status: 404, .. }, .. }) => Ok(None),
+            answer => answer.map(Some),
+        }
     }
 
     async fn change(&self, method: Method, path: &str, body: &Value) -> Result<()> {

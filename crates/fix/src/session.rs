@@ -262,7 +262,10 @@ impl Session<'_> {
         let purpose = Purpose { check, subject, title, is_shared: plan.is_shared() };
         let verify = async |planned: &Planned| {
             let limit = planned.operations.iter().map(Operation::settles_within).max().unwrap_or_default();
-            self.verify(&plan.key(), &tally.resolved, self.policy, limit, context).await
+            Ok(self
+                .verify(&plan.key(), &BTreeSet::new(), &tally.resolved, self.policy, limit, context)
+                .await?
+                .0)
         };
         let mut sequence = Sequence::new(context, receipts, self.console);
         let Attempt { outcome, record, error } = sequence.apply(&purpose, planned, verify).await?;
@@ -316,7 +319,10 @@ impl Session<'_> {
             // The check of that fix runs, whichever checks are selected now.
             let policy = self.policy.clone().for_one();
             let key = (record.begun.check.clone(), record.begun.subject.clone());
-            self.verify(&key, &BTreeSet::new(), &policy, SETTLE_TIMEOUT, context).await
+            Ok(self
+                .verify(&key, &BTreeSet::new(), &BTreeSet::new(), &policy, SETTLE_TIMEOUT, context)
+                .await?
+                .0)
         };
         let mut sequence = Sequence::new(context, receipts, self.console);
         let outcomes = sequence.resume(verify).await?;

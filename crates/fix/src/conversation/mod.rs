@@ -229,7 +229,14 @@ impl Conversation<'_> {
         services.extend(self.subject_service());
         match self
             .session
-            .verify_services(&plan.key(), &services, tally, REPAIR_TIMEOUT, self.nodes.context)
+            .verify(
+                &plan.key(),
+                &services,
+                &tally.resolved,
+                self.session.policy,
+                REPAIR_TIMEOUT,
+                self.nodes.context,
+            )
             .await?
         {
             (Verification::Fixed, failing) => Ok(failing),
@@ -265,7 +272,14 @@ impl Conversation<'_> {
             self.confirm("Do that in another terminal. Check again now?", "when you are done").await?;
             match self
                 .session
-                .verify_services(&plan.key(), &services, tally, MANUAL_TIMEOUT, self.nodes.context)
+                .verify(
+                    &plan.key(),
+                    &services,
+                    &tally.resolved,
+                    self.session.policy,
+                    MANUAL_TIMEOUT,
+                    self.nodes.context,
+                )
                 .await?
                 .0
             {

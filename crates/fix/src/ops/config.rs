@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
-use swarm_facts::GapReason;
 use swarm_model::LineEdit;
 
 const REFERENCES: &str = "/TaskTemplate/ContainerSpec/Configs";
@@ -63,10 +62,7 @@ pub(super) async fn plan(
 }
 
 async fn find(name: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
-    match context.get(&format!("/configs/{}", path_segment(name)?)).await {
-        Err(FixError::Api { why: GapReason::Refused { status: 404, .. }, .. }) => Ok(None),
-        answer => answer.map(Some),
-    }
+    context.find(&format!("/configs/{}", path_segment(name)?)).await
 }
 
 impl ConfigSwap {

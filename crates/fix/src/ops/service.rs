@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
-use swarm_facts::GapReason;
 use swarm_model::ServiceChange;
 
 /// How long the new tasks may take to run. A longer update continues without swarm-doctor.
@@ -135,10 +134,7 @@ impl ServiceEdit {
 
 /// The service with this id; `None` if it was removed.
 pub(super) async fn find(id: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
-    match context.get(&format!("/services/{}", path_segment(id)?)).await {
-        Err(FixError::Api { why: GapReason::Refused { status: 404, .. }, .. }) => Ok(None),
-        answer => answer.map(Some),
-    }
+    context.find(&format!("/services/{}", path_segment(id)?)).await
 }
 
 /// Gives a service another specification. The manager refuses if the service has changed since it was read.

@@ -80,19 +80,22 @@ impl Session<'_> {
     }
 
     /// What the check says by the end of the limit, or once it no longer finds it.
-    pub(super) async fn verify(
+    ///
+    /// A new task has not failed yet, so `services` also have to run for a while. One that does not work is returned too.
+    pub(crate) async fn verify(
         &self,
         (check, subject): &(String, String),
+        services: &BTreeSet<&str>,
         resolved: &BTreeSet<(String, String)>,
         policy: &Policy,
         limit: Duration,
         context: &FixContext<'_>,
-    ) -> Result<Verification> {
+    ) -> Result<(Verification, Option<String>)> {
         self.console.say(MessageKind::Plain, "Checking again...");
         let deadline = context.system.uptime() + limit;
         loop {
             let work = examine(self.run, policy, ExtraFacts::default());
-            let (_, diagnosis) = self
+            let (snapshot, diagnosis) = self
                 .interrupts
                 .unless_caught(work)
                 .await?
@@ -103,35 +106,6 @@ impl Session<'_> {
             };
             let is_too_early = matches!(verification, Verification::Unknown(_)) && diagnosis.is_starting();
             let deadline = if is_too_early { deadline + STARTING_GRACE } else { deadline };
-            if verification == Verification::Fixed || context.system.uptime() >= deadline {
-                return Ok(verification);
-            }
-            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
-        }
-    }
-
-    /// The same for a repair. A new task has not failed yet, so these services also have to run for a while. Returns one that does not work.
-    pub(crate) async fn verify_services(
-        &self,
-        (check, subject): &(String, String),
-        services: &BTreeSet<&str>,
-        tally: &Tally,
-        limit: Duration,
-        context: &FixContext<'_>,
-    ) -> Result<(Verification, Option<String>)> {
-        self.console.say(MessageKind::Plain, "Checking again...");
-        let deadline = context.system.uptime() + limit;
-        loop {
-            let work = examine(self.run, self.policy, ExtraFacts::default());
-            let (snapshot, diagnosis) = self
-                .interrupts
-                .unless_caught(work)
-                .await?
-                .map_err(|error| FixError::Failed(error.to_string()))?;
-            let verification = match verification(check, subject, &diagnosis) {
-                Verification::Fixed => returned(&tally.resolved, &diagnosis).unwrap_or(Verification::Fixed),
-                other => other,
-            };
             let ctx = CheckContext::new(&snapshot);
             let has_error = |name: &&str| {
                 diagnosis.all_findings().any(|finding| {
@@ -147,7 +121,7 @@ impl Session<'_> {
                     unsteady.or_else(|| services.iter().copied().find(has_error)).map(str::to_owned),
                 ));
             }
-            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL * 2)).await?;
+            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
         }
     }
 
