@@ -57,16 +57,20 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
             vec![error.command(command)]
         }
     });
-    let missing = mount_of(&error, service)
-        .filter(|mount| error.row.id == "task-start/bind-source-missing" && is_folder(&mount.source));
-    let repairs = missing
-        .into_iter()
-        .flat_map(|mount| folders(&mount.source, service))
-        .map(|path| Repair::CreateFolder { path: path.to_owned() });
     Step::manual(error.target(node), error.row.effect, error.remedy(), None)
         .running(commands)
         .using(error.logged())
-        .offering(repairs)
+}
+
+/// The repairs for a missing folder that the service fills itself. One that it only reads needs content.
+pub(super) fn new_folders(error: &ErrorMatch, service: &Service) -> Vec<Repair> {
+    let missing = mount_of(error, service)
+        .filter(|mount| error.row.id == "task-start/bind-source-missing" && is_folder(&mount.source));
+    let paths: Vec<&str> = missing.into_iter().flat_map(|mount| folders(&mount.source, service)).collect();
+    if service.mounts.iter().any(|mount| mount.read_only && paths.contains(&mount.source.as_str())) {
+        return Vec::new();
+    }
+    paths.into_iter().map(|path| Repair::CreateFolder { path: path.to_owned() }).collect()
 }
 
 /// Whether a path does not look like that of a file.

@@ -1,5 +1,5 @@
 use super::port_holder::Holder;
-use super::start_error::start_step;
+use super::start_error::{new_folders, start_step};
 use std::collections::BTreeMap;
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, When};
 use swarm_facts::service::{Service, Task};
@@ -7,7 +7,7 @@ use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::phrase::{because, join_names};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, slots};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Repair, Subject, Target};
 
 check! {
     /// Nodes cannot start a container for the service.
@@ -150,17 +150,19 @@ fn report<'a>(
     let of_node =
         ctx.errors.matching(ErrorSource::TaskStart, &first.error).filter(|row| row.condition.is_some());
     finding.rests_on_those_of(of_node.take(1));
+    // An empty folder is no copy of the one that another replica has.
+    let repairs = if runs_elsewhere(first, tasks) { Vec::new() } else { new_folders(failure, service) };
     match holder {
         Some(holder) => finding.with(holder.evidence()).remedy(holder.remedy(service)),
-        None => finding.remedy(or_roll_back(remedy(failure, service, &nodes), service, ctx)),
+        None => finding.remedy(or_roll_back(remedy(failure, service, &nodes, &repairs), service, ctx)),
     };
 }
 
-fn remedy(failure: &ErrorMatch, service: &Service, nodes: &[NodeName]) -> Remedy {
+fn remedy(failure: &ErrorMatch, service: &Service, nodes: &[NodeName], repairs: &[Repair]) -> Remedy {
     let mut steps: Vec<_> = nodes
         .iter()
         .take(if failure.is(Kind::EachNode) { NODES } else { 1 })
-        .map(|node| start_step(failure, service, node.into()))
+        .map(|node| start_step(failure, service, node.into()).offering(repairs.to_vec()))
         .collect();
     if steps.is_empty() {
         steps.push(start_step(failure, service, Target::AnyManager));
