@@ -161,18 +161,22 @@ async fn patiently(
 
 pub(super) fn fix(fix: Fix, began: Instant) -> Result<ExitCode, ExpectedError> {
     if let Some(order) = &fix.order {
-        return to_the_end(async {
-            let answer = fixes::serve_order(order, &fix).await?;
-            super::print(|out| out.write_all(answer.as_bytes()))?;
-            Ok(ExitCode::Healthy)
-        });
+        return to_the_end(async { answer_node(&fixes::serve_order(order, &fix).await?) });
     }
-    let name = fix.check.clone();
+    let (name, is_preview) = (fix.check.clone(), fix.preview);
     let run = Run::from(fix);
     let policy = Policy::of(&run.gate, &[])?.for_one().with_sites(run.sites);
     let found = check_id::find(&name, &policy.catalogue).map_err(ExpectedError::usage)?;
     found.notice().iter().for_each(|text| notice(text));
+    if is_preview {
+        return to_the_end(async { answer_node(&fixes::serve_preview(&run, found.id(), &policy).await) });
+    }
     to_the_end(fix_and_report(&run, run.fix.flatten(), Some(found.id()), &policy, began))
+}
+
+fn answer_node(answer: &str) -> Result<ExitCode, ExpectedError> {
+    super::print(|out| out.write_all(answer.as_bytes()))?;
+    Ok(ExitCode::Healthy)
 }
 
 async fn fix_and_report(

@@ -143,6 +143,7 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
         assert!(node.shell("swarm-doctor history", &[]).unwrap().contains("host/firewall-drops-swarm"));
     }
 
+    consent_covers_only_what_was_shown(node1, node2);
     under_sudo_one_connection_serves_the_whole_command(node1, node2);
 
     // One that hangs, one that sends half.
@@ -167,6 +168,21 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
     let short = node1.shell("swarm-doctor run --all-nodes --node-timeout 2s -o short || true", &[]).unwrap();
     assert!(short.contains("not examined node3: "), "{short}");
     assert_ne!(report.exit, 0);
+}
+
+fn consent_covers_only_what_was_shown(manager: &Node, worker: &Node) {
+    const FILE: &str = "/etc/docker/daemon.json";
+    worker.write_file(FILE, r#"{"live-restore": true}"#).unwrap();
+    // The second run is shown the file as the first one has left it.
+    for is_applied in [false, true] {
+        let mut terminal = super::terminal::Session::running(manager, "swarm-doctor run --all-nodes --fix");
+        terminal.sees("Apply this fix on node2?");
+        worker.write_file(FILE, r#"{"live-restore": true, "debug": false}"#).unwrap();
+        terminal.types("y\n");
+        terminal.sees(if is_applied { "Fixed 1," } else { "Stopped after node2" });
+        assert_eq!(terminal.exit_code() != Some(5), is_applied);
+        assert_eq!(!worker.shell("cat $1", &[FILE]).unwrap().contains("true"), is_applied);
+    }
 }
 
 /// What runs with `--via swarm` left: services on the manager, containers on all nodes.

@@ -13,7 +13,7 @@ const OLD: &str = "{\n  \"live-restore\": true\n}\n";
 const QUESTION: &str = "Apply this fix on node1? [y/n/s/q/?]";
 
 /// A fix on a pseudo-terminal.
-struct Session<'a> {
+pub(super) struct Session<'a> {
     node: &'a Node,
     child: Child,
     keys: ChildStdin,
@@ -30,7 +30,7 @@ impl<'a> Session<'a> {
         Self::running(node, &format!("swarm-doctor fix {check}"))
     }
 
-    fn running(node: &'a Node, command: &str) -> Self {
+    pub(super) fn running(node: &'a Node, command: &str) -> Self {
         node.remove_file("/var/lib/swarm-doctor").unwrap();
         node.write_file("/run/screen", "").unwrap();
         let words = ["script", "-qefc", command, "/run/screen"];
@@ -42,7 +42,7 @@ impl<'a> Session<'a> {
     }
 
     /// Waits until this text appears after the previously awaited one.
-    fn sees(&mut self, words: &str) {
+    pub(super) fn sees(&mut self, words: &str) {
         let began = Instant::now();
         loop {
             let screen = String::from_utf8_lossy(&self.node.read_file("/run/screen").unwrap()).into_owned();
@@ -56,9 +56,13 @@ impl<'a> Session<'a> {
         }
     }
 
-    fn types(&mut self, keys: &str) {
+    pub(super) fn types(&mut self, keys: &str) {
         self.keys.write_all(keys.as_bytes()).unwrap();
         self.keys.flush().unwrap();
+    }
+
+    pub(super) fn exit_code(mut self) -> Option<i32> {
+        self.child.wait().unwrap().code()
     }
 
     /// The exit code, and the content of the file afterwards.

@@ -9,10 +9,12 @@ use super::{
     Ended, FixContext, Interrupts, Level, Plan, ensure_answerable, ensure_here, fix, real_stack_file,
 };
 use crate::consent::Permission;
-use crate::conversation::{Conversation, Nodes, REMOTE_FIX_TIMEOUT, Turn};
+use crate::conversation::{Conversation, Nodes, REMOTE_FIX_TIMEOUT, Turn, is_unique, query};
 use crate::journal::Shown;
 use crate::order::Order;
+use crate::preview::{Preview, host_fix};
 use crate::session::{Session, Tally};
+use crate::show;
 use crate::system::real::RealSystem;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -72,12 +74,6 @@ struct NodeFix {
     plan: Plan,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    DryRun,
-    Apply,
-}
-
 impl Rollout<'_> {
     async fn run(&self) -> Expected<Ended> {
         let mut swarm = self.examine().await?;
@@ -127,18 +123,25 @@ impl Rollout<'_> {
                     .then(|| " Stopped after the failure.".to_owned());
                 continue;
             }
-            let is_new = |fix: &NodeFix| tried.insert((fix.node.clone(), finding.check.clone()));
+            let is_new = |fix: &NodeFix| tried.insert((fix.node.clone(), key(finding)));
             let Some(mut next) = swarm.fixes(finding, self.level).find(is_new) else {
                 tally.tried.insert(key(finding));
                 continue;
             };
             self.console.say(MessageKind::Plain, &format!("On {}:", next.node));
-            match self.confirm(&next).await? {
-                Some(true) => {}
-                Some(false) => continue,
-                None => break,
+            let mut agreed = None;
+            if !self.run.fixing.yes {
+                let Some(preview) = self.interrupts.unless_caught(self.preview(&next)).await? else {
+                    continue;
+                };
+                show::prepared(self.console, &next.plan, tally.tried.len() + tried.len(), &preview);
+                match self.confirm(&next.node).await? {
+                    Some(true) => agreed = Some(preview.digest),
+                    Some(false) => continue,
+                    None => break,
+                }
             }
-            let applied = self.start(&next, Mode::Apply).await?;
+            let applied = self.apply(&next, agreed).await?;
             let time = if applied { SETTLE_TIMEOUT } else { Duration::ZERO };
             let (after, problem) = self.settled(&swarm, &next.plan, time).await?;
             let problem = if applied { problem } else { Some("the fix failed".to_owned()) };
@@ -152,7 +155,7 @@ impl Rollout<'_> {
             swarm = after;
         }
         let mut lines = out_of_sight.note(&tally.earlier, &mut swarm.diagnosis);
-        let left = swarm.diagnosis.findings.len()
+        let left = swarm.diagnosis.findings.iter().filter(|cause| cause.severity() > Severity::Info).count()
             + lines.len()
             + note_open_steps(&tally.applied, &mut swarm.diagnosis);
         lines.push(tally.summary(left) + failure.as_deref().unwrap_or_default());
@@ -200,15 +203,27 @@ impl Rollout<'_> {
         }
     }
 
-    /// Shows what the node would do, and asks; `None` to quit.
-    async fn confirm(&self, next: &NodeFix) -> Expected<Option<bool>> {
-        if self.run.fixing.yes {
-            return Ok(Some(true));
-        }
-        if !self.interrupts.unless_caught(self.start(next, Mode::DryRun)).await?? {
-            return Ok(Some(false));
-        }
-        let question = format!("Apply this fix on {}? [y/n/q]", next.node);
+    fn local_run(&self) -> Run {
+        Run { fleet: Fleet::default(), save: None, ..self.run.clone() }
+    }
+
+    /// What the node would do. Says why if it cannot.
+    async fn preview(&self, next: &NodeFix) -> Option<Preview> {
+        let (check, level) = (next.plan.finding.check.as_ref(), next.plan.level());
+        let preview = match &next.reach {
+            Reach::Here => Box::pin(host_fix(&self.local_run(), check, level, self.policy)).await,
+            Reach::Ssh(login) => query(login, &["fix", check, "--level", level.as_str(), "--preview"], false)
+                .await
+                .map_err(Into::into),
+        };
+        preview
+            .inspect_err(|why| self.console.say(MessageKind::Bad, &format!("{check} is not applied: {why}")))
+            .ok()
+    }
+
+    /// `None` to quit.
+    async fn confirm(&self, node: &NodeName) -> Expected<Option<bool>> {
+        let question = format!("Apply this fix on {node}? [y/n/q]");
         loop {
             match self.interrupts.unless_caught(self.console.ask(&question)).await?.as_deref() {
                 Some("y" | "yes") => return Ok(Some(true)),
@@ -220,20 +235,19 @@ impl Rollout<'_> {
     }
 
     /// Runs the fix on its node and shows its messages. Returns whether it ended without a failure.
-    async fn start(&self, next: &NodeFix, mode: Mode) -> Expected<bool> {
-        // The node may find more to do than this plan, but nothing of a higher risk.
+    async fn apply(&self, next: &NodeFix, agreed: Option<String>) -> Expected<bool> {
+        // Unattended, the node may find more to do than this plan, but nothing of a higher risk.
         let (check, level) = (next.plan.finding.check.as_ref(), next.plan.level());
         let Reach::Ssh(login) = &next.reach else {
-            let fixing =
-                Fixing { yes: true, dry_run: mode == Mode::DryRun, exact: true, ..self.run.fixing.clone() };
-            let here = Run { fleet: Fleet::default(), save: None, ..self.run.clone() };
-            let ended = fix(&here, &fixing, Some(level), Some(check), self.policy, self.console).await?;
+            let fixing = Fixing { yes: true, agreed, ..self.run.fixing.clone() };
+            let ended =
+                fix(&self.local_run(), &fixing, Some(level), Some(check), self.policy, self.console).await?;
             return Ok(ended.exit.is_none());
         };
-        let flags: &[&str] = if mode == Mode::Apply { &["--yes"] } else { &["--dry-run", "--exact"] };
-        let command = [&["fix", check, "--level", level.as_str(), "-o", "short"], flags].concat();
+        let mut command = vec!["fix", check, "--level", level.as_str(), "-o", "short", "--yes"];
+        command.extend(agreed.iter().flat_map(|digest| ["--agreed", digest]));
         // An undo needs the program on the node.
-        let output = login.run(&command, REMOTE_FIX_TIMEOUT, mode == Mode::Apply).await?;
+        let output = login.run(&command, REMOTE_FIX_TIMEOUT, true).await?;
         let text = String::from_utf8_lossy(&output.bytes);
         self.console.lines(&text.lines().map(str::to_owned).collect::<Vec<_>>());
         output.failure.iter().for_each(|why| self.console.say(MessageKind::Bad, &why.to_string()));
@@ -269,14 +283,13 @@ impl Rollout<'_> {
 }
 
 impl Swarm {
-    /// What can be applied up to a level. A hostname that two hosts have names neither.
+    /// What can be applied up to a level.
     fn fixes(&self, finding: &Finding, level: Level) -> impl Iterator<Item = NodeFix> {
         self.reach.iter().filter_map(move |(node, reach)| {
             let level =
                 if is_needed_for_quorum(node, &self.diagnosis.map.spots) { Level::Safe } else { level };
             let plan = Plan::of(finding, node).within(level);
-            let is_unique = || self.reach.iter().filter(|(other, _)| other == node).count() == 1;
-            let applies = !plan.here.is_empty() && plan.level() <= level && is_unique();
+            let applies = !plan.here.is_empty() && plan.level() <= level && is_unique(node, &self.reach);
             applies.then(|| NodeFix { node: node.clone(), reach: reach.clone(), plan })
         })
     }

@@ -2,9 +2,9 @@
 
 use crate::error::{FixError, Result};
 use crate::journal::{self, Outcome, Receipt, Shown};
-use crate::lasting::Expiry;
 use crate::lock::State;
 use crate::ops::{Operation, Planned, path_segment};
+use crate::preview::Preview;
 use crate::sequence::{Purpose, Sequence};
 use crate::settings::ServiceDiff;
 use crate::system::real::RealSystem;
@@ -35,17 +35,6 @@ pub(crate) enum Order {
 pub(crate) struct Work {
     pub(crate) repairs: Vec<Repair>,
     pub(crate) stack_edits: Vec<(PathBuf, ServiceDiff)>,
-}
-
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Preview {
-    pub(crate) changes: Vec<String>,
-    pub(crate) diff: Vec<String>,
-    pub(crate) notes: Vec<String>,
-    pub(crate) services: Vec<ServiceDiff>,
-    pub(crate) expiries: Vec<Expiry>,
-    pub(crate) is_disruptive: bool,
-    pub(crate) digest: String,
 }
 
 impl Work {

@@ -24,9 +24,9 @@ use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
-use swarm_model::Step;
 use swarm_model::remedies::rejoin::promote_again;
 use swarm_model::remedy::Relocation;
+use swarm_model::{Severity, Step};
 use swarm_options::{Fixing, Run};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
@@ -115,7 +115,7 @@ impl Session<'_> {
                 diagnosis: &diagnosis,
                 finding: &plan.finding,
             };
-            let turn = if conversation.is_due() {
+            let turn = if self.fixing.agreed.is_none() && conversation.is_due() {
                 Box::pin(conversation.hold(&mut tally)).await?
             } else {
                 match self.ask(plan, &tally, &mut context).await? {
@@ -135,6 +135,9 @@ impl Session<'_> {
                 Turn::Left => {}
                 Turn::Quit => break,
             }
+        }
+        if self.fixing.agreed.is_some() && tally.applied.is_empty() && tally.failed == 0 {
+            return Err(FixError::Changed { what: "the object of this fix".into() }.into());
         }
         Ok(self.ended(diagnosis, &context, &tally).await)
     }
@@ -157,7 +160,12 @@ impl Session<'_> {
     /// The last line, and the exit code where a fix failed.
     async fn ended(&self, mut diagnosis: Diagnosis, context: &FixContext<'_>, tally: &Tally) -> Ended {
         let mut plans = Plan::all(&diagnosis, &context.here);
-        plans.retain(|plan| self.wanted(plan));
+        plans.retain(|plan| {
+            self.wanted(plan)
+                && diagnosis.findings.iter().any(|cause| {
+                    cause.finding.is_same_problem(&plan.finding) && cause.severity() > Severity::Info
+                })
+        });
         let reason = |plan: &Plan| {
             format!(
                 "Left: {} ({}): {}.\n",
@@ -198,16 +206,6 @@ impl Session<'_> {
             return std::fs::write(path, text).map_err(|error| ExpectedError::file("write", path, &error));
         }
         for (number, plan) in plans.iter().enumerate() {
-            if self.fixing.exact {
-                let plan = plan.clone().within(self.permission.limit());
-                match Planned::new(&plan.here, context).await {
-                    Ok(planned) => show::prepared(self.console, &plan, number + 1, &planned),
-                    Err(why) => {
-                        self.console.say(MessageKind::Bad, &format!("This fix would be refused: {why}"))
-                    }
-                }
-                continue;
-            }
             // Only file changes are prepared: the others ask programs, and a dry run starts none.
             let of_files = |step: &&Step| matches!(step, Step::EditJson { .. } | Step::RepairJson { .. });
             let steps: Vec<Step> = plan.here.iter().filter(of_files).cloned().collect();
@@ -222,7 +220,7 @@ impl Session<'_> {
         }
         if plans.is_empty() {
             self.console.say(MessageKind::Good, "There is nothing to fix.");
-        } else if !self.fixing.exact {
+        } else {
             self.console.say(MessageKind::Plain, "Nothing was changed.");
         }
         Ok(())

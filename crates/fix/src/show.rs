@@ -2,7 +2,7 @@
 
 use super::plan::Plan;
 use crate::lasting::{Expiry, limit};
-use crate::ops::Planned;
+use crate::preview::Preview;
 use std::io;
 use swarm_facts::NodeName;
 use swarm_model::{Finding, Risk};
@@ -68,12 +68,11 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String]
 }
 
 /// The same with its exact operations, and with how long they last.
-pub(crate) fn prepared(console: &Console, of: &Plan, number: usize, planned: &Planned) {
-    plan(console, of, number, &planned.changes(), &planned.diff(2));
-    planned.notes.iter().for_each(|note| console.say(MessageKind::Plain, note));
-    let expiries = planned.all_expiries();
-    if !planned.is_empty() && of.open_steps().is_empty() || !expiries.is_empty() {
-        duration(console, &expiries);
+pub(crate) fn prepared(console: &Console, of: &Plan, number: usize, preview: &Preview) {
+    plan(console, of, number, &preview.changes, &preview.diff);
+    preview.notes.iter().for_each(|note| console.say(MessageKind::Plain, note));
+    if !preview.changes.is_empty() && of.open_steps().is_empty() || !preview.expiries.is_empty() {
+        duration(console, &preview.expiries);
     }
 }
 

@@ -67,6 +67,9 @@ pub struct Fix {
     /// What a fix on another node asks of this one, as JSON
     #[arg(long, hide = true)]
     pub order: Option<String>,
+    /// Print what the fix would change, as JSON for another node
+    #[arg(long, hide = true)]
+    pub preview: bool,
     /// Where facts are collected from.
     #[command(flatten)]
     pub source: Source,
@@ -111,9 +114,9 @@ pub struct Fixing {
     /// Print what would be done and change nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// Let a dry run ask other programs for its exact operations
-    #[arg(long, hide = true, requires = "dry_run")]
-    pub exact: bool,
+    /// Apply only the fix whose preview had this digest
+    #[arg(long, hide = true, requires = "yes")]
+    pub agreed: Option<String>,
     /// Write the steps as a script and change nothing
     #[arg(long, value_name = "PATH")]
     pub emit_script: Option<PathBuf>,

@@ -4,7 +4,7 @@ mod nodes;
 mod proposal;
 mod questions;
 
-pub(crate) use nodes::{Nodes, REMOTE_FIX_TIMEOUT};
+pub(crate) use nodes::{Nodes, REMOTE_FIX_TIMEOUT, is_unique, query};
 
 use crate::consent::Consent;
 use crate::error::FixError;

@@ -5,11 +5,11 @@ use crate::error::{FixError, Result};
 use crate::lock::State;
 use crate::order::Order;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
 use swarm_diagnosis::judge::{Diagnosis, Role};
-use swarm_examine::fleet::Reach;
+use swarm_examine::fleet::{Login, Reach};
 use swarm_facts::NodeName;
 use swarm_model::Target;
 use swarm_terminal::Console;
@@ -28,7 +28,7 @@ pub(crate) struct Nodes<'a> {
 }
 
 impl Nodes<'_> {
-    /// The node for a step. This one is the first choice among managers, and a hostname that two hosts have names neither.
+    /// The node for a step. This one is the first choice among managers.
     pub(super) fn find(&self, target: &Target, diagnosis: &Diagnosis) -> Option<&(NodeName, Reach)> {
         let is_manager = |name: &NodeName| {
             diagnosis.map.spots.iter().any(|spot| {
@@ -37,15 +37,14 @@ impl Nodes<'_> {
                     && spot.state.as_deref() == Some("ready")
             })
         };
-        let is_unique = |name: &NodeName| self.reach.iter().filter(|(other, _)| other == name).count() == 1;
         let fitting = self.reach.iter().filter(|(name, _)| {
-            (target.is(name) || *target == Target::AnyManager && is_manager(name)) && is_unique(name)
+            (target.is(name) || *target == Target::AnyManager && is_manager(name))
+                && is_unique(name, self.reach)
         });
         fitting.min_by_key(|(name, reach)| (!matches!(reach, Reach::Here), name))
     }
 
     pub(crate) async fn send<T: DeserializeOwned>(&self, reach: &Reach, order: Order) -> Result<T> {
-        let malformed = |error| FixError::Failed(format!("the answer of the node is malformed: {error}"));
         let answer = match (reach, self.state) {
             (Reach::Here, Some(state)) => {
                 order.carry_out(&state.receipts, self.context, self.console).await?
@@ -57,18 +56,35 @@ impl Nodes<'_> {
                 // An undo needs the program on the node.
                 let keeps_program = !matches!(order, Order::Preview(_));
                 let command = ["fix", "order", "--order", &json!(order).to_string()];
-                let output = login
-                    .run(&command, REMOTE_FIX_TIMEOUT, keeps_program)
-                    .await
-                    .map_err(|error| FixError::Failed(error.to_string()))?;
-                if let Some(why) = output.failure {
-                    return Err(FixError::Failed(why.to_string()));
-                }
-                let answer: std::result::Result<Value, String> =
-                    serde_json::from_slice(&output.bytes).map_err(malformed)?;
-                answer.map_err(FixError::Failed)?
+                return query(login, &command, keeps_program).await;
             }
         };
         serde_json::from_value(answer).map_err(malformed)
     }
+}
+
+/// Runs a command of the doctor on another node, and reads its result.
+pub(crate) async fn query<T: DeserializeOwned>(
+    login: &Login,
+    command: &[&str],
+    keeps_program: bool,
+) -> Result<T> {
+    let output = login
+        .run(command, REMOTE_FIX_TIMEOUT, keeps_program)
+        .await
+        .map_err(|error| FixError::Failed(error.to_string()))?;
+    if let Some(why) = output.failure {
+        return Err(FixError::Failed(why.to_string()));
+    }
+    let answer: std::result::Result<T, String> = serde_json::from_slice(&output.bytes).map_err(malformed)?;
+    answer.map_err(FixError::Failed)
+}
+
+fn malformed(error: serde_json::Error) -> FixError {
+    FixError::Failed(format!("the answer of the node is malformed: {error}"))
+}
+
+/// A hostname that two hosts have names neither.
+pub(crate) fn is_unique(name: &NodeName, reach: &[(NodeName, Reach)]) -> bool {
+    reach.iter().filter(|(other, _)| other == name).count() == 1
 }

@@ -3,7 +3,8 @@
 use super::{Conversation, Reply};
 use crate::lasting::Expiry;
 use crate::ops::Planned;
-use crate::order::{Order, Preview, Work};
+use crate::order::{Order, Work};
+use crate::preview::Preview;
 use crate::{Level, show};
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;

@@ -4,6 +4,7 @@ use super::{Expected, Session, Tally};
 use crate::consent::Consent;
 use crate::error::{FixError, Result};
 use crate::ops::{Operation, Planned};
+use crate::preview::{Preview, shown_digest};
 use crate::{FixContext, Interrupts, Plan, show};
 use std::io::IsTerminal as _;
 use swarm_collect::Secret;
@@ -51,7 +52,10 @@ impl Session<'_> {
         }
         let planned = self.prepare(&plan, context).await;
         match &planned {
-            Ok(planned) => show::prepared(self.console, &plan, number, planned),
+            // The person has seen it on another node.
+            Ok(planned) if self.fixing.agreed == Some(shown_digest(planned)) => {}
+            Ok(_) if self.fixing.agreed.is_some() => return Ok(Decision::Skip),
+            Ok(planned) => show::prepared(self.console, &plan, number, &Preview::of_host_fix(planned)),
             Err(_) => show::plan(self.console, &plan, number, &[], &[]),
         }
         match (consent, planned) {
