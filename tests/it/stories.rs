@@ -10,7 +10,8 @@ use swarm_doctor::examine::offline;
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
 use swarm_facts::connection::{Client, Dependency, Origin};
-use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
+use swarm_facts::service::Mount;
+use swarm_facts::{Availability, Fact, FactGroup, Snapshot, TaskState};
 use swarm_model::remedies::after_all_nodes::replace_hint;
 use swarm_model::{Finding, Severity};
 
@@ -229,5 +230,37 @@ fn a_rollback_says_that_it_gives_up_tls() {
     for (name, warns) in [("database-requires-tls", true), ("update-hangs", false)] {
         let remedy = judged(name, |_| ()).findings.remove(0).finding.remedy.unwrap();
         assert_eq!(remedy.impact.contains("TLS"), warns, "{}", remedy.impact);
+    }
+}
+
+#[test]
+fn an_empty_folder_is_no_remedy_where_the_service_needs_its_content() {
+    let check = "service/task-rejected";
+    let bundle = scenario(check, &fixtures().join(check).join("fires")).bundle;
+    let remedy = |is_read_only, runs_elsewhere| {
+        let mut snapshot = Snapshot::from_bundle(&bundle);
+        let web = seen(&mut snapshot.services).iter_mut().find(|service| service.name == "web").unwrap();
+        web.mounts = vec![Mount {
+            kind: "bind".into(),
+            source: "/no/such".into(),
+            read_only: is_read_only,
+            ..Mount::default()
+        }];
+        web.replicas = Some(2);
+        let id = web.id.clone();
+        if runs_elsewhere {
+            let tasks = seen(&mut snapshot.tasks);
+            let mut twin = tasks.iter().find(|task| task.service == id).unwrap().clone();
+            tasks.retain(|task| task.service != id || task.node != twin.node);
+            (twin.slot, twin.state, twin.desired) = (2, TaskState::Running, TaskState::Running);
+            tasks.push(twin);
+        }
+        errors(&swarm_diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default())).concat()
+    };
+    assert!(remedy(false, false).contains("mkdir -p /no/such"));
+    for (said, right) in
+        [(remedy(true, false), "with its content"), (remedy(false, true), "--constraint-add node.hostname==")]
+    {
+        assert!(said.contains(right) && !said.contains("mkdir"), "{said}");
     }
 }

@@ -17,6 +17,7 @@ mod image_unavailable;
 mod limit_reached;
 mod log_driver_failing;
 pub mod lost_packet;
+mod missing_folder;
 mod nifi_interfaces;
 mod not_listening;
 mod not_restarted;

@@ -1,6 +1,5 @@
 //! The remedy for a known error of a task, with the values of its service.
 
-use std::path::Path;
 use swarm_catalogue::claim::{Logged, Mounted, ValueOrigin};
 use swarm_catalogue::quote::{field, quote_word};
 use swarm_catalogue::{ErrorMatch, Kind, has_placeholder};
@@ -10,7 +9,7 @@ use swarm_model::remedy::shell_quote;
 use swarm_model::service_change::update_command;
 use swarm_model::service_value::split_unprinted;
 use swarm_model::tasks::mounted_files::make_executable;
-use swarm_model::{Repair, Step, Target, port_option};
+use swarm_model::{Step, Target, port_option};
 
 /// What to do about an error on this node. A command that names a network or a published port is repeated for each.
 pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) -> Step {
@@ -41,10 +40,6 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
             split_unprinted(service).filter(|_| has_placeholder(command, "command_line"))
         {
             vec![update_command(option, &service.name).into()]
-        } else if let Some(path) =
-            error.value("path").filter(|_| error.row.id == "task-start/bind-source-missing")
-        {
-            folders(path, service).map(|it| with("path", it.to_owned())).collect()
         } else if let Some(mount) = mount_of(&error, service).filter(|_| error.is(Kind::NoCopy)) {
             vec![
                 update_command(format!("--mount-add {}", shell_quote(&without_copy(mount))), &service.name)
@@ -62,34 +57,8 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
         .using(error.logged())
 }
 
-/// The repairs for a missing folder that the service fills itself. One that it only reads needs content.
-pub(super) fn new_folders(error: &ErrorMatch, service: &Service) -> Vec<Repair> {
-    let missing = mount_of(error, service)
-        .filter(|mount| error.row.id == "task-start/bind-source-missing" && is_folder(&mount.source));
-    let paths: Vec<&str> = missing.into_iter().flat_map(|mount| folders(&mount.source, service)).collect();
-    if service.mounts.iter().any(|mount| mount.read_only && paths.contains(&mount.source.as_str())) {
-        return Vec::new();
-    }
-    paths.into_iter().map(|path| Repair::CreateFolder { path: path.to_owned() }).collect()
-}
-
-/// Whether a path does not look like that of a file.
-fn is_folder(path: &str) -> bool {
-    !path.rsplit('/').next().is_some_and(|name| name.contains('.') || name.ends_with("file"))
-}
-
-/// A missing folder, and the mounted folders beside it: the engine names only the first one that it misses.
-fn folders<'a>(missing: &'a str, service: &'a Service) -> impl Iterator<Item = &'a str> {
-    let parent = Path::new(missing).parent().filter(|it| it.components().count() > 2);
-    let sources = service.mounts.iter().filter(|it| it.kind == "bind").map(|it| it.source.as_str());
-    let beside = sources.filter(move |it| {
-        *it != missing && is_folder(it) && parent.is_some_and(|of| Path::new(it).starts_with(of))
-    });
-    std::iter::once(missing).chain(beside)
-}
-
 /// The mount that an error names.
-fn mount_of<'a>(error: &ErrorMatch, service: &'a Service) -> Option<&'a Mount> {
+pub(super) fn mount_of<'a>(error: &ErrorMatch, service: &'a Service) -> Option<&'a Mount> {
     let source = error.value("volume").or(error.value("path"))?;
     service.mounts.iter().find(|mount| mount.source == source)
 }

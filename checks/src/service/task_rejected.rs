@@ -1,5 +1,6 @@
+use super::missing_folder::MissingFolders;
 use super::port_holder::Holder;
-use super::start_error::{new_folders, start_step};
+use super::start_error::start_step;
 use std::collections::BTreeMap;
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, When};
 use swarm_facts::service::{Service, Task};
@@ -7,7 +8,7 @@ use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::phrase::{because, join_names};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, slots};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Repair, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
     /// Nodes cannot start a container for the service.
@@ -51,7 +52,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         for task in refused {
             let Some(failure) = ctx.errors.find(ErrorSource::TaskStart, &task.error) else { continue };
             // A mount may be what has the program on the other nodes.
-            let is_local = service.mounts.is_empty() && runs_elsewhere(task, tasks);
+            let is_local = service.mounts.is_empty() && twin_elsewhere(task, tasks).is_some();
             let failure = failure.when(When::RunsElsewhere, is_local).when(When::Snap, is_on_snap(task, ctx));
             let is_changed = has_other_device(service, &failure, &task.error);
             let failure = failure.when(When::OtherDevice, is_changed);
@@ -109,14 +110,11 @@ fn is_on_snap(task: &Task, ctx: &CheckContext<'_>) -> bool {
     engines.any(|info| info.is_snap() && task.node.as_ref() == Some(&info.swarm.node_id))
 }
 
-/// Whether a task with the same image and command runs on another node.
-fn runs_elsewhere(task: &Task, tasks: &[Task]) -> bool {
-    let is_same = |other: &&Task| other.service == task.service && other.template == task.template;
-    task.template.is_some()
-        && tasks
-            .iter()
-            .filter(is_same)
-            .any(|other| other.state == TaskState::Running && other.node != task.node)
+/// A task with the same specification that runs on another node.
+fn twin_elsewhere<'a>(task: &Task, tasks: &'a [Task]) -> Option<&'a Task> {
+    let template = task.template.as_ref()?;
+    let is_twin = |other: &&Task| other.service == task.service && other.template.as_ref() == Some(template);
+    tasks.iter().filter(is_twin).find(|other| other.state == TaskState::Running && other.node != task.node)
 }
 
 fn report<'a>(
@@ -150,20 +148,26 @@ fn report<'a>(
     let of_node =
         ctx.errors.matching(ErrorSource::TaskStart, &first.error).filter(|row| row.condition.is_some());
     finding.rests_on_those_of(of_node.take(1));
-    // An empty folder is no copy of the one that another replica has.
-    let repairs = if runs_elsewhere(first, tasks) { Vec::new() } else { new_folders(failure, service) };
+    let twin_nodes = nodes_of(twin_elsewhere(first, tasks).into_iter(), ctx);
     match holder {
         Some(holder) => finding.with(holder.evidence()).remedy(holder.remedy(service)),
-        None => finding.remedy(or_roll_back(remedy(failure, service, &nodes, &repairs), service, ctx)),
+        None => {
+            finding.remedy(or_roll_back(remedy(failure, service, &nodes, twin_nodes.first()), service, ctx))
+        }
     };
 }
 
-fn remedy(failure: &ErrorMatch, service: &Service, nodes: &[NodeName], repairs: &[Repair]) -> Remedy {
-    let mut steps: Vec<_> = nodes
-        .iter()
-        .take(if failure.is(Kind::EachNode) { NODES } else { 1 })
-        .map(|node| start_step(failure, service, node.into()).offering(repairs.to_vec()))
-        .collect();
+fn remedy(
+    failure: &ErrorMatch,
+    service: &Service,
+    nodes: &[NodeName],
+    twin_node: Option<&NodeName>,
+) -> Remedy {
+    let nodes = &nodes[..nodes.len().min(if failure.is(Kind::EachNode) { NODES } else { 1 })];
+    let mut steps = match MissingFolders::find(failure, service) {
+        Some(folders) => folders.steps(nodes, twin_node),
+        None => nodes.iter().map(|node| start_step(failure, service, node.into())).collect(),
+    };
     if steps.is_empty() {
         steps.push(start_step(failure, service, Target::AnyManager));
     }

@@ -1,10 +1,12 @@
 mod diagnosis;
 
 use diagnosis::Scheduling;
-use swarm_facts::service::{Service, Task};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::service::{Service, SpecPart, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Availability, SignedDuration, Sourced, TaskState};
 use swarm_model::placement::{is_open, satisfies};
+use swarm_model::remedies::roll_back::{has_way_back, roll_back_or};
 use swarm_model::tasks::task_slots::{seconds_since, slots};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 
@@ -78,7 +80,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let closed =
             nodes.iter().filter(|node| satisfies(&service.placement.constraints, node) && !is_open(node));
         finding.on_nodes(closed.map(|node| node.name.clone()));
-        finding.remedy(diagnosis.remedy(service));
+        let remedy = diagnosis.remedy(service);
+        let began_with_update = shows(Kind::NoResources, &first.error)
+            && service.changed_parts.contains(&SpecPart::Resources)
+            && service.was_just_updated(ctx.snapshot.taken)
+            && ctx
+                .tasks_of(service)
+                .any(|task| task.template == service.previous_template && task.node.is_some());
+        finding.remedy(if began_with_update && has_way_back(service, ctx) {
+            roll_back_or(&remedy, service)
+        } else {
+            remedy
+        });
     }
     Ok(())
 }

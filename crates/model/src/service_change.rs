@@ -56,6 +56,10 @@ pub enum ServiceChange {
     HostEntry(String, String),
     /// Set the memory limit, in MiB (`--limit-memory`).
     MemoryLimit(i64),
+    /// Set the reserved memory, in MiB (`--reserve-memory`).
+    MemoryReservation(i64),
+    /// Set the reserved CPUs, in tenths (`--reserve-cpu`).
+    CpuReservation(i64),
     /// Replace each task that ends (`--restart-condition any`).
     RestartAny,
     /// Remove the limit of restart attempts (`--restart-max-attempts 0`).
@@ -122,16 +126,19 @@ impl ServiceChange {
         }
     }
 
-    /// The options of a second update, which put back what [`Self::flag`] cannot help removing.
+    /// The options of a second update, which put back what [`Self::flag`] removes.
+    ///
+    /// A port of the mesh waits for it: with the last old task, engine 29 would remove the firewall rules of the new ones.
     pub(crate) fn later_flag(&self) -> Option<String> {
-        let Self::Port { from, ingress, beside, .. } = self else { return None };
-        let port = |published: &u16| PublishedPort {
+        let Self::Port { published, from, to, ingress, beside } = self else { return None };
+        let port = |published, target| PublishedPort {
             protocol: Some(Protocol::Tcp),
-            published: *published,
-            target: *from,
+            published,
+            target,
             ingress: *ingress,
         };
-        port_option::add_all(beside.iter().map(port))
+        let own = ingress.then(|| port(*published, *to));
+        port_option::add_all(own.into_iter().chain(beside.iter().map(|other| port(*other, *from))))
     }
 
     /// The options of `docker service update`.
@@ -150,6 +157,8 @@ impl ServiceChange {
             Self::LabelGone(name) => option("--label-rm", name),
             Self::Network(name) => option("--network-add", name),
             Self::MemoryLimit(mib) => format!("--limit-memory {mib}M"),
+            Self::MemoryReservation(mib) => format!("--reserve-memory {mib}M"),
+            Self::CpuReservation(tenths) => format!("--reserve-cpu {}", *tenths as f64 / 10.0),
             Self::RestartAny => option("--restart-condition", "any"),
             Self::AttemptsUnlimited => option("--restart-max-attempts", "0"),
             Self::HealthCommand(line) => option("--health-cmd", line),
@@ -169,6 +178,9 @@ impl ServiceChange {
                     target: *from,
                     ingress: *ingress,
                 };
+                if *ingress {
+                    return format!("--publish-rm {}", port_option::removed(&old));
+                }
                 let new = PublishedPort { target: *to, ..old };
                 format!(
                     "--publish-rm {} --publish-add {}",

@@ -250,13 +250,17 @@ impl Scheduling<'_> {
                 cores(cpus)
             )
         });
-        let step =
-            Step::update_by_hand(&self.service.name, "reserve less, or add a node", self.what_fits(open));
+        let step = Step::update(
+            &self.service.name,
+            "reserve less, in the stack file too, or add a node",
+            self.what_fits(open),
+        )
+        .by_hand();
         Diagnosis::new(reason, nodes.collect(), [step])
     }
 
-    /// The options with reservations that leave room for all tasks on the node with the most free memory.
-    fn what_fits(&self, open: &[&Node]) -> String {
+    /// The reservations that leave room for all tasks on the node with the most free memory.
+    fn what_fits(&self, open: &[&Node]) -> Vec<ServiceChange> {
         let free = |node: &&Node| {
             let (memory, cpus) = self.reserved_on(node);
             (
@@ -271,12 +275,13 @@ impl Scheduling<'_> {
         let mib = Some((memory / 2) >> 20).filter(|mib| *mib >= 4).unwrap_or(0);
         // The engine refuses a limit above the CPUs of the node.
         let most = open.iter().map(|node| node.resources.nano_cpus).max().unwrap_or(0);
-        let options = [
-            (self.service.limits.nano_cpus > most).then(|| format!("--limit-cpu {}", cores(most))),
-            (asked.memory_bytes > memory).then(|| format!("--reserve-memory {mib}M")),
-            (asked.nano_cpus > cpus).then(|| format!("--reserve-cpu {}", cores(cpus - cpus % 100_000_000))),
+        let all_cpus = u8::try_from(most / 1_000_000_000).unwrap_or(u8::MAX);
+        let changes = [
+            (self.service.limits.nano_cpus > most).then_some(ServiceChange::CpuLimit(all_cpus)),
+            (asked.memory_bytes > memory).then_some(ServiceChange::MemoryReservation(mib)),
+            (asked.nano_cpus > cpus).then_some(ServiceChange::CpuReservation(cpus / 100_000_000)),
         ];
-        options.into_iter().flatten().collect::<Vec<_>>().join(" ")
+        changes.into_iter().flatten().collect()
     }
 
     /// Generic resources, which a node only has where its configuration names them.

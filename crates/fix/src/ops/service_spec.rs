@@ -52,6 +52,12 @@ pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
         ServiceChange::HostEntry(name, addr) => {
             add(&mut task["ContainerSpec"]["Hosts"], json!(format!("{addr} {name}")));
         }
+        ServiceChange::MemoryReservation(mib) => {
+            task["Resources"]["Reservations"]["MemoryBytes"] = (mib << 20).into()
+        }
+        ServiceChange::CpuReservation(tenths) => {
+            task["Resources"]["Reservations"]["NanoCPUs"] = (tenths * 100_000_000).into()
+        }
         ServiceChange::MemoryLimit(mib) => task["Resources"]["Limits"]["MemoryBytes"] = (mib << 20).into(),
         ServiceChange::CpuLimit(0) => {
             drop(task["Resources"]["Limits"].as_object_mut().and_then(|all| all.remove("NanoCPUs")))

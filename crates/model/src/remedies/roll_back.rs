@@ -104,7 +104,7 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
 }
 
 /// The rollback, with the steps of another remedy as the alternative.
-fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
+pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
     let rollback = Command::Rollback { service: shell_quote(&service.name) };
     let mut remedy = roll_back(service);
     for step in &other.steps {
