@@ -83,6 +83,8 @@ pub(super) struct Expression {
     pub(super) values: BTreeSet<String>,
     /// All that it reads, and how often as a whole instead of one field or each element of it.
     pub(super) parts: BTreeMap<Path, usize>,
+    /// Its comparisons that have the same result for all facts.
+    pub(super) warnings: Vec<String>,
     tree: IdedExpr,
 }
 
@@ -134,6 +136,7 @@ impl Expression {
             values: BTreeMap::new(),
             parts: BTreeMap::new(),
             wrong: Vec::new(),
+            warnings: Vec::new(),
         };
         reader.read(&tree);
         if !reader.wrong.is_empty() {
@@ -143,7 +146,7 @@ impl Expression {
             (reader.facts, reader.values.into_values().collect::<BTreeSet<_>>(), reader.parts);
         let is_value = |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
         budget::count(&mut tree, parts.keys().flat_map(|path| &path.steps).any(is_value));
-        Ok(Self { text: text.to_owned(), facts, values, parts, tree })
+        Ok(Self { text: text.to_owned(), facts, values, parts, warnings: reader.warnings, tree })
     }
 
     /// Its value, or why it has none.
@@ -267,6 +270,7 @@ struct Reader<'a> {
     values: BTreeMap<Path, String>,
     parts: BTreeMap<Path, usize>,
     wrong: Vec<Wrong>,
+    warnings: Vec<String>,
 }
 
 impl Reader<'_> {
@@ -391,6 +395,17 @@ impl Reader<'_> {
                 let typed = of.step(of.shape.element(), Step::Each);
                 self.note(&typed);
                 typed
+            }
+            (operators::EQUALS | operators::NOT_EQUALS, [_, _]) => {
+                for (value, other) in args.iter().zip(call.args.iter().rev()) {
+                    if let (Some(path), Expr::Literal(constant)) = (&value.path, &other.expr)
+                        && let Some(reason) = super::never_equal::reason(value.shape, constant)
+                    {
+                        let when = if name == operators::EQUALS { "never" } else { "always" };
+                        self.warnings.push(format!("a comparison is {when} true, because {path} {reason}"));
+                    }
+                }
+                Typed::ANY
             }
             // The list that `map` and `filter` build.
             (operators::ADD, [one, other]) => {

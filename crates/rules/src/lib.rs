@@ -11,6 +11,7 @@ mod facts;
 mod file;
 mod log_lines;
 mod message;
+mod never_equal;
 mod program;
 mod rule;
 mod schema;

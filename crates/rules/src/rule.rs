@@ -117,6 +117,11 @@ impl Check for Rule {
 }
 
 impl Rule {
+    /// What is valid in its condition, but cannot be meant.
+    pub fn warnings(&self) -> &[String] {
+        self.when.as_ref().map_or(&[], |when| &when.warnings)
+    }
+
     fn expressions(&self) -> impl Iterator<Item = &Expression> {
         let remedy =
             self.remedy.iter().flat_map(|remedy| std::iter::once(&remedy.text).chain(&remedy.commands));

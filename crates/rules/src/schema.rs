@@ -92,7 +92,7 @@ impl Shape {
 }
 
 /// The schema without references, and without the null of an optional value.
-fn resolved(schema: &'static Value) -> &'static Value {
+pub(super) fn resolved(schema: &'static Value) -> &'static Value {
     let mut schema = schema;
     // A chain of references is short; the limit keeps a cycle from being endless.
     for _ in 0..16 {

@@ -329,3 +329,34 @@ fn a_rule_has_all_fields_that_it_reads() {
 fn a_folder_that_is_named_has_to_exist() {
     assert!(Catalogue::load(&[PathBuf::from("/nonexistent")]).is_err());
 }
+
+#[test]
+fn a_comparison_that_can_never_be_true_gets_a_warning() {
+    for (subject, when, warning) in [
+        ("service", "service.health_test == null", "never true, because service.health_test is a list"),
+        ("service", r#""3" != service.replicas"#, "always true, because service.replicas is a number"),
+        ("service", r#"service.env["PORT"] == 80"#, "put the value in quotes"),
+        ("task", r#"task.state == "Running""#, "is one of"),
+    ] {
+        assert!(rule(subject, when).warnings().concat().contains(warning), "{when}");
+    }
+    for when in [
+        "service.replicas == null",
+        "service.update == null",
+        "size(service.health_test) == 0",
+        r#"service.name == "a""#,
+    ] {
+        assert_eq!(rule("service", when).warnings(), [""; 0]);
+    }
+}
+
+#[test]
+fn the_examples_in_the_table_of_facts_are_valid() {
+    let page = include_str!("../../../docs/rules/README.md");
+    let table = page.split("\n## ").find(|section| section.starts_with("The facts")).unwrap();
+    let rows: Vec<&str> = table.lines().filter_map(|row| row.strip_prefix("| `")).collect();
+    assert!(rows.len() > 10);
+    for row in rows {
+        assert_eq!(rule(row.split('.').next().unwrap(), row.rsplit('`').nth(1).unwrap()).warnings(), [""; 0]);
+    }
+}

@@ -6,7 +6,7 @@ use super::print;
 use crate::cli::Rules;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use swarm_rules::{Catalogue, TEMPLATE};
+use swarm_rules::{Catalogue, Declared, TEMPLATE};
 use swarm_terminal::Printable;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
@@ -24,7 +24,14 @@ fn lint(files: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
     let mut lines: Vec<String> = catalogue.faults.iter().map(ToString::to_string).collect();
     let valid = lines.is_empty();
     if valid {
-        lines.extend(files.iter().map(|file| format!("{}: valid", file.display())));
+        for file in files {
+            lines.push(format!("{}: valid", file.display()));
+            if let Ok(Declared::Rule(rule)) = swarm_rules::read(file, &|_| false) {
+                lines.extend(
+                    rule.warnings().iter().map(|warning| format!("{}: warning: {warning}", file.display())),
+                );
+            }
+        }
     }
     written(&lines, valid)
 }
