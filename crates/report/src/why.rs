@@ -19,7 +19,7 @@ const MAX_COLUMN: usize = 36;
 /// Writes the answer for people.
 pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
     let mut writer = ReportWriter::new(out, terminal);
-    let width = answer.hops.iter().map(|hop| columns(&hop.what)).max().unwrap_or(0).min(MAX_COLUMN);
+    let width = answer.hops.iter().map(|hop| columns(hop.text())).max().unwrap_or(0).min(MAX_COLUMN);
     let first = answer.causes.first().map(|cause| &cause.finding);
     for hop in &answer.hops {
         let (style, symbol) = match hop.state {
@@ -27,15 +27,12 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
             State::Unknown => (Style::Yellow, Symbol::Unknown),
             State::Broken => (Style::Red, Symbol::Severity(Severity::Error)),
         };
-        let mut spans = vec![Span::new(style, writer.symbol(symbol)), Span::plain(format!(" {}", hop.what))];
+        let mut spans =
+            vec![Span::new(style, writer.symbol(symbol)), Span::plain(format!(" {}", hop.text()))];
         let is_cause = first.is_some_and(|finding| finding.summary == hop.detail);
-        let detail = match (is_cause, hop.state) {
-            (true, State::Broken) => "no; see the cause below",
-            (true, _) => "see the cause below",
-            (false, _) => hop.detail.as_str(),
-        };
+        let detail = if is_cause { "see the cause below" } else { hop.detail.as_str() };
         if !detail.is_empty() {
-            spans.push(Span::solid(Style::Plain, " ".repeat(width.saturating_sub(columns(&hop.what)) + 2)));
+            spans.push(Span::solid(Style::Plain, " ".repeat(width.saturating_sub(columns(hop.text())) + 2)));
             spans.push(Span::plain(detail));
         }
         writer.flow(Indent(0, width + 4), &spans)?;

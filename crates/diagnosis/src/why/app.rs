@@ -51,7 +51,13 @@ impl AnswerBuilder<'_, '_> {
                 "{} of {} nodes are connected",
                 cluster.connected_node_count, cluster.total_node_count
             );
-            self.hop(Condition::AppCluster, service, state, format!("{title} is in its cluster"), nodes);
+            self.hop(
+                Condition::AppCluster,
+                service,
+                state,
+                statement!("{title} is in its cluster", "{title} is not in its cluster"),
+                nodes,
+            );
         }
     }
 }

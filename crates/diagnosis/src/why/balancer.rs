@@ -25,7 +25,8 @@ impl<'a> AnswerBuilder<'a, '_> {
             let server = network.servers.iter().find(|it| it.service == service);
             let Some(server) = server.filter(|_| is_meant && sandbox.backends.is_some()) else { continue };
             let entry = if network.ingress { "its ports".to_owned() } else { format!("VIP {}", server.vip) };
-            let what = format!("IPVS on {node} balances {service}");
+            let what =
+                statement!("IPVS on {node} balances {service}", "IPVS on {node} does not balance {service}");
             let is_wrong = sandbox.differences(network).iter().any(|it| it.server == server);
             let here = Subject::Node(node.clone());
             let broken = self.relate(|it| {
@@ -64,7 +65,10 @@ impl<'a> AnswerBuilder<'a, '_> {
         let (mut asked, mut all) = (false, true);
         for (node, sandbox, _) in self.balancers() {
             let connects: Vec<_> = sandbox.connects.iter().filter(|it| it.port == port).collect();
-            let what = format!("the mesh on {node} reaches {service}");
+            let what = statement!(
+                "the mesh on {node} reaches {service}",
+                "the mesh on {node} cannot reach {service}"
+            );
             match connects.iter().find(|it| it.outcome != Outcome::Open) {
                 _ if connects.is_empty() => continue,
                 Some(failed) if is_unused(sandbox, failed) => {

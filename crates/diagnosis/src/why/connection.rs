@@ -3,6 +3,7 @@
 use super::{AnswerBuilder, State, Unknown, state_of};
 use std::collections::BTreeSet;
 use swarm_facts::connection::{Dependency, Origin};
+use swarm_model::conditions::Statement;
 use swarm_model::networks::network_names::network_name;
 use swarm_model::paths::listening::deaf;
 use swarm_model::paths::{ClientService, PathFailure, Server, Trace, caller_meant, summary};
@@ -73,7 +74,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 Condition::Reach,
                 caller.name,
                 state_of(severity),
-                format!("{} reaches {dependency}", caller.name),
+                statement!("{} reaches {dependency}", "{} cannot reach {dependency}", caller.name),
                 summary,
             );
         }
@@ -104,7 +105,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 
     fn hops_of(&mut self, trace: &Trace<'a, '_>) {
         let Trace { caller, dependency, server, fault } = trace;
-        let resolves = format!("{} resolves", dependency.host);
+        let resolves = statement!("{} resolves", "{} does not resolve", dependency.host);
         let network = server
             .as_ref()
             .and_then(|it| Some(format!("to {} on {}", it.name, network_name(it.network?, self.ctx))));
@@ -136,7 +137,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     Condition::Reach,
                     caller.name,
                     State::Broken,
-                    format!("{} connects", caller.name),
+                    statement!("{} connects", "{} no longer connects", caller.name),
                     "it has given up",
                 );
             }
@@ -145,7 +146,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     Condition::Reach,
                     caller.name,
                     State::Broken,
-                    format!("{dependency} answers"),
+                    statement!("{dependency} answers", "{dependency} does not answer"),
                     "it is the container itself",
                 );
             }
@@ -158,7 +159,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     Condition::Reach,
                     caller.name,
                     State::Broken,
-                    format!("{dependency} answers"),
+                    statement!("{dependency} answers", "{dependency} does not answer"),
                     "no task runs",
                 );
             }
@@ -171,7 +172,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .min()
             .map(|us| format!("{}.{} ms", us / 1000, us % 1000 / 100));
         let Some(server) = server else {
-            let what = format!("{dependency} accepts connections");
+            let what = statement!("{dependency} accepts connections", "{dependency} accepts no connections");
             return match (fault, trace.connects().next()) {
                 (Some(_), Some(connect)) => {
                     self.hop(Condition::Reach, caller.name, State::Broken, what, connect.outcome.to_string())
@@ -182,8 +183,10 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 (_, None) => self.unprobed(what, caller),
             };
         };
-        let (passes, listens) =
-            (format!("packets reach {}", server.name), format!("{} listens on {port}", server.name));
+        let (passes, listens) = (
+            statement!("packets reach {}", "packets do not reach {}", server.name),
+            statement!("{} listens on {port}", "{} does not listen on {port}", server.name),
+        );
         match (fault, took) {
             (Some(PathFailure::Unanswered(_)), _) => {
                 return self.hop(Condition::Delivery, caller.name, State::Broken, passes, "no answer");
@@ -227,7 +230,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 Condition::Vip,
                 server.name,
                 State::Broken,
-                format!("the VIP of {} answers", server.name),
+                statement!("the VIP of {} answers", "the VIP of {} does not answer", server.name),
                 "only its tasks do",
             );
         }
@@ -241,7 +244,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         // Several settings and the output may name one host; a failure that was seen says most.
         traces.sort_by_cached_key(|trace| !trace.is_tried());
         for trace in traces.into_iter().filter(|trace| shown.insert(trace.dependency.to_string())) {
-            let what = format!("{} reaches {}", caller.name, trace.dependency);
+            let what = statement!("{} reaches {}", "{} cannot reach {}", caller.name, trace.dependency);
             let is_other = trace.server.as_ref().is_some_and(|it| it.name != caller.name);
             if let Some((severity, summary)) = self.relate_to_path(&trace) {
                 self.hop(Condition::Reach, caller.name, state_of(severity), what, summary);
@@ -292,7 +295,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     }
 
     /// A hop that needs a probe from a container of the client.
-    fn unprobed(&mut self, what: String, caller: &ClientService<'a>) {
+    fn unprobed(&mut self, what: Statement, caller: &ClientService<'a>) {
         match caller.service.filter(|_| caller.container.is_none()) {
             Some(service) => self.not_examined(Condition::Reach, what, &Server::of(service, &[], self.ctx)),
             None => self.hop(Condition::Reach, caller.name, State::Unknown, what, "it was not probed"),

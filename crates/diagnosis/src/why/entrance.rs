@@ -4,6 +4,7 @@ use super::{AnswerBuilder, State, is_about, state_of};
 use swarm_facts::NodeName;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
+use swarm_model::conditions::Statement;
 use swarm_model::paths::listening::{self, deaf};
 use swarm_model::paths::{ClientService, Server};
 use swarm_model::phrase::join_names;
@@ -22,7 +23,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Returns the name of the workload behind the port.
     pub(super) fn port(&mut self, number: u16) -> Option<&'a str> {
-        let what = format!("port {number} is published");
+        let what = statement!("port {number} is published", "port {number} is not published");
         for service in self.ctx.snapshot.services.items() {
             let Some(port) = service.ports.iter().find(|port| port.published == number) else { continue };
             let (name, server) = (&service.name, Server::of(service, &[], self.ctx));
@@ -40,7 +41,7 @@ impl<'a> AnswerBuilder<'a, '_> {
                     Condition::Published,
                     name,
                     State::Broken,
-                    format!("{name} listens"),
+                    statement!("{name} listens", "{name} does not listen"),
                     "no task runs",
                 );
             }
@@ -65,12 +66,16 @@ impl<'a> AnswerBuilder<'a, '_> {
                 (State::Broken, format!("no service publishes it{}", moved.unwrap_or_default()))
             }
         };
-        let what = if state == State::Holds { format!("port {number} is open") } else { what };
+        let what = if state == State::Holds {
+            statement!("port {number} is open", "port {number} is closed")
+        } else {
+            what
+        };
         self.hop_at(Condition::Published, Subject::Cluster, state, what, detail);
         None
     }
 
-    fn port_of_container(&mut self, plain: &ClientService<'a>, number: u16, what: String) {
+    fn port_of_container(&mut self, plain: &ClientService<'a>, number: u16, what: Statement) {
         let (name, Some((client, node))) = (plain.name, plain.container) else { return };
         self.hop(
             Condition::Settings,
@@ -86,7 +91,13 @@ impl<'a> AnswerBuilder<'a, '_> {
             Some(mismatch) => (State::Broken, format!("it listens {mismatch}")),
             None => (State::Holds, "its socket was seen".to_owned()),
         };
-        self.hop(Condition::Published, name, state, format!("{name} listens on {inside}"), detail);
+        self.hop(
+            Condition::Published,
+            name,
+            state,
+            statement!("{name} listens on {inside}", "{name} does not listen on {inside}"),
+            detail,
+        );
     }
 
     /// The program on an examined host that has the port.
@@ -104,7 +115,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let probes = self.ctx.snapshot.hosts.first().map_or(&[][..], |manager| manager.port_probes.items());
         let own: Vec<_> =
             probes.iter().filter(|probe| probe.service == service && probe.addr.port() == port).collect();
-        let what = format!("port {port} accepts connections");
+        let what = statement!("port {port} accepts connections", "port {port} accepts no connections");
         if let Some(failed) = own.iter().find(|probe| probe.outcome != Outcome::Open) {
             let reported = self.relate(|finding| {
                 finding.shows(Condition::Entrance) && finding.flows.contains(&Flow::tcp(port))
@@ -166,7 +177,13 @@ impl<'a> AnswerBuilder<'a, '_> {
         let state = if is_partial { State::Unknown } else { state_of(severity) };
         if self.answer.hops.iter().all(|hop| hop.state != State::Broken) {
             let subject = workload.map_or(Subject::Cluster, Subject::workload);
-            self.hop_at(Entrance, subject, state, format!("clients reach port {port}"), summary);
+            self.hop_at(
+                Entrance,
+                subject,
+                state,
+                statement!("clients reach port {port}", "clients cannot reach port {port}"),
+                summary,
+            );
         }
     }
 }

@@ -80,6 +80,9 @@ pub fn explain(
         super::answer(&question, visit.as_ref(), &ctx, diagnosis).map_err(|unknown| {
             let hint = match unknown.name.parse::<u16>() {
                 Ok(port) => format!("; for a port, write :{port}"),
+                Err(_) if swarm_redaction::is_domain(&unknown.name) => {
+                    format!("; for a site, write https://{}", unknown.name)
+                }
                 Err(_) => hint(&unknown.name, unknown.known.iter().map(String::as_str)),
             };
             ExpectedError::usage(format!(
@@ -88,7 +91,9 @@ pub fn explain(
             ))
         })?;
     let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
-    for text in hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.detail]).chain(&mut leads) {
+    for text in
+        hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.failure, &mut hop.detail]).chain(&mut leads)
+    {
         *text = withheld.mask(text);
     }
     for observation in hops.iter_mut().flat_map(|hop| &mut hop.observations) {

@@ -2,6 +2,13 @@
 //!
 //! A question only selects. Its hops show observations, and its causes are those root causes of the run that are about the hops.
 
+/// The [`Statement`] of a hop, from two format strings with the same arguments.
+macro_rules! statement {
+    ($holds:literal, $fails:literal $(, $argument:expr)*) => {
+        swarm_model::conditions::Statement { holds: format!($holds $(, $argument)*), fails: format!($fails $(, $argument)*) }
+    };
+}
+
 mod app;
 mod balancer;
 mod connection;
@@ -27,7 +34,7 @@ use crate::judge::Diagnosis;
 use std::collections::BTreeSet;
 use swarm_facts::NodeName;
 use swarm_model::conditions::observe::Observer;
-use swarm_model::conditions::{Evaluation, Model};
+use swarm_model::conditions::{Evaluation, Model, Statement};
 use swarm_model::paths::{ClientService, callers};
 use swarm_model::requests::Visit;
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
@@ -102,7 +109,7 @@ impl AnswerBuilder<'_, '_> {
         condition: Condition,
         workload: &str,
         state: State,
-        what: impl Into<String>,
+        what: impl Into<Statement>,
         evidence: impl Into<String>,
     ) {
         self.hop_at(condition, Subject::workload(workload), state, what, evidence);
@@ -114,7 +121,7 @@ impl AnswerBuilder<'_, '_> {
         condition: Condition,
         subject: Subject,
         state: State,
-        what: impl Into<String>,
+        what: impl Into<Statement>,
         evidence: impl Into<String>,
     ) {
         let node = match &subject {
@@ -155,7 +162,7 @@ impl AnswerBuilder<'_, '_> {
     }
 
     /// Shows what the model knows as a hop. Where it knows nothing, there is no hop.
-    fn present(&mut self, what: &str, evaluation: Evaluation<'_>) {
+    fn present(&mut self, what: Statement, evaluation: Evaluation<'_>) {
         self.answer.related.extend(evaluation.findings.into_iter().cloned());
         self.answer.hops.extend(Hop::summing_up(what, evaluation.deciding));
     }
@@ -179,7 +186,13 @@ impl AnswerBuilder<'_, '_> {
             self.other_errors(caller.name);
         } else if let Some((host, stopped)) = swarm_model::paths::stopped_container(name, ctx) {
             let detail = format!("it has stopped on {}, with exit code {}", host.name, stopped.exit_code);
-            self.hop(Condition::Running, name, State::Broken, format!("{name} runs"), detail);
+            self.hop(
+                Condition::Running,
+                name,
+                State::Broken,
+                statement!("{name} runs", "{name} does not run"),
+                detail,
+            );
             self.other_errors(name);
         } else if services.iter().any(|it| it.stack() == Some(name)) {
             services.iter().filter(|it| it.stack() == Some(name)).for_each(|service| self.service(service));
@@ -208,13 +221,13 @@ impl AnswerBuilder<'_, '_> {
                     Condition::Replicas,
                     name,
                     State::Unknown,
-                    format!("{name} runs"),
+                    statement!("{name} runs", "{name} does not run"),
                     format!("not on this node; the list of services: {}", gap.why),
                 );
                 let managers = self.model.evaluate(&[Condition::Engine, Condition::Quorum], &|_| true);
                 // That this node's own engine answers shows nothing about the managers.
                 if managers.state() != State::Holds {
-                    self.present("the managers answer", managers);
+                    self.present(statement!("the managers answer", "the managers do not answer"), managers);
                 }
                 self.other_errors(name);
                 return Ok(());

@@ -5,12 +5,12 @@ use swarm_facts::NodeName;
 use swarm_model::conditions::Layer;
 use swarm_model::{Condition, Severity, Subject};
 
-const LAYERS: [(Layer, &str); 5] = [
-    (Layer::Host, "the host is healthy"),
-    (Layer::Engine, "its engine runs"),
-    (Layer::Underlay, "the swarm ports are reachable"),
-    (Layer::Control, "it takes part in the swarm"),
-    (Layer::Data, "its overlay networks work"),
+const LAYERS: [(Layer, &str, &str); 5] = [
+    (Layer::Host, "the host is healthy", "the host has a fault"),
+    (Layer::Engine, "its engine runs", "its engine has a fault"),
+    (Layer::Underlay, "the swarm ports are reachable", "a path to another node is broken"),
+    (Layer::Control, "it takes part in the swarm", "its link to the swarm is broken"),
+    (Layer::Data, "its overlay networks work", "its overlay networks are broken"),
 ];
 
 impl AnswerBuilder<'_, '_> {
@@ -24,7 +24,8 @@ impl AnswerBuilder<'_, '_> {
             Subject::Link { from, to } if from == node => !failing.contains(&&Subject::Node(to.clone())),
             _ => place.overlaps(&subject),
         };
-        for (layer, what) in LAYERS {
+        for (layer, holds, fails) in LAYERS {
+            let what = statement!("{holds}", "{fails}");
             let mut conditions = Condition::ALL.to_vec();
             // A firewall rule shows at the port that it closes.
             conditions.retain(|condition| condition.layer() == layer && *condition != Condition::Firewall);
@@ -34,7 +35,7 @@ impl AnswerBuilder<'_, '_> {
                     conditions[0],
                     subject.clone(),
                     State::Unknown,
-                    what,
+                    what.clone(),
                     format!("{node} was not examined"),
                 );
             }
@@ -49,7 +50,7 @@ impl AnswerBuilder<'_, '_> {
                 Condition::Containers,
                 subject.clone(),
                 State::Broken,
-                format!("{node} works"),
+                statement!("{node} works", "{node} has an error"),
                 summary,
             );
         }

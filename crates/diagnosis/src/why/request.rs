@@ -19,12 +19,19 @@ impl<'a> AnswerBuilder<'a, '_> {
         self.answer.reply = Some(request.front.reply);
         self.relate(|finding| finding.urls.contains(&request.digest));
 
-        let mut what = "the request succeeds";
+        let mut what = match request.front.reply {
+            Reply::Status(status @ 400..) => {
+                statement!("the request succeeds", "the request fails with {status}")
+            }
+            _ => statement!("the request succeeds", "the request fails"),
+        };
         if let Some((state, detail)) = visit.certificate() {
             let seen = visit.observation(Condition::Certificate, state, format!("it {detail}"));
-            self.answer.hops.push(Hop::new("the certificate is valid", seen));
+            self.answer
+                .hops
+                .push(Hop::new(statement!("the certificate is valid", "the certificate is not valid"), seen));
             if state == State::Broken {
-                what = "the server answers anyway";
+                what.holds = "the server answers anyway".to_owned();
             }
         }
         let answer = visit.answer(self.ctx);
@@ -55,8 +62,8 @@ impl<'a> AnswerBuilder<'a, '_> {
                 PublicOutcome::Serves | PublicOutcome::Inconclusive | PublicOutcome::Fails => "",
             };
             let what = match outcome {
-                PublicOutcome::FallsBack => "IPv6 does not hold clients up".to_owned(),
-                _ => format!("{} leads to the site", exchange.addr.ip()),
+                PublicOutcome::FallsBack => "IPv6 does not hold clients up".into(),
+                _ => statement!("{} leads to the site", "{} does not lead to the site", exchange.addr.ip()),
             };
             let evidence = format!("there the request {}{remark}", describe(exchange));
             self.answer
@@ -101,8 +108,8 @@ impl<'a> AnswerBuilder<'a, '_> {
             {
                 let trace = Trace::of(proxy, dependency, self.ctx);
                 let ends = trace.ends();
-                let what = format!("{} reaches {dependency}", proxy.name);
-                if trace.fault.is_none() || self.answer.hops.iter().any(|hop| hop.what == what) {
+                let what = statement!("{} reaches {dependency}", "{} cannot reach {dependency}", proxy.name);
+                if trace.fault.is_none() || self.answer.hops.iter().any(|hop| hop.what == what.holds) {
                     continue;
                 }
                 let is_served = request.front.succeeded()
@@ -147,7 +154,7 @@ impl<'a> AnswerBuilder<'a, '_> {
                 Condition::Response,
                 server.name,
                 state_of(severity),
-                format!("{} works", server.name),
+                statement!("{} works", "{} fails", server.name),
                 summary,
             );
         }
@@ -201,7 +208,7 @@ fn backend_hop(backend: &Backend, state: State, visit: &Visit<'_>) -> Option<Hop
         backend.tasks.len()
     );
     let seen = visit.observation(Condition::Response, state, evidence);
-    Some(Hop::new(format!("{}:{} serves it", backend.host, backend.port), seen))
+    Some(Hop::new(statement!("{}:{} serves it", "{}:{} does not serve it", backend.host, backend.port), seen))
 }
 
 /// Says how many requests went where, unless the hops show the only one, and what they leave untried.

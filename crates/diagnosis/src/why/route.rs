@@ -14,7 +14,8 @@ impl AnswerBuilder<'_, '_> {
         let workload = self.port(url.port);
         self.way_from_outside(url.port, workload, None);
         let Some(caller) = workload.and_then(|name| self.caller(name)) else { return };
-        let what = format!("{} has a route for {}", caller.name, url.host);
+        let what =
+            statement!("{} has a route for {}", "{} has no working route for {}", caller.name, url.host);
         if let Some(table) = caller.routing().filter(|table| !table.routes.is_empty()) {
             let mut published = caller.published().into_iter();
             let port =
@@ -73,7 +74,7 @@ impl AnswerBuilder<'_, '_> {
                 None => (State::Holds, format!("a label of {} has a rule for it", service.name)),
             });
             route.add(Observer::of_swarm(self.ctx.snapshot).reads(Condition::Proxy, service.into(), label));
-            self.present(&what, route);
+            self.present(what, route);
             return self.follow(caller, &service.name, service.traefik_port().map(|(_, port)| port));
         }
         let upstreams = caller.dependencies.iter().filter_map(|it| match &it.origin {

@@ -5,7 +5,7 @@ use swarm_facts::NodeName;
 use swarm_facts::host::{Listener, Protocol};
 use swarm_facts::service::{PublishedPort, Service};
 use swarm_model::Subject;
-use swarm_model::conditions::observe;
+use swarm_model::conditions::{Statement, observe};
 use swarm_model::paths::listening::{self, deaf};
 use swarm_model::paths::{Instance, Server};
 use swarm_model::{Condition, Severity};
@@ -36,7 +36,13 @@ impl<'a> AnswerBuilder<'a, '_> {
         if let Some((Severity::Error, summary)) = self.relate(|finding| is_about(finding, service))
             && self.answer.hops.iter().all(|hop| hop.state != State::Broken)
         {
-            self.hop(Condition::Working, service, State::Broken, format!("{service} works"), summary);
+            self.hop(
+                Condition::Working,
+                service,
+                State::Broken,
+                statement!("{service} works", "{service} fails"),
+                summary,
+            );
         }
         if let Some(gap) = self.diagnosis.start_of(&Subject::workload(service))
             && self.answer.hops.iter().all(|hop| hop.state == State::Holds)
@@ -53,7 +59,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Where a program listens. One without a socket may be no server, and gets no hop.
     pub(super) fn sockets(&mut self, name: &str, listeners: &[Listener]) {
-        let (what, shown) = (format!("{name} has sockets"), listening::shown(listeners));
+        let (what, shown) = (format!("{name} listens"), listening::shown(listeners));
         if listening::sockets(listeners).any(|socket| !socket.addr.is_loopback()) {
             self.hop(Condition::Listening, name, State::Holds, what, shown);
         } else if listening::sockets(listeners).next().is_some() {
@@ -82,7 +88,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         if evaluation.state() == State::Broken {
             self.relate(|finding| is_about(finding, server.name));
         }
-        self.present(&format!("{} runs", server.name), evaluation);
+        self.present(statement!("{} runs", "{} does not run all its tasks", server.name), evaluation);
         !server.instances.is_empty()
     }
 
@@ -92,7 +98,10 @@ impl<'a> AnswerBuilder<'a, '_> {
         };
         let needed =
             [Ipvs, Chains, Forwarding, ForwardRules, Ingress, IngressSandbox, MeshRules, Balancer, Backends];
-        self.present("the routing mesh works", self.model.evaluate(&needed, &|_| true));
+        self.present(
+            statement!("the routing mesh works", "the routing mesh is broken"),
+            self.model.evaluate(&needed, &|_| true),
+        );
     }
 
     /// Whether the tasks listen where a published port leads.
@@ -102,7 +111,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         }
         let is_delivered = port.ingress && self.delivered(server.name, port.published);
         let is_delivered = self.accepts_connections(server.name, port.published) || is_delivered;
-        let what = format!("{} listens on {}", server.name, port.target);
+        let what = statement!("{} listens on {}", "{} does not listen on {}", server.name, port.target);
         let why = |instance: &Instance<'_>| {
             let netns = instance.netns?;
             let addrs = netns.interfaces.iter().flat_map(|it| &it.addresses).map(|it| it.addr);
@@ -120,7 +129,7 @@ impl<'a> AnswerBuilder<'a, '_> {
                 self.answer.related.extend(published.findings.into_iter().cloned());
                 self.hop(Condition::Published, server.name, State::Broken, what, format!("it listens {why}"));
             }
-            _ if !published.deciding.is_empty() => self.present(&what, published),
+            _ if !published.deciding.is_empty() => self.present(what, published),
             _ if server.instances.is_empty() => {}
             _ if seen.is_empty() && !is_delivered => self.not_examined(Condition::Published, what, server),
             _ => self.hop(
@@ -134,7 +143,7 @@ impl<'a> AnswerBuilder<'a, '_> {
     }
 
     /// A hop that only the nodes of these tasks show.
-    pub(super) fn not_examined(&mut self, condition: Condition, what: String, server: &Server<'_>) {
+    pub(super) fn not_examined(&mut self, condition: Condition, what: Statement, server: &Server<'_>) {
         let is_other = |node: &&NodeName| !self.ctx.is_examined(node);
         let node = server.instances.iter().filter_map(|it| it.node.as_ref()).find(is_other).cloned();
         let detail = node.as_ref().map_or_else(

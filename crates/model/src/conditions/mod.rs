@@ -16,7 +16,7 @@ mod spread;
 pub use condition::{Condition, Layer};
 pub use edges::EDGES;
 pub use evaluate::{Evaluation, Model};
-pub use hop::Hop;
+pub use hop::{Hop, Statement};
 pub use observation::{Basis, Observation, State};
 pub use roots::Cause;
 pub use spread::possible_causes;
