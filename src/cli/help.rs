@@ -11,7 +11,9 @@ Usage: sudo swarm-doctor COMMAND [OPTIONS]
 
 Start here:
   run        Name the root causes        run --all-nodes
+             Repair them, asking first   run --fix
   why        Follow one URL or service   why https://shop.example/cart
+             Judge a deployment          why shop --wait 5m
   show       Show all facts about one    show web
   explain    Explain an error or a log   explain 'no suitable node'
   preflight  Check a change beforehand   preflight --drain node2

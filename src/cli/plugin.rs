@@ -100,7 +100,7 @@ fn metadata() -> String {
         "Vendor": "swarm-doctor",
         "Version": env!("CARGO_PKG_VERSION"),
         "ShortDescription": "Diagnose a Docker Swarm",
-        "URL": env!("CARGO_PKG_REPOSITORY"),
+        "URL": format!("file://{}/README.md", swarm_report::MANUAL),
     })
     .to_string()
 }

@@ -5,6 +5,7 @@ use crate::cli::{Cli, When};
 use crate::pager;
 use crate::report;
 use clap::CommandFactory as _;
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use swarm_diagnosis::policy;
 use swarm_rules::Catalogue;
@@ -31,6 +32,8 @@ pub(super) fn list(
     print(|out| {
         if json {
             report::list_json(&mut checks, out)
+        } else if category.is_none() && !verbose && std::io::stdout().is_terminal() {
+            swarm_report::categories(&mut checks, out)
         } else {
             report::list(&mut checks, verbose, terminal.width, out)
         }

@@ -16,9 +16,13 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
 /// Whether a fix begins where the remedy does. One that has only the last resort of a remedy must not be offered first.
-fn begins_here(plan: &Plan) -> bool {
+fn begins_here(plan: &Plan, diagnosis: &Diagnosis) -> bool {
     let first = plan.finding.remedy.as_ref().and_then(|remedy| remedy.steps.first());
-    first.is_some() && plan.here.first() == first
+    let Some(first) = first else { return false };
+    let is_manager = diagnosis.services.is_some();
+    let is_here = first.target().is(&diagnosis.header.host)
+        || *first.target() == swarm_model::Target::AnyManager && is_manager;
+    plan.here.first() == Some(first) || is_here && !first.repairs().is_empty()
 }
 
 /// Writes the report to standard output and every report that goes into a file. A report that cannot be written does
@@ -32,7 +36,7 @@ pub fn write(
     out: &mut dyn Write,
 ) -> Result<(), ExpectedError> {
     let host = &diagnosis.header.host;
-    let fixable = || Plan::all(diagnosis, host).first().is_some_and(begins_here);
+    let fixable = || Plan::all(diagnosis, host).first().is_some_and(|plan| begins_here(plan, diagnosis));
     let page = Page { here: live.then(|| Here { fixable: fixable() }), ..page(output, began) };
     let shown = writer(output.format, page, policy).render(diagnosis, out).and_then(|()| out.flush());
     let mut failed = Vec::new();

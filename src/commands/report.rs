@@ -204,7 +204,12 @@ fn report_fix(
         output::save(&run.output, &diagnosis, policy).map_err(ExpectedError::usage)?;
         return Ok(output::exit_code(&run.output, &diagnosis, policy));
     }
-    let code = show(&diagnosis, policy, &run.output, swarm_examine::is_live(run), began)?;
+    // The conversation has shown each cause in full.
+    let is_brief = run.output.format == swarm_options::Format::Human
+        && !run.output.verbose
+        && !diagnosis.findings.is_empty();
+    let output = Output { quiet: run.output.quiet || is_brief, ..run.output.clone() };
+    let code = show(&diagnosis, policy, &output, false, began)?;
     summary.lines().for_each(|line| console(&run.output).say(MessageKind::Plain, line));
     // A fix that failed differs from a finding that was not touched.
     Ok(exit.unwrap_or(code))

@@ -160,7 +160,7 @@ fn a_copied_log_shows_the_kernel_a_reboot_and_its_holes() {
     let schema = serde_json::from_str(&swarm_doctor::report::timeline_schema()).unwrap();
     assert!(jsonschema::is_valid(&schema, &json) && !jsonschema::is_valid(&schema, &json["episodes"][0]));
     assert!(json["holes"].to_string().contains("Suppressed 12 messages from docker.service)"));
-    assert!(run(&["run"]).contains("Earlier: 2 episodes"));
+    assert!(run(&["run", "-v"]).contains("Earlier: 2 episodes"));
     assert!(run(&["run", "-o", "html"]).contains("<h2>What happened</h2>"));
 }
 

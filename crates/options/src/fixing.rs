@@ -118,7 +118,7 @@ pub struct Fixing {
     #[arg(long, hide = true, requires = "yes")]
     pub agreed: Option<String>,
     /// Write the steps as a script and change nothing
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", hide_short_help = true)]
     pub emit_script: Option<PathBuf>,
     /// Allow a destructive remedy with --yes (repeatable)
     ///

@@ -18,26 +18,25 @@ pub struct Gate {
         long,
         env = "SWARM_DOCTOR_ALLOW_UNKNOWN",
         hide_env = true,
-        value_parser = BoolishValueParser::new()
-    )]
+        value_parser = BoolishValueParser::new(), hide_short_help = true)]
     pub allow_unknown: bool,
     /// Ignore findings that are in this JSON report
-    #[arg(long, value_name = "PATH", env = "SWARM_DOCTOR_BASELINE", hide_env = true)]
+    #[arg(long, value_name = "PATH", env = "SWARM_DOCTOR_BASELINE", hide_env = true, hide_short_help = true)]
     pub baseline: Option<PathBuf>,
     /// Ignore a finding, with the reason (repeatable)
     ///
     /// The finding is listed as ignored. REASON may end with `until 2027-01-31`.
-    #[arg(long, value_name = "CHECK[@SUBJECT]=REASON")]
+    #[arg(long, value_name = "CHECK[@SUBJECT]=REASON", hide_short_help = true)]
     pub ignore: Vec<String>,
     /// Override the severity of a check (repeatable)
     ///
     /// error, warning or info, such as host/ipvs-missing=info
-    #[arg(long, value_name = "CHECK=SEVERITY")]
+    #[arg(long, value_name = "CHECK=SEVERITY", hide_short_help = true)]
     pub severity: Vec<String>,
     /// Override the threshold of a check (repeatable)
     ///
     /// Such as host/disk-full=10%
-    #[arg(long, value_name = "CHECK=VALUE")]
+    #[arg(long, value_name = "CHECK=VALUE", hide_short_help = true)]
     pub threshold: Vec<String>,
     /// Where rules are.
     #[command(flatten)]

@@ -23,7 +23,7 @@ pub struct Output {
     /// Also write a report to a file (repeatable)
     ///
     /// Such as sarif=swarm.sarif. The file is complete or unchanged.
-    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = values::wanted)]
+    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = values::wanted, hide_short_help = true)]
     pub reports: Vec<Wanted>,
     /// Show all evidence and every check
     #[arg(short, long)]
@@ -32,7 +32,14 @@ pub struct Output {
     #[arg(short, long, conflicts_with = "verbose")]
     pub quiet: bool,
     /// When to use colour
-    #[arg(long, value_name = "WHEN", default_value = "auto", env = "SWARM_DOCTOR_COLOR", hide_env = true)]
+    #[arg(
+        long,
+        value_name = "WHEN",
+        default_value = "auto",
+        env = "SWARM_DOCTOR_COLOR",
+        hide_env = true,
+        hide_short_help = true
+    )]
     pub color: When,
 }
 

@@ -43,7 +43,13 @@ pub struct Run {
     )]
     pub bundle: Vec<PathBuf>,
     /// Also save the collected facts as a bundle
-    #[arg(long, value_name = "PATH", conflicts_with = "bundle", help_heading = "Source options")]
+    #[arg(
+        long,
+        value_name = "PATH",
+        conflicts_with = "bundle",
+        help_heading = "Source options",
+        hide_short_help = true
+    )]
     pub save: Option<PathBuf>,
     /// Also request the start page of each site
     ///

@@ -15,10 +15,10 @@ pub struct Source {
     #[arg(short = 'H', long, value_name = "URL", conflicts_with = "context")]
     pub host: Option<String>,
     /// Docker context of the engine [env: DOCKER_CONTEXT]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
     pub context: Option<String>,
     /// Directory to read the host's files from
-    #[arg(long, value_name = "PATH", default_value = "/")]
+    #[arg(long, value_name = "PATH", default_value = "/", hide_short_help = true)]
     pub root: PathBuf,
     /// How far back to read the engine log
     #[arg(
@@ -27,8 +27,7 @@ pub struct Source {
         default_value = "24h",
         value_parser = values::duration,
         env = "SWARM_DOCTOR_SINCE",
-        hide_env = true
-    )]
+        hide_env = true, hide_short_help = true)]
     pub since: Duration,
     /// Timeout per engine API request
     #[arg(
@@ -37,8 +36,7 @@ pub struct Source {
         default_value = "2s",
         value_parser = values::duration,
         env = "SWARM_DOCTOR_TIMEOUT",
-        hide_env = true
-    )]
+        hide_env = true, hide_short_help = true)]
     pub timeout: Duration,
     /// Timeout for collecting one kind of fact
     ///

@@ -33,6 +33,21 @@ pub(super) fn write(
     }
 }
 
+/// Writes one piece in the line of its heading, without the time of a log line.
+pub(super) fn write_beside(
+    writer: &mut ReportWriter<'_>,
+    heading: Span<'_>,
+    piece: &Evidence,
+) -> io::Result<()> {
+    let text = match piece {
+        Evidence::Line { source, line, text, .. } => format!(" {}:{line}: {text}", source.origin),
+        Evidence::Value { shown, .. } => format!(" {}", without_task_ids(shown)),
+        Evidence::Absent { source, what } => format!(" {}: {what}", source.origin),
+    };
+    let text = cut(&writer.clean(&text), writer.room(2) * LINES, writer.ascii).into_owned();
+    writer.flow(Indent(0, 2), &[heading, Span::plain(text)])
+}
+
 /// Where a piece was read; of a line of a log also when it was logged, and how long before the run.
 pub(super) fn origin(evidence: &Evidence, taken: Timestamp) -> String {
     match evidence {
@@ -74,6 +89,16 @@ fn age(at: Timestamp, taken: Timestamp) -> String {
 }
 
 fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail: Detail) -> io::Result<()> {
+    // The manager's lists speak for themselves.
+    if let Evidence::Value { source, shown } = evidence
+        && matches!(source.need, FactGroup::Tasks | FactGroup::Services | FactGroup::Nodes)
+        && !detail.verbose
+    {
+        let text =
+            cut(&writer.clean(&without_task_ids(shown)), writer.room(indent + 2) * LINES, writer.ascii)
+                .into_owned();
+        return writer.flow(Indent(indent, indent + 2), &[Span::plain(text)]);
+    }
     let origin = match evidence {
         // How the rules were read from the kernel is nothing to look up.
         Evidence::Value { source, .. } if source.need == FactGroup::Firewall && !detail.verbose => {
@@ -92,6 +117,21 @@ fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail
     let limit = if detail.verbose { usize::MAX } else { writer.room(indent + 2) * LINES };
     let text = cut(&text, limit, writer.ascii).into_owned();
     writer.flow(Indent(indent + 2, indent + 2), &[Span::plain(text)])
+}
+
+fn without_task_ids(text: &str) -> String {
+    const ID_LENGTH: usize = 25;
+    let mut parts = text.split("task ");
+    let mut short = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let after_word = part.trim_start_matches(|char: char| char.is_ascii_alphanumeric());
+        short.extend(if part.len() - after_word.len() == ID_LENGTH {
+            ["task", after_word]
+        } else {
+            ["task ", part]
+        });
+    }
+    short
 }
 
 #[cfg(test)]

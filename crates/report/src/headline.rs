@@ -1,6 +1,6 @@
 //! The verdict, in one line.
 
-use super::grouping::{grouped, is_problem};
+use super::grouping::grouped;
 use super::tally::Tally;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_model::Severity;
@@ -19,7 +19,7 @@ pub(super) struct Headline {
 pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
     let tally = Tally::new(diagnosis);
     let found = tally.errors + tally.warnings;
-    let causes = grouped(&diagnosis.findings).filter(|group| is_problem(group)).count();
+    let causes = grouped(&diagnosis.findings).iter().filter(|group| group.is_problem()).count();
     let worst = diagnosis.all_findings().map(|finding| finding.severity).max();
     let incomplete = match tally.incomplete {
         0 => String::new(),

@@ -166,12 +166,17 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         return Ok(());
     }
     let picture = Picture::new(diagnosis);
-    writeln!(out, "<section id=\"nodes\">\n<h2>{}</h2>\n<figure>", count(nodes, "node"))?;
+    writeln!(out, "<section id=\"nodes\">\n<h2>{}</h2>", count(nodes, "node"))?;
+    let open = if picture.has_broken_path() { " open" } else { "" };
+    writeln!(out, "<details{open}><summary>Nodes and the paths between them</summary>\n<figure>")?;
     picture.draw(out)?;
     write!(out, "<figcaption><p>")?;
-    for (class, text) in
-        [("ill", "✗ error"), ("warn", "! warning"), ("well", "healthy"), ("open", "not tested or unknown")]
-    {
+    for (class, text) in [
+        ("ill", "✗ at fault"),
+        ("warn", "! affected or at risk"),
+        ("well", "seen to work"),
+        ("open", "not tested or unknown"),
+    ] {
         write!(out, r#"<span class="key {class}"><i></i>{text}</span>"#)?;
     }
     writeln!(out, "<br>Square: manager, ★ leader. Round: worker.</p>")?;
@@ -185,7 +190,7 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let names: Vec<_> = unhealthy.iter().take(MAX_LISTED).map(String::as_str).collect();
         writeln!(out, "<p>With errors or warnings: {}{more}</p>", names.join(", "))?;
     }
-    writeln!(out, "</figcaption>\n</figure>\n</section>")
+    writeln!(out, "</figcaption>\n</figure></details>\n</section>")
 }
 
 #[cfg(test)]

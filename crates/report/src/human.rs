@@ -1,20 +1,14 @@
 //! The report for people. By default it is one screen; with `-v`, and for a stack file, it has every finding in full.
 
-use super::headline::{Headline, headline};
-use super::screen::{self, DetailLevel};
-use super::service_map;
-use super::{Detail, Format, Page, finding, grouping, ignored, names, peers, summary, verdicts};
+use super::grouping::{Group, grouped};
+use super::head::{self, verdict};
+use super::screen::{self, SCREEN};
+use super::summary::{self, go_on};
+use super::{Detail, Format, Page, finding, ignored, names, peers, service_map, timeline, verdicts};
 use std::io::{self, Write};
-use swarm_diagnosis::judge::{Cause, Diagnosis};
+use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::FactGroup;
-use swarm_terminal::steps;
-use swarm_terminal::text::{columns, count, duration, utc};
-use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
-
-/// How many of the nodes that are judged together are named.
-const MAX_LISTED: usize = 12;
-/// The rows of a small terminal, without that of the prompt.
-const SCREEN: usize = 23;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// The report for people.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,71 +24,21 @@ impl Format for Human {
         if page.quiet {
             return quietly(&mut writer, diagnosis, page);
         }
-        head(&mut writer, diagnosis, page.verbose)?;
-        members(&mut writer, diagnosis)?;
-        not_examined(&mut writer, diagnosis)?;
         let is_clean = diagnosis.findings.is_empty()
             && diagnosis.ignored.is_empty()
             && diagnosis.open().next().is_none();
+        if !is_clean && !page.verbose && !diagnosis.collected.contains_key(&FactGroup::Stack) {
+            return screen::write(diagnosis, page, out);
+        }
+        head::write(&mut writer, diagnosis, page.verbose)?;
         if is_clean && !page.verbose {
             return healthy(&mut writer, diagnosis, page);
         }
-        if !page.verbose && !diagnosis.collected.contains_key(&FactGroup::Stack) {
-            return out.write_all(&one_screen(diagnosis, page)?);
-        }
-        writer.blank()?;
         verdict(&mut writer, diagnosis, None)?;
-        let mut rest = Vec::new();
-        body(&mut ReportWriter::new(&mut rest, page.terminal), diagnosis, page)?;
-        let before = rest.len();
-        summary::write(&mut ReportWriter::new(&mut rest, page.terminal), diagnosis, page, false)?;
-        if rows(&rest, page) > SCREEN {
-            rest.truncate(before);
-            summary::write(&mut ReportWriter::new(&mut rest, page.terminal), diagnosis, page, true)?;
-        }
-        out.write_all(&rest)
+        body(&mut writer, diagnosis, page)?;
+        writer.items(Indent(0, 2), summary::tally(diagnosis, page.elapsed_ms))?;
+        summary::hints(&mut writer, diagnosis, page)
     }
-}
-
-/// As much as fits below the head. Where a long remedy pushes its cause off the screen, the cause and the first step
-/// follow it again: the last step of a remedy is often its last resort.
-fn one_screen(diagnosis: &Diagnosis, page: &Page) -> io::Result<Vec<u8>> {
-    const HEAD: usize = 2;
-    let written = |page: &Page, room, repeats_cause: bool| -> io::Result<Vec<u8>> {
-        let mut text = Vec::new();
-        let mut writer = ReportWriter::new(&mut text, page.terminal);
-        verdict(&mut writer, diagnosis, None)?;
-        if room > DetailLevel::Least && !diagnosis.findings.is_empty() {
-            writer.blank()?;
-        }
-        screen::write(&mut writer, diagnosis, room)?;
-        go_on(&mut writer, diagnosis)?;
-        if repeats_cause {
-            writer.blank()?;
-            summary::write(&mut writer, diagnosis, page, true)?;
-        } else {
-            screen::end(&mut writer, diagnosis, page, room)?;
-        }
-        Ok(text)
-    };
-    let plain =
-        Page { terminal: swarm_terminal::Terminal { color: false, links: false, ..page.terminal }, ..*page };
-    let height = |room| written(&plain, room, false).map_or(usize::MAX, |text| rows(&text, page));
-    let has_many =
-        grouping::grouped(&diagnosis.findings).filter(|group| grouping::is_problem(group)).count() > 3;
-    let room = [DetailLevel::Plenty, DetailLevel::Some, DetailLevel::Little]
-        .into_iter()
-        .chain(has_many.then_some(DetailLevel::Least))
-        .find(|room| height(*room) <= SCREEN - HEAD)
-        .unwrap_or(DetailLevel::Little);
-    written(page, room, height(room) > SCREEN + HEAD)
-}
-
-/// How many rows of the terminal a text takes: commands are not wrapped, and the terminal breaks them.
-fn rows(text: &[u8], page: &Page) -> usize {
-    let width = usize::from(page.terminal.width).max(1);
-    // Escapes count as text, which errs towards repeating the cause.
-    String::from_utf8_lossy(text).lines().map(|line| columns(line).div_ceil(width).max(1)).sum()
 }
 
 /// All between the verdict and the last lines.
@@ -102,23 +46,21 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
     let verbose = page.verbose;
     let detail = Detail { verbose, taken: diagnosis.header.taken };
     let (problems, infos): (Vec<_>, Vec<_>) =
-        grouping::grouped(&diagnosis.findings).partition(|group| grouping::is_problem(group));
+        grouped(&diagnosis.findings).into_iter().partition(Group::is_problem);
     let (full, brief) = if verbose || problems.is_empty() {
-        ([problems, infos].concat(), Vec::new())
+        (problems.into_iter().chain(infos).collect(), Vec::new())
     } else {
         (problems, infos)
     };
-    for (at, group) in full.into_iter().enumerate() {
+    for (at, group) in full.iter().enumerate() {
         causes(writer, at + 1, group, detail)?;
     }
     if !brief.is_empty() {
         writer.blank()?;
     }
     for group in brief {
-        group.iter().take(1).try_for_each(|cause| finding::brief(writer, &cause.finding))?;
-        grouping::elsewhere(group, "")
-            .into_iter()
-            .try_for_each(|others| writer.flow(Indent(2, 4), &[Span::plain(others)]))?;
+        finding::brief(writer, &group.first.finding)?;
+        group.rest().into_iter().try_for_each(|others| writer.flow(Indent(2, 4), &[Span::plain(others)]))?;
     }
     if verbose && diagnosis.services.is_some() {
         writer.blank()?;
@@ -132,9 +74,9 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
     verdicts::unknown(writer, diagnosis, verbose)?;
     if verbose {
         verdicts::quiet(writer, diagnosis)?;
+        timeline::mention(writer, diagnosis.timeline.as_ref())?;
     }
-    ignored::write(writer, diagnosis)?;
-    super::timeline::mention(writer, diagnosis.timeline.as_ref())?;
+    ignored::write(writer, diagnosis, verbose)?;
     go_on(writer, diagnosis)?;
     writer.blank()
 }
@@ -150,133 +92,44 @@ fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) ->
         peers::write(writer, &diagnosis.header, false)?;
     }
     summary::other_nodes(writer, diagnosis)?;
-    ignored::write(writer, diagnosis)?;
-    super::timeline::mention(writer, diagnosis.timeline.as_ref())?;
+    ignored::write(writer, diagnosis, false)?;
     go_on(writer, diagnosis)
 }
 
-/// What a fix has left open, or what a preflight was for, where it found nothing in the way.
-fn go_on(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
-    if !diagnosis.open_steps.is_empty() {
-        writer.blank()?;
-        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "To finish the fix:")])?;
-        steps(writer, 0, &diagnosis.open_steps)?;
-    }
-    if diagnosis.next.is_empty() {
-        return Ok(());
-    }
-    writer.blank()?;
-    let is_complete = diagnosis.open().next().is_none();
-    let lead = if is_complete {
-        "No obstacle found. Next:"
-    } else {
-        "No obstacle found by the complete checks. Next:"
-    };
-    writer.flow(Indent(0, 2), &[Span::new(Style::Bold, lead)])?;
-    steps(writer, 0, &diagnosis.next)
-}
-
-/// The verdict and the last lines; nothing where nothing was found and nothing is incomplete.
+/// The verdict, the causes and the next step; nothing where nothing was found and nothing is incomplete.
 fn quietly(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
     if diagnosis.findings.is_empty() && diagnosis.open().next().is_none() {
         return Ok(());
     }
-    not_examined(writer, diagnosis)?;
+    head::not_examined(writer, diagnosis)?;
     verdict(writer, diagnosis, None)?;
-    summary::write(writer, diagnosis, page, true)
+    let groups = grouped(&diagnosis.findings);
+    screen::list(writer, &groups, screen::MAX_CAUSES)?;
+    summary::other_nodes(writer, diagnosis)?;
+    match groups
+        .first()
+        .filter(|group| group.is_problem())
+        .and_then(|group| group.first.finding.remedy.as_ref())
+    {
+        Some(remedy) => summary::next(writer, remedy, diagnosis, page)?,
+        None => summary::as_root(writer, diagnosis)?,
+    }
+    go_on(writer, diagnosis)
 }
 
-/// A root cause, and on which other nodes it is the same; with `-v` each of them in full, under the same number.
-fn causes(writer: &mut ReportWriter<'_>, number: usize, group: &[Cause], detail: Detail) -> io::Result<()> {
-    let shown = if detail.verbose { group } else { group.get(..1).unwrap_or_default() };
+/// A root cause, and the rest of its group; with `-v` each of them in full, under the same number.
+fn causes(writer: &mut ReportWriter<'_>, number: usize, group: &Group<'_>, detail: Detail) -> io::Result<()> {
+    let shown = if detail.verbose { group.causes().collect() } else { vec![group.first] };
     for (at, cause) in shown.iter().enumerate() {
         let number = if shown.len() > 1 { format!("{number}.{} ", at + 1) } else { format!("{number} ") };
         writer.blank()?;
         finding::write(writer, &number, cause, detail)?;
     }
-    if let Some(others) = grouping::elsewhere(group, " (-v shows all)").filter(|_| !detail.verbose) {
+    if let Some(others) = group.rest().filter(|_| !detail.verbose) {
         writer.blank()?;
         writer.flow(Indent(2, 4), &[Span::new(Style::Bold, others)])?;
     }
     Ok(())
-}
-
-/// Which nodes were judged together.
-fn members(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
-    let members = &diagnosis.header.members;
-    if members.is_empty() {
-        return Ok(());
-    }
-    let mut named: Vec<_> = members.iter().take(MAX_LISTED).map(ToString::to_string).collect();
-    if let more @ 1.. = members.len().saturating_sub(MAX_LISTED) {
-        named.push(format!("{more} more"));
-    }
-    let text = format!("{} judged as one swarm: {}", count(members.len(), "node"), named.join(", "));
-    writer.flow(Indent(0, 2), &[Span::plain(text)])
-}
-
-/// Which nodes were not examined, and why.
-fn not_examined(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
-    let missing: Vec<_> = diagnosis.not_examined().collect();
-    if missing.is_empty() {
-        return Ok(());
-    }
-    let lead = Span::new(Style::Bold, "Not examined:");
-    writer.flow(Indent(0, 2), &[lead])?;
-    for (subject, gap) in missing.iter().take(MAX_LISTED) {
-        let symbol = Span::new(Style::Yellow, format!("{} ", writer.symbol(Symbol::Unknown)));
-        let text = Span::plain(format!("{subject}: {}", gap.why));
-        let origin = Span::new(Style::Faint, format!(" ({})", gap.source.origin));
-        writer.flow(Indent(2, 4), &[symbol, text, origin])?;
-    }
-    match missing.len().saturating_sub(MAX_LISTED) {
-        0 => Ok(()),
-        more => writer.flow(Indent(2, 4), &[Span::plain(format!("and {more} more"))]),
-    }
-}
-
-/// Where, when and on what, in lines to be pasted into a chat. Ids, the API and the system are for `-v`.
-fn head(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) -> io::Result<()> {
-    let header = &diagnosis.header;
-    let tool = concat!("swarm-doctor ", env!("CARGO_PKG_VERSION")).to_owned();
-    if diagnosis.collected.keys().eq([&FactGroup::Stack]) {
-        return writer.items(Indent(0, 2), vec![Span::plain(tool), Span::plain("stack files alone")]);
-    }
-    let engine = match (&header.engine, &header.api) {
-        (Some(engine), Some(api)) if verbose => format!("engine {engine} (API {api})"),
-        (Some(engine), _) => format!("engine {engine}"),
-        (None, _) => "engine unknown".to_owned(),
-    };
-    let role = if header.role == "unknown" { "role unknown".to_owned() } else { header.role.clone() };
-    let named = |name: &str, value: Option<&str>| {
-        value.filter(|v| !v.is_empty()).map(|value| format!("{name}{value}"))
-    };
-    let ids = [named("node ", header.node_id.as_deref()), named("cluster ", header.cluster_id.as_deref())];
-    let lines = [
-        vec![Some(tool), Some(header.host.to_string()), Some(role), Some(engine)],
-        ids.into_iter().chain([named("", Some(&header.os))]).filter(|_| verbose).collect(),
-        vec![
-            named("", header.node_addr.as_deref()),
-            named("kernel ", Some(&header.kernel)),
-            Some(utc(header.taken)),
-            header.unprivileged.then(|| "not root".to_owned()),
-        ],
-    ];
-    for line in lines {
-        let items: Vec<Span<'_>> = line.into_iter().flatten().map(Span::plain).collect();
-        writer.items(Indent(0, 2), items)?;
-    }
-    Ok(())
-}
-
-fn verdict(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> io::Result<()> {
-    let Headline { style, symbol, verdict, rest } = headline(diagnosis);
-    let verdict = Span::solid(style, format!("{} {verdict}", writer.symbol(symbol)));
-    let rest = match elapsed_ms {
-        Some(elapsed) => format!("{} ({}).", rest.trim_end_matches('.'), duration(elapsed)),
-        None => rest,
-    };
-    writer.flow(Indent(0, 2), &[verdict, Span::plain(rest)])
 }
 
 #[cfg(test)]
@@ -284,6 +137,7 @@ mod tests {
     use super::*;
     use crate::{Here, explain, list, sample};
     use swarm_terminal::Terminal;
+    use swarm_terminal::text::columns;
 
     const PLAIN: Page = Page { elapsed_ms: Some(84), ..Page::PLAIN };
 
@@ -340,13 +194,13 @@ mod tests {
     }
 
     #[test]
-    fn the_last_screen_has_the_cause_its_proof_and_the_whole_first_step() {
+    fn the_first_screen_has_the_cause_its_proof_and_the_whole_first_step() {
         let demo = swarm_diagnosis::diagnose(&swarm_diagnosis::demo::without_leader().unwrap());
         for diagnosis in [sample::rich(), sample::warned(), demo] {
             let shown = shown(PLAIN, &diagnosis);
             let lines: Vec<&str> = shown.lines().collect();
             let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-            let screen = words(&lines[lines.len().saturating_sub(SCREEN)..].join(" "));
+            let screen = words(&lines[..lines.len().min(SCREEN)].join(" "));
             let named = names::named(&diagnosis);
             let first = &named.findings[0].finding;
             let proof = crate::evidence::text(&first.evidence()[0]);
@@ -375,7 +229,7 @@ mod tests {
     fn a_node_has_its_name_although_no_leader_lists_it() {
         let shown =
             shown(PLAIN, &swarm_diagnosis::diagnose(&swarm_diagnosis::demo::without_leader().unwrap()));
-        assert!(shown.contains("node2 (192.0.2.2)") && shown.contains("Next, on node2 "), "{shown}");
+        assert!(shown.contains("node2 (192.0.2.2)") && shown.contains("On node2 "), "{shown}");
     }
 
     #[test]

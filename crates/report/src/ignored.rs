@@ -6,7 +6,7 @@ use swarm_terminal::text::count;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// Writes them; nothing where there are none.
-pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) -> io::Result<()> {
     if !diagnosis.ignored.is_empty() {
         writer.blank()?;
         let text = count(diagnosis.ignored.len(), "finding");
@@ -25,10 +25,10 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io:
         let why = format!("{} ({until}{})", excuse.reason, excuse.by);
         writer.flow(Indent(4, 6), &[Span::new(Style::Faint, why)])?;
     }
-    if !diagnosis.notes.is_empty() {
+    if verbose && !diagnosis.notes.is_empty() {
         writer.blank()?;
     }
-    for note in &diagnosis.notes {
+    for note in diagnosis.notes.iter().filter(|note| verbose || diagnosis.selection.as_ref() != Some(note)) {
         writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Note: "), Span::plain(format!("{note}."))])?;
     }
     Ok(())

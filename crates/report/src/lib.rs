@@ -6,6 +6,7 @@ mod explain;
 mod finding;
 mod github;
 mod grouping;
+mod head;
 mod headline;
 mod html;
 mod human;
@@ -52,7 +53,7 @@ pub use human::Human;
 pub use json::Json;
 pub use jsonl::JsonLines;
 pub use junit::Junit;
-pub use list::{json as list_json, list};
+pub use list::{categories, json as list_json, list};
 pub use log_line::log_line;
 pub use markdown::Markdown;
 pub use matrix::many::{json as matrices_json, table as matrices};
@@ -84,23 +85,27 @@ pub const MATRIX_SCHEMA: &str = include_str!("matrix.schema.json");
 /// The version that reports name.
 const TOOL_VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Where the pages of the checks are.
-const HOME: &str = env!("CARGO_PKG_REPOSITORY");
+/// Where the packages install the manual.
+pub const MANUAL: &str = "/usr/share/doc/swarm-doctor";
 
-/// The page of a check; for a rule of the user, the list of checks, which leads to the page about rules.
+/// The path of the page of a check; for a rule of the user, that of the page about rules.
 fn page_of(check: &str) -> String {
     if check == NOT_EXAMINED {
-        return format!("{HOME}/blob/main/docs/fleet.md");
+        return format!("{MANUAL}/fleet.md");
     }
     match swarm_checks::built_in().any(|built_in| built_in.meta.id == check) {
-        true => format!("{HOME}/blob/main/docs/checks/{check}.md"),
-        false => format!("{HOME}/blob/main/docs/checks/README.md"),
+        true => format!("{MANUAL}/checks/{check}.md"),
+        false => format!("{MANUAL}/rules/README.md"),
     }
 }
 
-/// The id of a check, which leads to its page.
+/// The id of a check, which leads to its page if that is installed.
 fn linked(style: Style, check: &str) -> Span<'_> {
-    Span::link(style, check, &page_of(check))
+    let page = page_of(check);
+    match std::path::Path::new(&page).exists() {
+        true => Span::link(style, check, &format!("file://{page}")),
+        false => Span::new(style, check),
+    }
 }
 
 /// A format of the report.

@@ -30,6 +30,19 @@ pub fn json(checks: &mut dyn Iterator<Item = &'static Meta>, out: &mut dyn Write
     super::json::write(&listed, true, out)
 }
 
+/// Writes each category with its number of checks, and one of them as an example.
+pub fn categories(checks: &mut dyn Iterator<Item = &'static Meta>, out: &mut dyn Write) -> io::Result<()> {
+    let mut categories = std::collections::BTreeMap::new();
+    for meta in checks {
+        categories.entry(meta.id.split('/').next().unwrap_or_default()).or_insert((0, &meta.id)).0 += 1;
+    }
+    writeln!(out, "CATEGORY  CHECKS  FOR EXAMPLE")?;
+    for (name, (count, example)) in categories {
+        writeln!(out, "{name:<9} {count:>6}  {example}")?;
+    }
+    writeln!(out, "\n`list CATEGORY` shows its checks, and `list -v` shows all.")
+}
+
 /// Writes the list of checks as a table; `verbose` adds the facts that each check reads.
 pub fn list(
     checks: &mut dyn Iterator<Item = &'static Meta>,

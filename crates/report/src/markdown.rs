@@ -37,11 +37,9 @@ impl Format for Markdown {
             text(&header.kernel),
             utc(header.taken),
         )?;
-        for (at, group) in grouping::grouped(&diagnosis.findings).enumerate() {
-            if let Some(cause) = group.first() {
-                one(at + 1, cause, header.taken, out)?;
-            }
-            if let Some(others) = grouping::elsewhere(group, "") {
+        for (at, group) in grouping::grouped(&diagnosis.findings).iter().enumerate() {
+            one(at + 1, group.first, header.taken, out)?;
+            if let Some(others) = group.rest() {
                 writeln!(out, "{}\n", text(&others))?;
             }
         }

@@ -52,7 +52,9 @@ pub fn paste(explained: &Explained, terminal: Terminal, out: &mut dyn Write) -> 
     if *skipped > 0 {
         say(writer, &format!("{} of lower level or greater age not looked up.", count(*skipped, "message")))?;
     }
-    say(writer, "This rests on the text alone. To examine the node: swarm-doctor run")?;
+    if !answers.is_empty() {
+        say(writer, "This rests on the text alone. To examine the node: swarm-doctor run")?;
+    }
     let check = answers.first().and_then(|first| first.check);
     check.map_or(Ok(()), |check| say(writer, &format!("More: swarm-doctor explain {}", check.id)))
 }

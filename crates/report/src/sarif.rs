@@ -1,6 +1,6 @@
 //! The report as SARIF 2.1.0, for what shows the results of analyses.
 
-use super::{Format, HOME, TOOL_VERSION, evidence, finding, json, page_of};
+use super::{Format, MANUAL, TOOL_VERSION, evidence, finding, json, page_of};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Cause, Diagnosis, Header};
@@ -33,7 +33,7 @@ impl Format for Sarif {
                 "name": "swarm-doctor",
                 "version": TOOL_VERSION,
                 "semanticVersion": TOOL_VERSION,
-                "informationUri": HOME,
+                "informationUri": format!("file://{MANUAL}/README.md"),
                 "rules": diagnosis.verdicts.iter().map(|verdict| rule(&verdict.check, &verdict.title)).collect::<Vec<_>>(),
             } },
             "automationDetails": { "id": format!("swarm-doctor/{category}/") },
@@ -62,7 +62,7 @@ fn rule(id: &str, title: &str) -> Value {
         "shortDescription": { "text": title },
         "fullDescription": { "text": title },
         "help": { "text": title },
-        "helpUri": page_of(id),
+        "helpUri": format!("file://{}", page_of(id)),
         "properties": { "tags": [id.split('/').next().unwrap_or_default()] },
     });
     if let Some(BuiltIn { meta, .. }) = swarm_checks::built_in().find(|check| check.meta.id == id) {

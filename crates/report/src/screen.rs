@@ -1,114 +1,106 @@
 //! The default report: a line for each root cause, then the evidence and the remedy of the first one.
 
-use super::grouping::{elsewhere, grouped, is_problem};
-use super::{Detail, Page, evidence, ignored, remedy, service_map, summary, timeline, verdicts};
-use std::io;
+use super::grouping::{Group, grouped};
+use super::{Detail, Page, Terminal, evidence, head, ignored, remedy, service_map, summary, verdicts};
+use std::io::{self, Write};
 use swarm_diagnosis::judge::{Cause, Diagnosis};
-use swarm_model::{Confidence, Evidence};
-use swarm_terminal::text::count;
+use swarm_model::{Confidence, Evidence, Remedy, Step};
+use swarm_terminal::text::{columns, count};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
-const MAX_CAUSES: usize = 12;
+/// The rows of a small terminal, without that of the prompt.
+pub(super) const SCREEN: usize = 23;
+pub(super) const MAX_CAUSES: usize = 12;
+/// So many causes are listed even if the report does not fit then.
+const MIN_CAUSES: usize = 5;
 
-/// How much is written. No sentence is ever cut.
+/// How much is written. No sentence is ever cut, and no step that the remedy needs is left out.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum DetailLevel {
-    /// Only the title of the remedy, so that many causes stay on the screen.
-    Least,
-    /// One piece of evidence.
-    Little,
+enum DetailLevel {
+    /// The causes, and the first way to fix the first one.
+    Steps,
+    /// Also one piece of evidence.
+    Evidence,
+    /// Also the other ways.
+    Alternatives,
+    /// Also blank lines and the tally.
+    Spaced,
     /// More evidence, consequences and infos.
-    Some,
+    Consequences,
     /// Also the map of the services.
-    Plenty,
+    Map,
 }
 
-pub(super) fn write(
-    writer: &mut ReportWriter<'_>,
-    diagnosis: &Diagnosis,
-    room: DetailLevel,
-) -> io::Result<()> {
-    let groups: Vec<&[Cause]> = grouped(&diagnosis.findings).collect();
-    let problems = groups.iter().filter(|group| is_problem(group)).count();
-    let listed =
-        if room <= DetailLevel::Little && problems > 0 { problems } else { groups.len() }.min(MAX_CAUSES);
-    for group in &groups[..listed] {
-        line(writer, group)?;
+/// Writes as much as fits one screen. A remedy that is too long for any level keeps its evidence and its alternatives.
+pub(super) fn write(diagnosis: &Diagnosis, page: &Page, out: &mut dyn Write) -> io::Result<()> {
+    use DetailLevel::{Alternatives, Consequences, Evidence, Map, Spaced, Steps};
+    let screen = Screen { diagnosis, page, groups: grouped(&diagnosis.findings) };
+    let levels = [Map, Consequences, Spaced, Alternatives, Evidence].map(|level| (level, MAX_CAUSES));
+    let fewer_causes = (MIN_CAUSES..=MAX_CAUSES).rev().map(|causes| (Steps, causes));
+    let fitting = levels.into_iter().chain(fewer_causes).find(|(level, causes)| screen.fits(*level, *causes));
+    let (level, causes) = fitting.unwrap_or((Alternatives, MIN_CAUSES));
+    screen.write(&mut ReportWriter::new(out, page.terminal), level, causes)
+}
+
+struct Screen<'a> {
+    diagnosis: &'a Diagnosis,
+    page: &'a Page,
+    groups: Vec<Group<'a>>,
+}
+
+impl Screen<'_> {
+    fn fits(&self, level: DetailLevel, causes: usize) -> bool {
+        let (mut text, plain) = (Vec::new(), Terminal { color: false, links: false, ..self.page.terminal });
+        // Commands are not wrapped, so the terminal breaks them.
+        let rows = |line: &str| columns(line).div_ceil(usize::from(plain.width).max(1)).max(1);
+        self.write(&mut ReportWriter::new(&mut text, plain), level, causes).is_ok()
+            && String::from_utf8_lossy(&text).lines().map(rows).sum::<usize>() <= SCREEN
     }
-    if listed < groups.len() {
-        writer.line(2, Style::Faint, &format!("and {}", count(groups.len() - listed, "more finding")))?;
-    }
-    if room == DetailLevel::Plenty
-        && diagnosis
-            .services
-            .as_ref()
-            .is_some_and(|map| map.services.iter().any(|service| !service.calls.is_empty()))
-    {
-        writer.blank()?;
-        service_map::write(writer, diagnosis, usize::MAX)?;
-    }
-    if let Some(first) = diagnosis.findings.first() {
-        if room > DetailLevel::Least {
-            writer.blank()?;
+
+    fn write(&self, writer: &mut ReportWriter<'_>, level: DetailLevel, max_causes: usize) -> io::Result<()> {
+        let Self { diagnosis, page, groups } = self;
+        let space = |writer: &mut ReportWriter<'_>| {
+            if level >= DetailLevel::Spaced { writer.blank() } else { Ok(()) }
+        };
+        let problems = groups.iter().filter(|group| group.is_problem()).count();
+        let shows_rest = problems == 0 || level >= DetailLevel::Consequences;
+        head::write(writer, diagnosis, false)?;
+        head::verdict(writer, diagnosis, None)?;
+        if let Some(group) = groups.first() {
+            space(writer)?;
+            list(writer, groups, if shows_rest { max_causes } else { problems.min(max_causes) })?;
+            let mut services = diagnosis.services.iter().flat_map(|map| &map.services);
+            if level == DetailLevel::Map && services.any(|service| !service.calls.is_empty()) {
+                writer.blank()?;
+                service_map::write(writer, diagnosis, SCREEN)?;
+            }
+            space(writer)?;
+            details(writer, group.first, groups.len() > 1, diagnosis, level)?;
         }
-        details(writer, first, groups.len() > 1, diagnosis, room)?;
+        if shows_rest {
+            verdicts::unknown(writer, diagnosis, false)?;
+        }
+        ignored::write(writer, diagnosis, false)?;
+        summary::go_on(writer, diagnosis)?;
+        if level >= DetailLevel::Spaced {
+            writer.items(Indent(0, 2), summary::tally(diagnosis, page.elapsed_ms))?;
+        }
+        summary::hints(writer, diagnosis, page)
     }
-    if problems == 0 || room > DetailLevel::Little {
-        verdicts::unknown(writer, diagnosis, false)?;
-    }
-    if room > DetailLevel::Least {
-        timeline::mention(writer, diagnosis.timeline.as_ref())?;
-    }
-    ignored::write(writer, diagnosis)
 }
 
-/// The last lines: the counts, and where to go on.
-pub(super) fn end(
-    writer: &mut ReportWriter<'_>,
-    diagnosis: &Diagnosis,
-    page: &Page,
-    room: DetailLevel,
-) -> io::Result<()> {
-    summary::other_nodes(writer, diagnosis)?;
-    summary::as_root(writer, diagnosis)?;
-    if room > DetailLevel::Least {
-        writer.items(Indent(0, 2), summary::tally(diagnosis, page.elapsed_ms))?;
+/// The sentences of the first root causes.
+pub(super) fn list(writer: &mut ReportWriter<'_>, groups: &[Group<'_>], max_causes: usize) -> io::Result<()> {
+    for group in groups.iter().take(max_causes) {
+        let severity = group.first.severity();
+        let symbol =
+            Span::new(Style::of(severity), format!("{} ", writer.symbol(Symbol::Severity(severity))));
+        writer.flow(Indent(0, 2), &[symbol, Span::new(Style::Bold, group.sentence())])?;
     }
-    let Some(first) = diagnosis.findings.first() else { return Ok(()) };
-    writer.flow(
-        Indent(0, 2),
-        &[Span::new(
-            Style::Faint,
-            if room == DetailLevel::Least {
-                "Add -v for the commands of each remedy.".to_owned()
-            } else {
-                format!("More: add -v, or run swarm-doctor explain {}", first.finding.check)
-            },
-        )],
-    )?;
-    if is_problem(std::slice::from_ref(first)) && page.here.is_some_and(|here| here.fixable) {
-        let command =
-            format!("{}swarm-doctor run --fix", if diagnosis.header.unprivileged { "sudo " } else { "" });
-        writer.flow(
-            Indent(0, 2),
-            &[Span::plain("To apply the remedy (it asks first): "), Span::solid(Style::Cyan, command)],
-        )?;
+    match groups.len().saturating_sub(max_causes) {
+        0 => Ok(()),
+        more => writer.line(2, Style::Faint, &format!("and {}", count(more, "more finding"))),
     }
-    Ok(())
-}
-
-/// The sentence of a root cause.
-fn line(writer: &mut ReportWriter<'_>, group: &[Cause]) -> io::Result<()> {
-    let Some(cause) = group.first() else { return Ok(()) };
-    let symbol = Span::new(
-        Style::of(cause.severity()),
-        format!("{} ", writer.symbol(Symbol::Severity(cause.severity()))),
-    );
-    let others = elsewhere(group, "").map(|others| format!(". {others}")).unwrap_or_default();
-    writer.flow(
-        Indent(0, 2),
-        &[symbol, Span::new(Style::Bold, summary::sentence(&cause.finding)), Span::plain(others)],
-    )
 }
 
 fn details(
@@ -116,7 +108,7 @@ fn details(
     cause: &Cause,
     has_others: bool,
     diagnosis: &Diagnosis,
-    room: DetailLevel,
+    level: DetailLevel,
 ) -> io::Result<()> {
     let Cause { finding, consequences } = cause;
     let is_new = |piece: &&Evidence| match piece {
@@ -129,7 +121,11 @@ fn details(
         .evidence()
         .iter()
         .filter(is_new)
-        .take(if room <= DetailLevel::Little { 1 } else { 3 })
+        .take(match level {
+            DetailLevel::Steps => 0,
+            DetailLevel::Consequences | DetailLevel::Map => 3,
+            _ => 1,
+        })
         .cloned()
         .collect();
     let doubt = if finding.confidence == Confidence::High {
@@ -137,21 +133,21 @@ fn details(
     } else {
         format!(" (confidence {})", finding.confidence.as_str())
     };
-    if !pieces.is_empty() {
-        writer.flow(
-            Indent(0, 2),
-            &[Span::new(
-                Style::Bold,
-                format!("Evidence{}{doubt}:", if has_others { " for the first" } else { "" }),
-            )],
-        )?;
+    let lead =
+        Span::new(Style::Bold, format!("Evidence{}{doubt}:", if has_others { " for the first" } else { "" }));
+    match &pieces[..] {
+        [] => {}
+        [piece] if level < DetailLevel::Spaced => evidence::write_beside(writer, lead, piece)?,
+        _ => {
+            writer.flow(Indent(0, 2), &[lead])?;
+            evidence::write(writer, 2, &pieces, Detail { verbose: false, taken: diagnosis.header.taken })?;
+        }
     }
-    evidence::write(writer, 2, &pieces, Detail { verbose: false, taken: diagnosis.header.taken })?;
     finding
         .unsettled
         .iter()
         .try_for_each(|unsettled| writer.flow(Indent(2, 2), &[Span::plain(unsettled.as_str())]))?;
-    if let Some(worst) = consequences.first().filter(|_| room > DetailLevel::Little) {
+    if let Some(worst) = consequences.first().filter(|_| level >= DetailLevel::Consequences) {
         let more = if consequences.len() > 1 {
             format!(" (and {} more)", consequences.len() - 1)
         } else {
@@ -163,8 +159,12 @@ fn details(
         )?;
     }
     match &finding.remedy {
-        Some(remedy) if room == DetailLevel::Least => {
-            writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Remedy: "), Span::plain(&*remedy.title)])
+        Some(remedy)
+            if level < DetailLevel::Alternatives && remedy.steps.iter().any(Step::is_alternative) =>
+        {
+            let steps = remedy.steps.iter().filter(|step| !step.is_alternative()).cloned().collect();
+            remedy::write(writer, 0, &Remedy { steps, ..remedy.clone() })?;
+            writer.line(2, Style::Plain, "If that is not possible, -v shows another way.")
         }
         Some(remedy) => remedy::write(writer, 0, remedy),
         None => Ok(()),

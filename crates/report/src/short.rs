@@ -22,14 +22,14 @@ impl Format for Short {
             writer.whole(&[lead, Span::plain(format!(" {subject}: {}", gap.why))])?;
         }
         for group in grouping::grouped(&diagnosis.findings) {
-            let Some(cause) = group.first() else { continue };
+            let cause = group.first;
             let finding = &cause.finding;
             let symbol = writer.symbol(Symbol::Severity(finding.severity));
             let mut parts = vec![format!(" {}: {}", finding.subject, finding.summary)];
             if let more @ 1.. = cause.consequences.len() {
                 parts.push(count(more, "consequence"));
             }
-            parts.extend(grouping::elsewhere(group, ""));
+            parts.extend(group.rest());
             let fix = first_step(finding).unwrap_or_default();
             writer.whole(&[
                 Span::new(Style::of(finding.severity), format!("{symbol} {}", finding.severity.as_str())),

@@ -1,47 +1,59 @@
-//! The last lines of a report, which are what an operator sees on a small screen: the tally, the first root cause with its
-//! proof, and what to do next. The most important stands last.
+//! The last lines of a report: the tally, and where to go on.
 
-use super::grouping::{grouped, is_problem};
+use super::Page;
 use super::tally::Tally;
-use super::{Page, evidence};
 use std::io;
 use swarm_diagnosis::judge::{Diagnosis, Status};
 use swarm_model::{Finding, Remedy, Risk, Severity, Subject};
-use swarm_terminal::text::{columns, count, cut_end, duration};
-use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_terminal::steps;
+use swarm_terminal::text::{count, duration};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
-/// How many further root causes are listed.
-const LISTED: usize = 5;
-
-/// Writes the last lines. `repeat` where the first root cause is no longer on the screen.
-pub(super) fn write(
-    writer: &mut ReportWriter<'_>,
-    diagnosis: &Diagnosis,
-    page: &Page,
-    repeat: bool,
-) -> io::Result<()> {
-    // The time is not worth a second line.
-    let fits = |elapsed: &u64| {
-        columns(&format!("{} · {}", Tally::new(diagnosis).line(), duration(*elapsed))) <= writer.room(0)
-    };
-    let tally = tally(diagnosis, page.elapsed_ms.filter(fits));
-    writer.items(Indent(0, 2), tally)?;
+/// How to see more, and how to apply the first remedy.
+pub(super) fn hints(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
     other_nodes(writer, diagnosis)?;
-    let problems = grouped(&diagnosis.findings).filter(|group| is_problem(group));
-    let problems: Vec<&Finding> = problems.filter_map(|group| Some(&group.first()?.finding)).collect();
-    let Some((first, others)) = problems.split_first() else { return as_root(writer, diagnosis) };
-    if repeat {
-        rows(writer, others)?;
-        cause(writer, first, diagnosis)?;
-    }
+    as_root(writer, diagnosis)?;
+    let Some(first) = diagnosis.findings.first() else { return Ok(()) };
+    let flag = if page.verbose { "" } else { "add -v, or run " };
     writer.flow(
         Indent(0, 2),
-        &[Span::new(Style::Faint, format!("More: swarm-doctor explain {}", first.check))],
+        &[Span::new(Style::Faint, format!("More: {flag}swarm-doctor explain {}", first.finding.check))],
     )?;
-    match &first.remedy {
-        Some(remedy) if first.severity > Severity::Info => next(writer, remedy, diagnosis, page),
-        _ => Ok(()),
+    if first.severity() > Severity::Info && page.here.is_some_and(|here| here.fixable) {
+        writer.flow(
+            Indent(0, 2),
+            &[
+                Span::plain("To apply the remedy (it asks first): "),
+                Span::solid(Style::Cyan, fix_command(diagnosis)),
+            ],
+        )?;
     }
+    Ok(())
+}
+
+fn fix_command(diagnosis: &Diagnosis) -> String {
+    format!("{}swarm-doctor run --fix", if diagnosis.header.unprivileged { "sudo " } else { "" })
+}
+
+/// What a fix has left open, or what a preflight was for, where it found nothing in the way.
+pub(super) fn go_on(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+    if !diagnosis.open_steps.is_empty() {
+        writer.blank()?;
+        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "To finish the fix:")])?;
+        steps(writer, 0, &diagnosis.open_steps)?;
+    }
+    if diagnosis.next.is_empty() {
+        return Ok(());
+    }
+    writer.blank()?;
+    let is_complete = diagnosis.open().next().is_none();
+    let lead = if is_complete {
+        "No obstacle found. Next:"
+    } else {
+        "No obstacle found by the complete checks. Next:"
+    };
+    writer.flow(Indent(0, 2), &[Span::new(Style::Bold, lead)])?;
+    steps(writer, 0, &diagnosis.next)
 }
 
 /// The next step where nothing was found, and root would see more.
@@ -97,31 +109,8 @@ pub(super) fn tally(diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> Vec<Span<
     items
 }
 
-/// One line for each further root cause: its number, where, and as much of its summary as fits.
-fn rows(writer: &mut ReportWriter<'_>, others: &[&Finding]) -> io::Result<()> {
-    for (number, finding) in (2..).zip(others.iter().take(LISTED)) {
-        let lead = format!("Cause {number} {} ", writer.symbol(Symbol::Severity(finding.severity)));
-        let text = writer.clean(&sentence(finding)).into_owned();
-        let text = cut_end(&text, writer.room(columns(&lead)), writer.ascii).into_owned();
-        writer.whole(&[Span::new(Style::of(finding.severity), lead), Span::plain(text)])?;
-    }
-    match others.len().saturating_sub(LISTED) {
-        0 => Ok(()),
-        more => writer.flow(Indent(2, 4), &[Span::plain(format!("and {}", count(more, "more cause")))]),
-    }
-}
-
-/// The whole sentence of the first root cause, and its first piece of evidence.
-fn cause(writer: &mut ReportWriter<'_>, first: &Finding, diagnosis: &Diagnosis) -> io::Result<()> {
-    let lead = format!("Cause 1 {} ", writer.symbol(Symbol::Severity(first.severity)));
-    let text = Span::new(Style::Bold, sentence(first));
-    writer.flow(Indent(0, 2), &[Span::new(Style::of(first.severity), lead), text])?;
-    let detail = super::Detail { verbose: false, taken: diagnosis.header.taken };
-    evidence::write(writer, 2, first.evidence().get(..1).unwrap_or_default(), detail)
-}
-
 /// What to do first: `--fix` where it does that, or else the whole first step. A part of a step may do nothing, or harm.
-fn next(
+pub(super) fn next(
     writer: &mut ReportWriter<'_>,
     remedy: &Remedy,
     diagnosis: &Diagnosis,
@@ -135,8 +124,7 @@ fn next(
             remedy.risk().as_str()
         ));
         writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])?;
-        let sudo = if diagnosis.header.unprivileged { "sudo " } else { "" };
-        return writer.line(2, Style::Cyan, &format!("{sudo}swarm-doctor run --fix"));
+        return writer.line(2, Style::Cyan, &fix_command(diagnosis));
     }
     let mut notes = Vec::from_iter(super::remedy::first_of(remedy));
     if matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive) {

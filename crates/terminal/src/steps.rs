@@ -7,21 +7,26 @@ use swarm_model::{Remedy, Risk, Step};
 
 /// Writes steps, grouped by the node to run them on.
 pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io::Result<()> {
-    let mut node = None;
-    for (at, step) in steps.iter().enumerate() {
-        // The order of the steps matters, so only consecutive ones are grouped.
-        if node != Some(step.target()) {
-            node = Some(step.target());
-            let place =
-                [Span::plain("On "), Span::new(Style::Bold, step.target().to_string()), Span::plain(":")];
-            writer.flow(Indent(indent + 2, indent + 4), &place)?;
+    // The order of the steps matters, so only consecutive ones are grouped.
+    let repeats = |one: &Step, next: &Step| {
+        one.target() != next.target() && one.text() == next.text() && one.commands() == next.commands()
+    };
+    let groups: Vec<&[Step]> = steps.chunk_by(repeats).collect();
+    let is_numbered = groups.iter().filter(|group| !group[0].is_alternative()).count() > 1;
+    let (mut place, mut count) = (Vec::new(), 0);
+    for group in groups {
+        let step = &group[0];
+        let nodes: Vec<String> = group.iter().map(|step| step.target().to_string()).collect();
+        if place != nodes {
+            place = nodes;
+            writer.flow(
+                Indent(indent + 2, indent + 4),
+                &[Span::plain("On "), Span::new(Style::Bold, place.join(", then ")), Span::plain(":")],
+            )?;
         }
         // An alternative is no further step, and has no number.
-        let number = match step {
-            Step::Alternative { .. } => String::new(),
-            _ if steps.iter().filter(|step| !step.is_alternative()).count() < 2 => String::new(),
-            _ => format!("{}. ", steps[..=at].iter().filter(|step| !step.is_alternative()).count()),
-        };
+        count += usize::from(!step.is_alternative());
+        let number = if is_numbered && !step.is_alternative() { format!("{count}. ") } else { String::new() };
         let hang = indent + 4 + number.len();
         writer.flow(Indent(indent + 4, hang), &[Span::plain(number), Span::plain(step.text())])?;
         // The risk above the steps is that of the first way.

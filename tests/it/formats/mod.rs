@@ -168,10 +168,9 @@ fn nothing_hostile_gets_through() {
                     !report.contains("<script") && !report.contains("onerror=\"") && !report.contains("<img")
                 );
                 assert!(!report.contains("src=\"") && !report.contains("url("), "the page may fetch nothing");
-                let own = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/checks/");
                 let links = report.split("href=\"").skip(1);
                 for link in links.map(|rest| rest.split('"').next().unwrap_or_default()) {
-                    assert!(link.starts_with("#finding-") || link.starts_with(own), "{link}");
+                    assert!(link.starts_with("#finding-"), "{link}");
                 }
             }
             Format::Junit => {

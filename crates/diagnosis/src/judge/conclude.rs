@@ -90,6 +90,7 @@ pub(super) fn conclude(
         collected: collection_times(manifest),
         next: Vec::new(),
         open_steps: Vec::new(),
+        selection: policy.selection.note(),
         timeline: None,
     }
 }

@@ -44,6 +44,8 @@ pub struct Diagnosis {
     pub next: Vec<Step>,
     /// What a fix has left to a person, although its check may pass already.
     pub open_steps: Vec<Step>,
+    /// The one of its notes that says which checks were selected.
+    pub selection: Option<String>,
     /// What happened in the last day, where `run` has the logs of all examined nodes at once.
     pub timeline: Option<crate::timeline::Timeline>,
 }

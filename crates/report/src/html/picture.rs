@@ -38,7 +38,7 @@ impl Health {
         match severity {
             Severity::Error => Self::Error,
             Severity::Warning => Self::Warning,
-            Severity::Info => Self::Healthy,
+            Severity::Info => Self::Unknown,
         }
     }
 }
@@ -80,21 +80,25 @@ impl<'a> Picture<'a> {
             // It was tested, and nothing answered.
             *spot = Health::Error;
         }
+        let at = |name: &str| labels.get(name).copied();
+        let mut culprits = Vec::new();
+        for cause in &diagnosis.findings {
+            if let Subject::Node(name) = &cause.finding.subject {
+                culprits.extend(at(name.as_str()).map(|at| (at, Health::new(cause.severity()))));
+            }
+        }
+        // A node that is down or silent may only be cut off by the one at fault.
+        if culprits.iter().any(|(_, health)| *health == Health::Error) {
+            spots.iter_mut().for_each(|spot| *spot = Health::Warning.min(*spot));
+        }
+        for (at, health) in culprits {
+            spots[at] = spots[at].max(health);
+        }
         for found in diagnosis.all_findings() {
-            let health = Health::new(found.severity);
-            let at = |name: &str| labels.get(name).copied();
-            match &found.subject {
-                Subject::Node(name) => {
-                    if let Some(spot) = at(name.as_str()).and_then(|at| spots.get_mut(at)) {
-                        *spot = health.max(*spot);
-                    }
-                }
-                Subject::Link { from, to } => {
-                    if let (Some(from), Some(to)) = (at(from.as_str()), at(to.as_str())) {
-                        worsen(&mut links, from, to, health);
-                    }
-                }
-                Subject::Cluster | Subject::Service(_) | Subject::Network(_) => {}
+            if let Subject::Link { from, to } = &found.subject
+                && let (Some(from), Some(to)) = (at(from.as_str()), at(to.as_str()))
+            {
+                worsen(&mut links, from, to, Health::new(found.severity));
             }
         }
         // A state of a node without a finding is never shown worse than the verdict.
@@ -109,6 +113,10 @@ impl<'a> Picture<'a> {
             .chain(links.iter_mut().map(|(_, health)| health))
             .for_each(|health| *health = (*health).min(limit));
         Self { map, spots, links, labels: broken }
+    }
+
+    pub(super) fn has_broken_path(&self) -> bool {
+        self.links.values().any(|health| *health > Health::Healthy)
     }
 
     /// The unhealthy nodes, each with how many of the paths to and from it are broken.

@@ -2,7 +2,6 @@
 
 use super::prose;
 use crate::finding::confidence;
-use crate::page_of;
 use crate::{evidence, grouping};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -29,22 +28,20 @@ pub(super) fn findings(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result
         return Ok(());
     }
     writeln!(out, "<section id=\"findings\">\n<h2>Findings</h2>")?;
-    for (at, group) in grouping::grouped(&diagnosis.findings).enumerate() {
-        if let Some(cause) = group.first() {
-            article(at + 1, cause, group, diagnosis.header.taken, out)?;
-        }
+    for (at, group) in grouping::grouped(&diagnosis.findings).iter().enumerate() {
+        article(at + 1, group, diagnosis.header.taken, out)?;
     }
     writeln!(out, "</section>")
 }
 
-/// A root cause, the first of a group with the same finding on other nodes.
+/// A root cause, the first of a group.
 fn article(
     number: usize,
-    cause: &Cause,
-    group: &[Cause],
+    group: &grouping::Group<'_>,
     taken: Timestamp,
     out: &mut dyn Write,
 ) -> io::Result<()> {
+    let cause = group.first;
     let found = &cause.finding;
     let severity = found.severity.as_str();
     writeln!(
@@ -53,7 +50,7 @@ fn article(
 <h3>{number}. {}</h3>
 <p class="about"><span class="badge">{severity}</span> {} on <bdi>{}</bdi> · {}</p>"#,
         prose(&found.summary),
-        linked(&found.check),
+        check_id(&found.check),
         markup(&found.subject.to_string()),
         confidence(found.confidence),
     )?;
@@ -79,7 +76,7 @@ fn article(
         }
         writeln!(out, "</ul>\n</details>")?;
     }
-    if let Some(others) = grouping::elsewhere(group, "") {
+    if let Some(others) = group.rest() {
         writeln!(out, "<p><strong>{}</strong></p>", markup(&others))?;
     }
     writeln!(out, "</article>")
@@ -91,14 +88,14 @@ fn consequence(found: &Finding, out: &mut dyn Write) -> io::Result<()> {
         out,
         r#"<li class="{severity}"><span class="badge">{severity}</span> {} <span class="about">{} on <bdi>{}</bdi></span></li>"#,
         prose(&found.summary),
-        linked(&found.check),
+        check_id(&found.check),
         markup(&found.subject.to_string()),
     )
 }
 
 /// The id of a check as a link to its page.
-fn linked(check: &str) -> String {
-    format!(r#"<a class="id" href="{}">{}</a>"#, markup(&page_of(check)), markup(check))
+fn check_id(check: &str) -> String {
+    format!(r#"<span class="id">{}</span>"#, markup(check))
 }
 
 /// A link to each root cause, and to the sections.
@@ -107,8 +104,8 @@ pub(super) fn index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
         return Ok(());
     }
     writeln!(out, r#"<nav><ol class="index">"#)?;
-    for (at, group) in grouping::grouped(&diagnosis.findings).enumerate() {
-        let Some(Cause { finding, .. }) = group.first() else { continue };
+    for (at, group) in grouping::grouped(&diagnosis.findings).iter().enumerate() {
+        let Cause { finding, .. } = group.first;
         writeln!(
             out,
             r##"<li class="{}"><a href="#finding-{}">{}</a> <span class="about">· <bdi>{}</bdi></span></li>"##,
@@ -233,7 +230,7 @@ pub(super) fn ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<
             writeln!(
                 out,
                 r#"<li>{} on <bdi>{}</bdi>: {}<br>{} ({until}{})</li>"#,
-                linked(&finding.check),
+                check_id(&finding.check),
                 markup(&finding.subject.to_string()),
                 markup(&finding.summary),
                 markup(&excuse.reason),
@@ -290,7 +287,7 @@ fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
             markup(&cut(&origins.join(", "), EVIDENCE, false)),
         )?;
         for check in checks {
-            writeln!(out, "<li>{}</li>", linked(check))?;
+            writeln!(out, "<li>{}</li>", check_id(check))?;
         }
         writeln!(out, "</ul>\n</details>")?;
     }
@@ -307,7 +304,7 @@ fn listed(how: &str, checks: Vec<(&Verdict, String)>, out: &mut dyn Write) -> io
         count(checks.len(), "check")
     )?;
     for (verdict, text) in checks {
-        writeln!(out, "<li>{}: {}</li>", linked(&verdict.check), prose(&text))?;
+        writeln!(out, "<li>{}: {}</li>", check_id(&verdict.check), prose(&text))?;
     }
     writeln!(out, "</ul>\n</details>")
 }
