@@ -201,6 +201,19 @@ fn refusal(
         let edits = edits.map(|(suffix, to)| (pointer(key) + &suffix, Some(to.to_string()))).collect();
         return refused(what, format!("make it {wanted}"), Reason::Invalid, edits);
     }
+    let mut entries = value.as_array().into_iter().flatten().filter_map(serde_json::Value::as_str);
+    // A withheld label may have had its equals sign.
+    if key == "labels"
+        && let Some(label) = entries.find(|label| !label.contains(['=', '*']))
+    {
+        let what = format!("the label \"{label}\" needs the form NAME=VALUE");
+        return refused(
+            what,
+            format!("give the label a value, such as \"{label}=true\""),
+            Reason::Invalid,
+            Vec::new(),
+        );
+    }
     // dockerd merges the runtimes of both places.
     let name = directive.flag.as_deref().unwrap_or(key);
     let flag = process.filter(|_| key != "runtimes").and_then(|process| flag_of(process, name));

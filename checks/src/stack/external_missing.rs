@@ -128,8 +128,14 @@ fn report(
 /// What services name and the file does not define.
 fn undefined(compose: &Compose) -> Vec<(Kind, &str, u32)> {
     let defined = |kind: Kind, name: &str| {
+        // `stack/malformed` reports a variable in a key, which docker accepts only for networks.
+        let is_meant = |key: &str| {
+            kind != Kind::Network && key.split_once('$').is_some_and(|(start, _)| name.starts_with(start))
+        };
         (kind == Kind::Network && name == "default")
-            || compose.resources.iter().any(|resource| resource.kind == kind && resource.key.value == name)
+            || compose.resources.iter().any(|resource| {
+                resource.kind == kind && (resource.key.value == name || is_meant(&resource.key.value))
+            })
     };
     let uses = compose.services.iter().flat_map(|service| &service.uses);
     let named = uses.map(|(kind, name)| (*kind, name.value.as_str(), name.line));

@@ -2,7 +2,7 @@ use super::{file_and_line, is_offline, line, place, surroundings, unset_variable
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::PROGRAMS;
-use swarm_facts::stack::{Compose, Kind, Refused, Stack, WithLine};
+use swarm_facts::stack::{Compose, Ignored, Kind, Refused, Stack, WithLine};
 use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::and_more;
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
@@ -97,10 +97,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     // What is wrong because a variable is not set is reported with the variable.
     let refused = compose.faults.iter().filter(|refused| !unset.contains(&refused.line));
-    let refused = refused.map(|refused| Problem {
-        line: refused.line,
-        what: refused.what.clone(),
-        advice: advice(refused, compose),
+    let refused = refused.map(|refused| match may_need_base(refused, stack, compose) {
+        true => Problem {
+            line: refused.line,
+            what: format!("{}; an override file needs its base file", refused.what),
+            advice: Some("if this file overrides another one, name that one first with another --stack; otherwise add the image"),
+        },
+        false => Problem { line: refused.line, what: refused.what.clone(), advice: advice(refused, compose) },
     });
     let (elsewhere, missing): (Vec<_>, Vec<_>) =
         missing_files(stack, compose).into_iter().partition(|file| offline && file.may_be_elsewhere);
@@ -242,8 +245,27 @@ fn refused_sizes(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     refused.collect()
 }
 
+/// Whether the only file is refused for a service that has neither an image nor a build.
+fn may_need_base(refused: &Refused, stack: &Stack, compose: &Compose) -> bool {
+    let service =
+        compose.services.iter().find(|service| refused.is_below(&["services", &service.name.value, "image"]));
+    let is_build =
+        |ignored: &WithLine<Ignored>| matches!(&ignored.value, Ignored::Key(key) if key == "build");
+    // A section that is indented too far looks like such a service, and has keys that no service has.
+    let has_other_faults = compose
+        .faults
+        .iter()
+        .any(|other| other.path != refused.path && other.path.get(..2) == refused.path.get(..2));
+    stack.parts.len() == 1
+        && !has_other_faults
+        && service.is_some_and(|service| service.image.is_none() && !service.ignored.iter().any(is_build))
+}
+
 /// What to do, where that does not follow from the reason.
 fn advice(refused: &Refused, compose: &Compose) -> Option<&'static str> {
+    if matches!(&refused.path[..], [section, key] if section != "services" && key.contains('$')) {
+        return Some("use a plain key here and in the services, and put the variable in `name:` below it");
+    }
     let service = compose.services.iter().find(|it| refused.is_below(&["services", &it.name.value]));
     let lacks_image = service.is_some_and(|it| it.image.is_none());
     let mut rows = PROGRAMS.refused_keys.iter().filter(|row| lacks_image || !row.without_image);

@@ -32,8 +32,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let name = &service.name.value;
         let summary = format!("{name} ({image}) has {}, {}", wrong.name, wrong.effect);
         let option = wrong.name.split('=').next().unwrap_or_default();
-        let at = stack.text.0.lines().position(|text| text.to_ascii_lowercase().contains(option));
-        let at = at.and_then(|at| u32::try_from(at + 1).ok());
+        let own_lines = (1..).zip(stack.text.0.lines()).skip(service.name.line as usize);
+        let mut settings = own_lines
+            .map(|(number, text)| (number, text.split('#').next().unwrap_or_default().to_ascii_lowercase()));
+        let spellings = [format!("--{option}"), format!("traefik_{}", option.replace('.', "_"))];
+        let at = settings
+            .find(|(_, text)| spellings.iter().any(|spelling| text.contains(spelling)))
+            .map(|(number, _)| number);
         let finding = out.report(subject(service), summary, line(stack, at.unwrap_or(service.name.line)));
         if !wrong.certain {
             finding.confidence(Confidence::Medium);

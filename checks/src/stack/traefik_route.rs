@@ -90,7 +90,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             (Flaw::OldRule(..), _, Some((label, value))) => {
                 format!("set under deploy.labels of {name}: - {label}={value}")
             }
-            (_, _, Some((label, value))) => format!("add under deploy.labels of {name}: - {label}={value}"),
+            (_, _, Some((label, value))) => format!("add `- {label}={value}` under deploy.labels of {name}"),
             (_, _, None) => format!("move the labels of {name} from labels to deploy.labels"),
         };
         finding.remedy(edit!("stack/correct-route", &files(stack), name, edit = text));

@@ -1,4 +1,5 @@
 use super::{compose, file_and_line, files, if_deployable, line, place, subject};
+use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::Sourced;
 use swarm_facts::stack::{Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
 use swarm_model::phrase::{and_more, joined};
@@ -58,10 +59,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// Values with quotes that docker does not remove.
 fn quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let Some(first) = service.quoted.iter().min_by_key(|variable| variable.line) else { return };
+    let quoted: Vec<_> =
+        service.quoted.iter().filter(|variable| !PROGRAMS.is_code(&variable.value)).collect();
+    let Some(first) = quoted.iter().min_by_key(|variable| variable.line) else { return };
     let name = &service.name.value;
     let file = service.env_files.iter().find(|file| file.line == first.line);
-    let more = and_more(service.quoted.len() - 1);
+    let more = and_more(quoted.len() - 1);
     let summary = format!("the quotes around {}{more} become part of the value in {name}", first.value);
     let text = match file {
         Some(file) => format!(

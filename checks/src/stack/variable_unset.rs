@@ -14,7 +14,7 @@ check! {
     /// ## Why it matters
     /// `docker stack deploy` reads no `.env` file. A variable that the shell does not have becomes empty: the image has no
     /// tag, the password is empty, the port is missing. With `${NAME?}` or `${NAME:?}` docker refuses the file instead, which is an
-    /// error. Mail and proxy variables are an info. So is the whole value of a setting other than a password, if the file gives
+    /// error. Mail and proxy variables and suffixes are an info. So is the whole value of a setting other than a password, if the file gives
     /// other variables a default. A variable that a `.env` file beside the stack has stays a warning. A prefix before a
     /// volume that the file defines is not reported.
     ///
@@ -33,7 +33,7 @@ check! {
 }
 
 /// Words in the names of settings that programs take for "turned off" when they are empty.
-const OPTIONAL: [&str; 3] = ["MAIL", "PROXY", "SMTP"];
+const OPTIONAL: [&str; 4] = ["MAIL", "PROXY", "SMTP", "SUFFIX"];
 /// How many variables a summary names.
 const MAX_LISTED: usize = 4;
 

@@ -61,9 +61,9 @@ impl Effect {
     pub fn warning(self) -> Option<&'static str> {
         Some(match self {
             Self::Reads | Self::Configures | Self::Varies => return None,
-            Self::StartsTasks => "This lets tasks start.",
+            Self::StartsTasks => "Swarm may start tasks on the node.",
             Self::ChangesTraffic => "This can interrupt open connections.",
-            Self::RestartsTasks => "This can restart the tasks of the service.",
+            Self::RestartsTasks => "This may restart the service's tasks.",
             Self::RestartsEngine => {
                 "This restarts all tasks on the node. On a manager, the others need a quorum without it."
             }

@@ -17,6 +17,7 @@ pub struct Programs {
     pub single: Vec<String>,
     pub replication: Vec<String>,
     pub heap_variables: Vec<String>,
+    code_variables: Vec<String>,
     pub host_suffixes: Vec<String>,
     pub data_folders: Vec<DataFolder>,
     pub loopback_servers: Vec<LoopbackServer>,
@@ -33,6 +34,13 @@ pub struct Programs {
     pub engine_releases: Vec<EngineVersion>,
     pub instead_of_ignored: BTreeMap<String, String>,
     pub refused_keys: Vec<RefusedKey>,
+}
+
+impl Programs {
+    /// Whether a program reads this variable as source code, in which a text needs its quotes.
+    pub fn is_code(&self, variable: &str) -> bool {
+        self.code_variables.iter().any(|prefix| variable.starts_with(prefix))
+    }
 }
 
 #[derive(Default, Deserialize)]

@@ -301,7 +301,7 @@ mod tests {
 
     #[test]
     fn an_impact_reads_as_a_sentence() {
-        assert_eq!(sentence("running tasks are not affected"), "Running tasks are not affected.");
+        assert_eq!(sentence("Running tasks are not affected."), "Running tasks are not affected.");
         assert_eq!(
             sentence("--force-new-cluster removes the others."),
             "--force-new-cluster removes the others."

@@ -15,6 +15,11 @@ pub fn wrong(text: &str, error: &toml::de::Error) -> (usize, String) {
     let what = error.message().trim().replace('\n', "; ");
     let at = error.span().map_or(0, |span| span.start);
     let line = text.lines().nth(place(text, at).0 as usize - 1).unwrap_or_default().trim();
+    if text.get(at..).is_some_and(|rest| {
+        rest.split([' ', '"', '\'', '\n']).next().is_some_and(|word| word.contains('\u{a0}'))
+    }) {
+        return (at, "the line has a no-break space; replace it with a plain one".to_owned());
+    }
     if let Some(advice) = common_mistake(line, &what) {
         return (at, advice);
     }

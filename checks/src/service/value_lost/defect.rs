@@ -1,5 +1,6 @@
 //! The ways in which a value gets damaged between the stack file and the program, and how each is repaired.
 
+use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::connection::traefik_rule;
 use swarm_facts::hidden::{ValueFlaw, is_password};
 use swarm_facts::service::Service;
@@ -103,7 +104,7 @@ impl Defect<'_> {
             Self::Entry(Mistake::Colon) => "write NAME=value in the list under environment",
             Self::Entry(Mistake::SpaceInName) => "write NAME=value without spaces in the stack file",
             Self::Entry(Mistake::PathAsValue) => {
-                "add _FILE to the name, in the stack file too; a database that was created with the path as its password keeps it until you change it there"
+                "add _FILE to the name, and update the stack file too; a database that was created with the path as its password keeps it until you change it there"
             }
             Self::SuspectPath => {
                 "many images read the file if the name ends in _FILE; others want a prefix such as file://, or an entry point that exports the content: see its manual, and change the stack file too"
@@ -125,6 +126,7 @@ impl WrongValue<'_> {
     pub(super) fn severity(&self) -> Option<Severity> {
         match self.defect {
             Defect::Empty => None,
+            Defect::Flaw(ValueFlaw::Quoted) if PROGRAMS.is_code(self.variable) => None,
             // Some programs read the value as YAML.
             Defect::Flaw(ValueFlaw::Quoted) if !is_password(self.variable) => Some(Severity::Info),
             Defect::Flaw(ValueFlaw::Quoted | ValueFlaw::TrailingBlank | ValueFlaw::Unexpanded)

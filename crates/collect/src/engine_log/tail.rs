@@ -204,7 +204,15 @@ fn together(file: &File, newest_first: &[Range<u64>], folded: bool) -> Vec<io::R
 fn read_piece<'a>(file: &File, piece: &Range<u64>, bytes: &'a mut [u8]) -> io::Result<&'a [u8]> {
     let bytes = &mut bytes[..(piece.end - piece.start) as usize];
     file.read_exact_at(bytes, piece.start)?;
+    replace_carriage_returns(bytes);
     Ok(bytes)
+}
+
+/// In a text without any line feed, carriage returns end the lines. Elsewhere they are part of a message.
+fn replace_carriage_returns(bytes: &mut [u8]) {
+    if !bytes.contains(&b'\n') {
+        bytes.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+    }
 }
 
 /// What is wanted of a file that can only be read from its beginning.
@@ -217,6 +225,7 @@ pub(super) fn unpacked(file: impl Read, dates: &Dates, most: usize) -> Kept {
         let before = piece.len();
         let room = (PIECE - before) as u64;
         let result = from.by_ref().take(room).read_to_end(&mut piece);
+        replace_carriage_returns(&mut piece[before..]);
         let is_end = result.as_ref().is_ok_and(|read| *read == 0 && room > 0);
         kept.error = result.err();
         let is_last = is_end || kept.error.is_some();
@@ -325,6 +334,7 @@ impl<'a> Back<'a> {
         let from = self.end.saturating_sub(self.length);
         let mut glance = vec![0; GLANCE.min((self.end - from) as usize)];
         self.file.read_exact_at(&mut glance, from)?;
+        replace_carriage_returns(&mut glance);
         let starts = |first: usize| self.dates.starts(&glance[first..]).next();
         if from == 0 {
             return Ok((0, starts(0).map(|(_, at)| at)));

@@ -154,7 +154,7 @@ impl Shapes {
                 r"^(?:\[?[\w.-]+@[\w.-]+[^$#|]*[$#]|PS [^>]+>|[A-Z]:\\[^>]*>|[~/]?[\w/.-]* ?[$#%❯➜]) *(?:sudo +)?((?i-u:dockerd?|journalctl|systemctl|service|cat|tail|grep|dmesg|curl|ping|telnet|nc|mysql)\b.*)?$",
             )?,
             typed: Regex::new(
-                r"^(?:\+ |sudo )?(docker (?:swarm (?:init|join|leave) -|stack deploy -|service (?:create|update) -)[^:]*(?::\S[^:]*)*)$",
+                r"^(?:\+ |sudo )?(docker (?:swarm (?:init|join|leave) -|stack deploy -|service (?:create|update) -)[^:]*(?::\S[^:]*)*|(?i-u:telnet) [\w.-]+ \d+)$",
             )?,
             monotonic: Regex::new(
                 r"^\[[ \d.<>*]+\] \S+ (?:kernel: |((?:dockerd|containerd|systemd)\[\d+\]: ))",

@@ -323,6 +323,12 @@ impl Harmless {
         if !is_identifier(variable) {
             return None;
         }
+        // A sentence after `?` is an error message, and never becomes a value.
+        let is_word =
+            |run: &str| run.len() < 16 && run.chars().all(|char| char.is_ascii_alphabetic() || char == '_');
+        if operator.ends_with('?') && default.contains(' ') && runs(default).all(is_word) {
+            return whole(start + default.len() + 1);
+        }
         let kind = match (kind, Kind::new(variable, self.is_setting)) {
             (Kind::Secret, _) | (_, Kind::Other) => kind,
             (_, own) => own,
