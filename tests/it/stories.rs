@@ -10,7 +10,6 @@ use swarm_doctor::examine::offline;
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
 use swarm_facts::connection::{Client, Dependency, Origin};
-use swarm_facts::service::Mount;
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot, TaskState};
 use swarm_model::remedies::after_all_nodes::replace_hint;
 use swarm_model::{Finding, Severity};
@@ -239,13 +238,8 @@ fn an_empty_folder_is_no_remedy_where_the_service_needs_its_content() {
     let bundle = scenario(check, &fixtures().join(check).join("fires")).bundle;
     let remedy = |is_read_only, runs_elsewhere| {
         let mut snapshot = Snapshot::from_bundle(&bundle);
-        let web = seen(&mut snapshot.services).iter_mut().find(|service| service.name == "web").unwrap();
-        web.mounts = vec![Mount {
-            kind: "bind".into(),
-            source: "/no/such".into(),
-            read_only: is_read_only,
-            ..Mount::default()
-        }];
+        let web = seen(&mut snapshot.services).iter_mut().find(|service| !service.mounts.is_empty()).unwrap();
+        web.mounts[0].read_only = is_read_only;
         web.replicas = Some(2);
         let id = web.id.clone();
         if runs_elsewhere {

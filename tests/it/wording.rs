@@ -126,6 +126,23 @@ fn no_text_for_users_has_a_banned_word() {
 }
 
 #[test]
+fn no_risk_line_contradicts_itself() {
+    let contradiction = Regex::new(r"(?i)^safe: .*(tasks[^.]* restart|restarts (all|the)|may lose)|^(disruptive|destructive): [^.]*(change[sd]? nothing|running tasks are not affected)").unwrap();
+    let mut wrong = std::collections::BTreeSet::new();
+    for file in files_below(&fixtures(), &|path| {
+        path.ends_with("report.json") && path.with_file_name("scenario.toml").exists()
+    }) {
+        let report: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        for finding in report["findings"].as_array().unwrap() {
+            let line =
+                ["risk", "impact"].map(|key| finding["remedy"][key].as_str().unwrap_or_default()).join(": ");
+            wrong.extend(contradiction.is_match(&line).then(|| format!("{}: {line}", finding["check"])));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
 fn a_banned_word_is_found_wherever_it_stands() {
     let banned = banned();
     for one in banned.iter().take(20) {

@@ -12,7 +12,7 @@ check! {
     /// looks like a firewall or a bad cable.
     ///
     /// ## How to fix it
-    /// Raise `nf_conntrack_max`, and find out what opens so many connections.
+    /// Raise `nf_conntrack_max`, then find out what is opening so many connections.
     ///
     /// ## When it is wrong
     /// During a flood from outside, a larger table fills up as well.

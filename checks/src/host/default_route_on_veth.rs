@@ -11,7 +11,7 @@ check! {
     /// and a default route. About a minute after a task starts, the node loses registries, DNS servers and nodes in other subnets.
     ///
     /// ## How to fix it
-    /// Delete the route, and exclude the interfaces of Docker from the network manager.
+    /// Delete the route, and exclude Docker's interfaces from the network manager.
     ///
     /// ## When it is wrong
     /// If another default route has the same metric and comes first; `ip route` shows the order.

@@ -323,7 +323,7 @@ Ok(vec![FirewallChange::NftDelete { chain: nft_chain(location), handle: rule.han
 Ok([format!("iifname {GATEWAY} accept"), nft_replies()].map(|rule| nft_insert(location, &rule)).to_vec()),
 ),
 (RuleOwner::Iptables { .. }, Some(rule)) => (
-"delete the rule now, and in the file that the rules are loaded from at boot",
+"delete the rule, and do the same in the rules that are loaded at boot",
 iptables_delete(program, location, rule).map(|change| vec![change]),
 ),
 (RuleOwner::Iptables { .. }, None) => (

@@ -8,8 +8,8 @@ check! {
     /// services, secrets and networks are gone, unless `/var/lib/docker/swarm` was saved.
     ///
     /// ## How to fix it
-    /// Promote two workers, so that three managers tolerate the loss of one. Until then save the swarm directory of the
-    /// manager while its engine is stopped, with the unlock key.
+    /// Promote two workers, so that three managers tolerate the loss of one. Until then run `swarm-doctor backup`
+    /// regularly, and keep the unlock key.
     ///
     /// ## When it is wrong
     /// If the swarm can be created again from stack files and the interruption does not matter.

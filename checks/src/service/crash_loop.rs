@@ -271,7 +271,8 @@ fn remedy(service: &Service, task: &Task, is_examined: bool) -> Remedy {
         }
         _ if unhealthy(task) => step!("service/give-start-period", Target::AnyManager, name),
         Some(137) if service.limits.memory_bytes > 0 => {
-            let text = "raise the limit, further if the kills go on, or lower the program's memory use";
+            let text =
+                "raise the limit, or reduce the program's memory use. Raise it again if the kills continue";
             Step::update(name, text, [ServiceChange::MemoryLimit(raised_mib(service.limits.memory_bytes))])
         }
         Some(132) => step!("service/change-cpu-type", Target::AnyManager, name),

@@ -61,7 +61,7 @@ pub(super) fn listen_by_interface(
             });
             let change = Vec::from_iter(is_official.then_some(ServiceChange::Entrypoint(start)));
             vec![
-                Step::update(name, format!("{text} at each start, in the stack file too"), change)
+                Step::update(name, format!("{text} at each start, and update the stack file too"), change)
                     .with_effect(Effect::GrantsAccess),
             ]
         }

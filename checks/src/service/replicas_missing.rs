@@ -208,7 +208,7 @@ fn remedy(service: &Service, task: &Task, node: Option<swarm_facts::NodeName>) -
                 return without_limit(service).not_automatic(service.ports.is_empty());
             }
             RestartCondition::OnFailure | RestartCondition::Any if service.restart_attempts > 0 => {
-                let text = "its restart attempts (max_attempts) are used up: once the reason for its exit is gone, start it again without that limit";
+                let text = "its restart attempts (max_attempts) are used up: fix what made it exit, then start it again without that limit";
                 Step::update(name, text, [ServiceChange::AttemptsUnlimited, ServiceChange::Force])
             }
             _ => step!("service/start-again", Target::AnyManager, name),

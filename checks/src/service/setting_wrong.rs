@@ -37,7 +37,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let (text, options) = flaw.update;
             let step = Step::update_by_hand(
                 name,
-                format!("{text}; make the same change in the stack file"),
+                format!("{text}, and make the same change in the stack file"),
                 options,
             );
             shown

@@ -145,7 +145,7 @@ fn judge(
             let to = ports.iter().copied().min_by_key(is_taken).unwrap_or(*target);
             let all = if port.ingress { ports_of(service, ctx) } else { container.ports.clone() };
             let change = ServiceChange::retarget(port, to, &all);
-            let text = "publish the port on which the program listens, or let the program listen on the published one";
+            let text = "point the published port at the port that the program listens on";
             let step = Step::update(
                 service,
                 text,

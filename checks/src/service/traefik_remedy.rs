@@ -45,7 +45,7 @@ pub(super) fn remedy<'a>(
                 ),
                 |_| None,
             ),
-            None => of_proxies(format!("{advice}, in the stack file too"), with_swarm_provider),
+            None => of_proxies(format!("{advice}, and update the stack file too"), with_swarm_provider),
         },
         (Flaw::AllowList(_), _) => of_proxies(advice.to_owned(), |proxy| Some(in_host_mode(proxy))),
         (Flaw::FirstVersion(label), _) => {

@@ -228,12 +228,11 @@ impl Step {
         let Self::UpdateService { node, service, text, changes } = self else { return };
         let lasts = *changes != [ServiceChange::Force];
         let Some(listed) = ctx.services_called(service).find(|it| it.name == *service) else {
-            return text.push_str(if lasts { ", in the stack file too" } else { "" });
+            return text.push_str(if lasts { ", and update the stack file too" } else { "" });
         };
         *node = Target::manager(ctx.manager());
         if let Some(stack) = listed.stack().filter(|_| lasts) {
-            *text =
-                format!("{text}; and in the file of the stack {stack}, or its next deployment takes it back");
+            *text = format!("{text}. Change the stack file of {stack} too, or the next deploy will undo it");
         }
     }
 }

@@ -57,10 +57,8 @@ fn withhold_in_step(step: &mut Step, withheld: &Withheld, snapshot: &Snapshot) {
         let masked: Vec<String> = commands.iter().map(|command| withheld.mask(&command.line())).collect();
         // Pasted as it is, such a command would write the asterisks.
         if masked.iter().any(|command| command.contains("***")) {
-            *text = format!(
-                "{text}; type this with the real value in place of the asterisks: {}",
-                masked.join("; ")
-            );
+            *text =
+                format!("{text}. Replace the asterisks with the real value, and run: {}", masked.join("; "));
             commands.clear();
             logged.clear();
         }

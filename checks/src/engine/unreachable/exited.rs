@@ -109,11 +109,9 @@ pub(super) fn panicked(host: &Host, gap: &Gap, log: &Sourced<Log>, line: &Line, 
             finding.with(Evidence::value(log, format!("known: {} ({})", row.effect, row.source)));
             format!("version {fixed_in} or later fixes it")
         }
-        None => {
-            "install the newest release of the engine; if it crashes again, report it with the goroutine to \
+        None => "install the newest release. If it crashes again, send the stack trace to \
                  https://github.com/moby/moby/issues"
-                .to_owned()
-        }
+            .to_owned(),
     };
     finding.remedy(remedy!("engine/upgrade-crashing", host, target));
 }

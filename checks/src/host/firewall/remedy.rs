@@ -257,7 +257,7 @@ fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRem
             }));
         }
     }
-    let text = "change the rule now, and in the file that the rules are loaded from at boot (`netfilter-persistent save` \
+    let text = "change the rule, then save it so that it survives a reboot (`netfilter-persistent save` \
                 on Debian, `service iptables save` on Red Hat)";
     FirewallRemedy { text: text.into(), changes }
 }
@@ -332,7 +332,7 @@ fn nft(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
             }));
         }
     }
-    let text = "change the rule now, and in the file that it is loaded from at boot (/etc/nftables.conf, \
+    let text = "change the rule, and do the same in the file that is loaded at boot (/etc/nftables.conf, \
                 /etc/sysconfig/nftables.conf)";
     FirewallRemedy { text: text.into(), changes }
 }

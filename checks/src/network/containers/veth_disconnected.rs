@@ -14,7 +14,7 @@ check! {
     /// The task keeps running and reaches other tasks, but nothing outside.
     ///
     /// ## How to fix it
-    /// Connect the interface again, and exclude the interfaces of Docker from systemd-networkd or NetworkManager.
+    /// Connect the interface again, and exclude Docker's interfaces from systemd-networkd or NetworkManager.
     ///
     /// ## When it is wrong
     /// If a task was cut off on purpose.

@@ -90,9 +90,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool, ctx: &CheckContext<'_>) -> Remedy {
     let text = if is_ipv6 {
-        "re-create the network without --ipv6 and its IPv6 subnet, in the stack file too"
+        "re-create the network without --ipv6 and its IPv6 subnet, and update the stack file too"
     } else {
-        "re-create the network with a free subnet, in the stack file too"
+        "re-create the network with a free subnet, and update the stack file too"
     };
     let mut commands =
         create_again_in_use(&[Network { subnets: vec![free_subnet(all, &[], 24)], ..network.clone() }], ctx);

@@ -127,8 +127,6 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             neighbours.as_ref().ok().zip(entry).map(|(all, it)| Evidence::value(all, describe(it))),
         );
         if knows_no_manager && reach.peer.manager_port.is_some() {
-            let impact = "Checking changes nothing. A worker that leaves stops its tasks and loses its node ID and labels.";
-            remedy.impact = impact.into();
             let shell_join = join_command(None, None);
             remedy.steps.push(step!("network/join-present-managers", host, shell_join));
         }

@@ -27,7 +27,7 @@ pub(super) fn reason(missing: Claim<'_>, writer: Writer, service: &Service) -> O
     let is_absolute = missing.unconfirmed().starts_with('/');
     let mount = missing.in_mount(service).filter(|path| is_absolute && path.mount.kind != "tmpfs")?.mount;
     let text = format!(
-        "put the file into {} on each node that runs {name}. If the image has it, remove the mount, in the stack file too",
+        "put the file into {} on each node that runs {name}. If the image has it, remove the mount, and update the stack file too",
         mount.source
     );
     // A running web server writes such a line for each request of a page that does not exist.
@@ -51,7 +51,7 @@ fn bring_together(missing: Claim<'_>, file: &Given, given: &[Given], service: &S
     let together: Vec<&Given> =
         given.iter().filter(|other| Path::new(&other.path).file_stem() == stem).collect();
     if service.env.values().any(|value| value == missing.unconfirmed()) && repointed.len() >= together.len() {
-        let text = "write the paths that the files have, in the stack file too";
+        let text = "write the paths that the files have, and update the stack file too";
         return Step::update_by_hand(&service.name, text, repointed.join(" "));
     }
     // Any other path could be one that the program serves to its clients.
@@ -66,8 +66,12 @@ fn bring_together(missing: Claim<'_>, file: &Given, given: &[Given], service: &S
         };
         options.push(format!("{option} {}", shell_quote(&format!("{fields},{}", field("target", &target)))));
     }
-    Step::update_by_hand(&service.name, "mount it at that path, in the stack file too", options.join(" "))
-        .using([wanted])
+    Step::update_by_hand(
+        &service.name,
+        "mount it at that path, and update the stack file too",
+        options.join(" "),
+    )
+    .using([wanted])
 }
 
 /// The file with the name of this path, where it is elsewhere and nothing is at the path.

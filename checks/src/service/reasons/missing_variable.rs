@@ -47,14 +47,13 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContex
         return Some(Reason { clause, remedy: set.then([step]).on_claim() });
     } else {
         question = Some(Repair::SetVariable { service: name.clone(), name: variable.to_owned() });
-        let text =
-            "write the value that the documentation of its image asks for in place of VALUE".to_owned();
+        let text = "replace VALUE with the right value; see the image's documentation".to_owned();
         (format!("{variable} is not set"), text, Some("VALUE".to_owned()))
     };
     let confirmed = claim.at_exit(cause.writer).zip(value);
     let option =
         confirmed.as_ref().map(|(variable, value)| format!("--env-add \"{}={value}\"", variable.as_str()));
-    let step = Step::update_by_hand(name, format!("{text}, in the stack file too"), option);
+    let step = Step::update_by_hand(name, format!("{text}, and update the stack file too"), option);
     let step = step.using(confirmed.map(|(variable, _)| variable)).offering(question);
     Some(Reason { clause, remedy: set.then([step]) })
 }

@@ -19,7 +19,7 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContex
         Target::AnyManager,
         ctx,
     );
-    let text = "keep the next update from doing the same, in the stack file too";
+    let text = "keep the next update from doing the same, and update the stack file too";
     remedy.steps.insert(
         0,
         Step::update_by_hand(

@@ -107,7 +107,7 @@ fn in_table<'a>(
         return match hosts.min_by_key(|(distance, ..)| *distance) {
             Some((..=TYPOS, host, route)) => {
                 clause += &format!("; the closest is {host} in {}", place_of(route));
-                correct(route, clause, format!("write {} in place of {host}", url.host))
+                correct(route, clause, format!("replace {host} with {}", url.host))
             }
             // The rule that Traefik rejects may be the one with this host.
             _ => match routes.iter().find(|route| route.hosts.is_empty() && route.is_loaded == Some(false)) {
@@ -217,7 +217,7 @@ fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Opti
     let name = &service.name;
     let lacks = |label: &str, value: &str| {
         let label = format!("{label}={value}");
-        let text = "if it is meant to be public, add the label, in the stack file too";
+        let text = "if it is meant to be public, add the label, and update the stack file too";
         let step = Step::update_by_hand(name, text, format!("--label-add {}", shell_quote(&label)))
             .with_effect(Effect::GrantsAccess);
         let remedy = remedy!("service/add-route", Target::AnyManager, name).then([step]);

@@ -252,7 +252,7 @@ impl Scheduling<'_> {
         });
         let step = Step::update(
             &self.service.name,
-            "reserve less, in the stack file too, or add a node",
+            "reserve less, and update the stack file too, or add a node",
             self.what_fits(open),
         )
         .by_hand();

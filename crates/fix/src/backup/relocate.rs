@@ -26,7 +26,7 @@ pub(crate) async fn relocate(
     console.lines(&[
         format!("back it up to {}", file.display()),
         "stop dockerd, and all tasks on this node with it".to_owned(),
-        format!("restore the backup at {addr}; each worker then has to leave and join again"),
+        format!("restore the backup at {addr}. Each worker then has to leave and join again"),
     ]);
     if fixing.dry_run {
         console.say(MessageKind::Plain, "Nothing was changed.");

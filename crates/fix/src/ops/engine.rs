@@ -138,7 +138,7 @@ impl Change for EngineAction {
     }
 
     fn describe_revert(&self) -> String {
-        "start dockerd if it does not run".into()
+        "start dockerd if it is not running".into()
     }
 
     fn level(&self) -> Level {

@@ -111,7 +111,7 @@ impl Change for Unversioned {
 
     fn describe_revert(&self) -> String {
         match self.undo {
-            Undo::Running => "start dockerd if it does not run".into(),
+            Undo::Running => "start dockerd if it is not running".into(),
             _ => format!("roll back: {}", self.text),
         }
     }

@@ -61,13 +61,12 @@ impl Standing {
         let (effect, text, commands): (_, _, Vec<Command>) = match self {
             Self::Answers => (
                 Effect::Varies,
-                "run swarm-doctor there: it shows whether dockerd hangs and whether it reaches the other managers on \
-                 2377/tcp",
+                "run swarm-doctor to see whether dockerd hangs or cannot reach the other managers on 2377/tcp",
                 Vec::new(),
             ),
             Self::Hangs => (
                 Effect::RestartsEngine,
-                "run swarm-doctor there; resume a stopped dockerd, restart one that hangs",
+                "run swarm-doctor. Resume dockerd if it is suspended, or restart it if it hangs",
                 vec!["kill -CONT $(pidof dockerd)".into(), EngineAction::Restart.into()],
             ),
             Self::PortShut => (
@@ -82,7 +81,7 @@ impl Standing {
             ),
             Self::Silent => (
                 Effect::Varies,
-                "check the power and the network of the host; once it is up, run swarm-doctor there",
+                "check the host's power and network. Once it is up, run swarm-doctor on it",
                 vec![EngineAction::Status.into()],
             ),
         };

@@ -119,7 +119,7 @@ pub fn listen_everywhere(
     let of_next_js = || ServiceChange::Environment { name: "HOSTNAME".into(), value: "0.0.0.0".into() };
     let change = change.or_else(|| is_next_js(program, service).then(of_next_js));
     let text = format!(
-        "let the program listen on all addresses{}, in the stack file too",
+        "make the program listen on all addresses{}, and update the stack file too",
         setting.unwrap_or_default()
     );
     remedy!("paths/listen-on-all-addresses", Target::AnyManager, name, port).then([Step::update(

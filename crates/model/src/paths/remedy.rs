@@ -272,7 +272,7 @@ pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, ctx: &Che
             vec![
                 Step::update(
                     client,
-                    format!("write {new} in its command, in the stack file too"),
+                    format!("write {new} in its command, and update the stack file too"),
                     Vec::from_iter(change),
                 )
                 .by_hand(),

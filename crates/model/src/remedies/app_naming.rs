@@ -78,7 +78,11 @@ pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &Check
     let step = match (changes.is_empty(), manual.is_empty()) {
         _ if option.is_some() => {
             let options: Vec<String> = changes.iter().map(ServiceChange::flag).chain(option).collect();
-            Step::update_by_hand(member.service, format!("{text}, in the stack file too"), options.join(" "))
+            Step::update_by_hand(
+                member.service,
+                format!("{text}, and update the stack file too"),
+                options.join(" "),
+            )
         }
         (true, true) if !steps.is_empty() => restart(member.service),
         (true, _) => Step::manual(node, Effect::RestartsTasks, text, None),
@@ -193,7 +197,8 @@ fn with_own_interface(member: &Member<'_>, host_settings: &[&HostSetting], of_et
         return in_config(member, own, of_eth0);
     }
     let option = with_arguments(member, &[(&own.setting, with_host(own, of_eth0))])?;
-    let text = format!("set {} to the address of its overlay, in the stack file too", own.setting.name);
+    let text =
+        format!("set {} to the address of its overlay, and update the stack file too", own.setting.name);
     Some(Step::update_by_hand(member.service, text, option))
 }
 
@@ -233,13 +238,15 @@ fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &CheckCon
                 .map(|other| if other == entry { wild.clone() } else { other.to_owned() })
                 .collect();
             let value = if list.contains(' ') { entries.join(" ") } else { list.replacen(entry, &wild, 1) };
-            let text = format!("replace its own entry {entry} with {wild}; the other entries stay");
+            let text = format!("replace its own entry {entry} with {wild}, and keep the other entries");
             Step::update(member.service, text, vec![ServiceChange::Environment { name: name.clone(), value }])
         }
         // A file may be that of all servers.
         _ if member.is_behind_vip(&own.host) && !member.has_twins() && !member.is_published() => {
-            let text =
-                format!("let {} resolve to its task (endpoint_mode: dnsrr), in the stack file too", own.host);
+            let text = format!(
+                "let {} resolve to its task (endpoint_mode: dnsrr), and update the stack file too",
+                own.host
+            );
             Step::update_by_hand(member.service, text, "--endpoint-mode dnsrr".to_owned())
         }
         _ => step!("shared/replace-own-entry", Target::manager(ctx.manager()), name, entry, wild),

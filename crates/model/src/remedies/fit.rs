@@ -57,7 +57,7 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
     }
     if remedy.steps.iter().any(|step| matches!(step, Step::ForceNewCluster { .. })) {
         // The docker command cannot send the setting that prevents it.
-        warnings.push("If the root CA was ever rotated, the docker command rotates it again and the join tokens change; --fix keeps both.".to_owned());
+        warnings.push("If you ever rotated the CA, only --fix keeps the CA and join tokens.".to_owned());
     }
     warnings.extend(remedy.steps.iter().flat_map(|step| super::trade_offs::trade_offs(step, ctx)));
     let alternative = remedy.steps.iter().filter(|step| step.is_alternative()).map(Step::effect).max();

@@ -8,7 +8,7 @@ use swarm_facts::network::Network;
 /// Re-creates the network with more addresses.
 pub fn larger_subnet(network: &Network, all: &[Network], ctx: &CheckContext<'_>) -> Remedy {
     let title = format!("Re-create {} with a larger subnet", network.name);
-    let text = "re-create it with an address for each task, service and node, in the stack file too";
+    let text = "re-create it with an address for each task, service and node, and update the stack file too";
     with_subnet(title, network, free_subnet(all, &[], 22), text, ctx)
 }
 

@@ -13,7 +13,7 @@ const TEARDOWN: u64 = 15;
 /// What happens to the services in the block of [`create_again_in_use`].
 pub fn about_services(ctx: &CheckContext<'_>) -> &'static str {
     match ctx.snapshot.services.get() {
-        Ok(_) => "the services stop meanwhile",
+        Ok(_) => "the services are down until you finish",
         Err(_) => "first detach the services; a run on a manager prints those commands, too",
     }
 }

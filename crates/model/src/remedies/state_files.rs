@@ -32,8 +32,7 @@ fn rebuild(host: &Host, file: StateFile) -> Remedy {
         StateFile::BuildCache => ("only the build cache is lost", restart),
         StateFile::Containerd => ("dockerd starts its containers from its own records", restart),
         StateFile::Networks => (
-            "the engine re-creates docker0 and docker_gwbridge, and the swarm its own networks; local networks that were \
-             created by hand have to be created again",
+            "re-create any local networks that you made by hand. docker0, docker_gwbridge and the swarm's networks come back by themselves",
             format!("{restart} Local networks are lost."),
         ),
         _ => (

@@ -253,5 +253,5 @@ pub fn filled_edit(id: &str, file: &str, values: &[(&str, Value)]) -> Remedy {
     let call = Call(Target::AnyManager, values);
     let text = format!("in {file}: {}", call.text(edit));
     let step = Step::manual(Target::Described("this host"), Effect::Configures, text, None);
-    call.remedy(title, "Nothing is deployed yet. Running tasks are not affected.", vec![step])
+    call.remedy(title, "Nothing changes until you deploy the file.", vec![step])
 }

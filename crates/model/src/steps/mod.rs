@@ -369,8 +369,8 @@ impl Step {
             | Self::UpdateService { text, .. }
             | Self::Manual(Instruction { text, .. })
             | Self::Alternative(Instruction { text, .. }) => text.clone(),
-            Self::ReloadEngine { .. } => "reload the configuration of dockerd; nothing restarts".to_owned(),
-            Self::StartEngine { .. } => "start dockerd if it does not run".to_owned(),
+            Self::ReloadEngine { .. } => "reload dockerd's configuration, which restarts nothing".to_owned(),
+            Self::StartEngine { .. } => "start dockerd if it is not running".to_owned(),
             Self::RestartEngine { .. } => "restart dockerd".to_owned(),
             Self::StartUnit { unit, .. } => format!("start {unit}"),
             Self::EnableUnit { unit, .. } => format!("let systemd start {unit} at every boot"),
@@ -413,9 +413,7 @@ impl Step {
             Self::Leave { .. } => "leave the swarm".to_owned(),
             Self::Join { manager, .. } => {
                 let role = role_name(*manager);
-                format!(
-                    "join the swarm with the token that `docker swarm join-token -q {role}` prints on a manager"
-                )
+                format!("join the swarm. Get the token on a manager with `docker swarm join-token -q {role}`")
             }
             Self::Init { advertise, .. } => format!("create a swarm that advertises {advertise}"),
             Self::AddAddress { device, addr, prefix, as_source, .. } => {

@@ -93,7 +93,7 @@ impl Cause {
         };
         // A program that is seen to listen elsewhere has a separate finding.
         let wait = matches!(self, Self::Refused(_)).then(|| {
-            let text = "the program may need longer to start than the check allows: give it time, in the stack file too";
+            let text = "the program may need longer to start than the check allows: give it time, and update the stack file too";
             Step::update(service, text, [ServiceChange::HealthStartPeriod(5)]).by_hand()
         });
         let steps = wait.map_or_else(|| vec![step.clone()], |wait| vec![wait, step.clone().instead()]);

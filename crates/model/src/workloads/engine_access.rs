@@ -70,7 +70,7 @@ fn socket(service: &Workload<'_>, access: &Access, all: &[Workload<'_>]) -> Opti
         settings: [service.shown(format!("no mount of {SOCKET}"))].into_iter().chain(misplaced).collect(),
         confidence: Confidence::High,
         title: format!("Mount the Docker socket in {name}"),
-        edit: format!("add under volumes: - {SOCKET}:{SOCKET}"),
+        edit: format!("add `- {SOCKET}:{SOCKET}` under volumes"),
         update: (
             "mount the socket".to_owned(),
             Some(format!("--mount-add type=bind,src={SOCKET},dst={SOCKET}")),
