@@ -51,6 +51,9 @@ pub(crate) struct Faults {
     /// Run the doctor for this time on a healthy swarm that changes, without faults
     #[arg(long, value_name = "MINUTES", conflicts_with_all = ["names", "ci", "list", "json", "workers", "healthy"])]
     churn: Option<u64>,
+    /// Time `run --all-nodes` on healthy swarms with these numbers of nodes, such as 5,50
+    #[arg(long, value_name = "NODES", value_delimiter = ',', conflicts_with_all = ["names", "ci", "list", "healthy", "churn"])]
+    scale: Vec<usize>,
     /// The program under test [default: build it]
     #[arg(long, value_name = "FILE")]
     doctor: Option<PathBuf>,
@@ -110,6 +113,7 @@ impl Faults {
         match (self.healthy, self.churn) {
             (Some(runs), _) => healthy(&bench, runs),
             (None, Some(minutes)) => churn(&bench, minutes),
+            (None, None) if !self.scale.is_empty() => scale(&bench, &self.scale),
             (None, None) => broken(&bench, faults, self.json.as_deref()),
         }
     }
@@ -193,6 +197,21 @@ fn healthy(bench: &Bench, runs: usize) -> Result<ExitCode> {
         println!("false alarm: {alarm}");
     }
     Ok(if alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn scale(bench: &Bench, sizes: &[usize]) -> Result<ExitCode> {
+    let mut first = None;
+    for nodes in sizes {
+        let cost = swarm_bench::all_nodes_cost(bench, *nodes)?;
+        let figures @ [paths, seconds, memory] =
+            [(nodes * (nodes - 1)) as f64, cost.time.as_secs_f64(), cost.memory as f64 / 1024.0];
+        let base = first.get_or_insert(figures);
+        let ratios = [0, 1, 2].map(|at| figures[at] / base[at]);
+        println!(
+            "{nodes} nodes: {paths} paths, {seconds:.2} s, {memory:.0} MiB; as ratios to the first: {ratios:.1?}"
+        );
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn churn(bench: &Bench, minutes: u64) -> Result<ExitCode> {
