@@ -5,13 +5,21 @@ on:
 permissions:
   contents: read
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
   package:
+    needs: test
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - name: Install the tools for ARM
+        run: |
+          sudo apt-get update
+          sudo apt-get install -y crossbuild-essential-arm64 qemu-user
+          rustup target add aarch64-unknown-linux-gnu
       - run: cargo xtask package
       - name: Compare the version with the tag
         run: test "$(target/dist/swarm-doctor --version)" = "swarm-doctor ${GITHUB_REF_NAME#v}"

@@ -1,21 +1,60 @@
-//! Names the commit of a build that `cargo install --git` makes. `cargo xtask dist` sets the same variables itself.
+//! Records what an optimised build was made from: its commit, and a digest of the sources where they differ from it.
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 use std::process::Command;
+use std::{env, fs, io};
 
-#[expect(clippy::disallowed_methods, reason = "git runs at build time, not on a node")]
-fn main() {
+const SOURCES: [&str; 5] = ["Cargo.lock", "Cargo.toml", "checks", "crates", "src"];
+
+fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
-    // Cargo marks its checkouts with this file, and never changes one. A working tree may differ from its commit.
-    if !Path::new("../../.cargo-ok").exists() || !Path::new("../../.git").exists() {
-        return;
+    // A development build would compile again after each commit.
+    if env::var("PROFILE").as_deref() != Ok("release") {
+        return Ok(());
     }
-    let commit = ("SWARM_DOCTOR_COMMIT", ["rev-parse", "--short=12", "HEAD"]);
-    let date = ("SWARM_DOCTOR_DATE", ["log", "-1", "--format=%cI"]);
-    for (name, arguments) in [commit, date] {
-        let output = Command::new("git").args(arguments).output();
-        if let Some(output) = output.ok().filter(|output| output.status.success()) {
-            println!("cargo::rustc-env={name}={}", String::from_utf8_lossy(&output.stdout).trim());
-        }
+    env::set_current_dir("../..")?;
+    let history = git(&["rev-parse", "--git-path", "logs/HEAD"]);
+    for path in SOURCES.into_iter().chain(history.as_deref()) {
+        println!("cargo::rerun-if-changed={}", std::path::absolute(path)?.display());
     }
+    let is_changed =
+        git(&[&["--no-optional-locks", "status", "--porcelain", "--"][..], &SOURCES].concat()).is_some();
+    let build = match git(&["rev-parse", "--short=12", "HEAD"]) {
+        Some(commit) if is_changed => format!("{commit} with changes (sources {:016x})", digest()?),
+        Some(commit) => commit,
+        None => format!("none (sources {:016x})", digest()?),
+    };
+    println!("cargo::rustc-env=SWARM_DOCTOR_COMMIT={build}");
+
+    println!("cargo::rerun-if-env-changed=SOURCE_DATE_EPOCH");
+    let date = env::var("SOURCE_DATE_EPOCH").ok().map(|seconds| format!("@{seconds}"));
+    if let Some(date) = date.or_else(|| git(&["log", "-1", "--format=%cI"])) {
+        println!("cargo::rustc-env=SWARM_DOCTOR_DATE={date}");
+    }
+    Ok(())
+}
+
+/// The output of git, if there is any. An unpacked archive may lie inside another repository, which does not count.
+#[expect(clippy::disallowed_methods, reason = "git runs at build time, not on a node")]
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = Command::new("git").arg("--git-dir=.git").args(arguments).output().ok()?;
+    let text = String::from_utf8(output.stdout).ok()?.trim().to_owned();
+    (output.status.success() && !text.is_empty()).then_some(text)
+}
+
+fn digest() -> io::Result<u64> {
+    let mut hasher = DefaultHasher::new();
+    SOURCES.iter().try_for_each(|path| add(Path::new(path), &mut hasher))?;
+    Ok(hasher.finish())
+}
+
+fn add(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
+    if !path.is_dir() {
+        (path, fs::read(path).ok()).hash(hasher);
+        return Ok(());
+    }
+    let mut entries = fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    entries.sort();
+    entries.iter().try_for_each(|entry| add(entry, hasher))
 }

@@ -4,10 +4,12 @@ use std::process::Command;
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "shellcheck is the judge here")]
-fn shellcheck_accepts_the_scripts_of_the_lab() {
+fn shellcheck_accepts_the_scripts_of_the_lab_and_the_packages() {
     let scripts = ["assemble.sh", "lab-nifi", "start.sh", "zookeeper.sh", "../programs/lab-mesh"];
+    let of_packages = ["after-install.sh", "before-removal.sh"]
+        .map(|name| format!("{}/xtask/package/{name}", env!("CARGO_MANIFEST_DIR")));
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/src/nifi");
-    match Command::new("shellcheck").current_dir(folder).args(scripts).output() {
+    match Command::new("shellcheck").current_dir(folder).args(scripts).args(of_packages).output() {
         Ok(output) => assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout)),
         Err(error) => swarm_lab::skip(&format!("shellcheck does not start: {error}")),
     }

@@ -1,59 +1,73 @@
 //! `cargo xtask dist`: one stripped static binary that runs in an empty root file system.
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-
-const TARGET: &str = "x86_64-unknown-linux-gnu";
+use swarm_package::Architecture;
 
 /// Builds the binary into `target/dist`, and verifies that it needs only a kernel.
-pub(crate) fn dist() -> anyhow::Result<()> {
-    let built = build("release")?;
-    let folder = crate::root().join("target/dist");
+pub(crate) fn dist(architecture: Architecture) -> anyhow::Result<PathBuf> {
+    ensure_tools(architecture)?;
+    let built = build("release", architecture)?;
+    let folder =
+        crate::root().join("target/dist").join(if architecture.is_native() { "" } else { architecture.name });
     std::fs::create_dir_all(&folder)?;
     let binary = folder.join("swarm-doctor");
     std::fs::copy(&built, &binary).with_context(|| format!("failed to copy {}", built.display()))?;
-    on_an_empty_root(&binary)?;
+    if architecture.is_native() {
+        on_an_empty_root(&binary)?;
+    } else {
+        ensure!(
+            architecture.command(&binary).arg("version").status()?.success(),
+            "it does not run under qemu-user"
+        );
+    }
     let size = std::fs::metadata(&binary)?.len();
-    println!(
-        "{}: {:.1} MiB, static, runs on an empty root",
-        binary.display(),
-        size as f64 / f64::from(1 << 20)
+    println!("{}: {:.1} MiB, static", binary.display(), size as f64 / f64::from(1 << 20));
+    Ok(binary)
+}
+
+fn target(architecture: Architecture) -> String {
+    format!("{}-unknown-linux-gnu", architecture.name)
+}
+
+fn cross_compiler(architecture: Architecture) -> String {
+    format!("{}-linux-gnu-gcc", architecture.name)
+}
+
+/// Names what a build for another processor lacks, before any time is spent on it.
+pub(crate) fn ensure_tools(architecture: Architecture) -> anyhow::Result<()> {
+    if architecture.is_native() {
+        return Ok(());
+    }
+    let (Architecture { name, debian, .. }, target) = (architecture, target(architecture));
+    for program in [cross_compiler(architecture), format!("qemu-{name}")] {
+        ensure!(
+            Command::new(&program).arg("--version").output().is_ok(),
+            "{program} is missing: run `apt install crossbuild-essential-{debian} qemu-user`, or choose another --arch"
+        );
+    }
+    let library = Command::new("rustc").args(["--print", "target-libdir", "--target", &target]).output()?;
+    ensure!(
+        Path::new(String::from_utf8(library.stdout)?.trim()).exists(),
+        "Rust has no standard library for {name}: run `rustup target add {target}`, or choose another --arch"
     );
     Ok(())
 }
 
 /// Builds a static binary with the given profile. `--target` keeps the flags from build scripts and macros,
 /// which are loaded by a compiler that is not static.
-pub(crate) fn build(profile: &str) -> anyhow::Result<PathBuf> {
-    let status = crate::cargo()
-        .args(["build", "--package", "swarm-doctor", "--profile", profile, "--target", TARGET])
-        .env("RUSTFLAGS", "-Ctarget-feature=+crt-static")
-        .envs(origin())
-        .status()
-        .context("failed to start cargo")?;
-    if !status.success() {
-        bail!("the build failed");
+pub(crate) fn build(profile: &str, architecture: Architecture) -> anyhow::Result<PathBuf> {
+    let target = target(architecture);
+    let mut cargo = crate::cargo();
+    cargo.args(["build", "--locked", "--package", "swarm-doctor", "--profile", profile, "--target", &target]);
+    cargo.env("RUSTFLAGS", "-Ctarget-feature=+crt-static");
+    if !architecture.is_native() {
+        cargo.arg(format!("--config=target.{target}.linker='{}'", cross_compiler(architecture)));
     }
+    ensure!(cargo.status().context("failed to start cargo")?.success(), "the build failed");
     let folder = if profile == "dev" { "debug" } else { profile };
-    Ok(crate::target_directory().join(TARGET).join(folder).join("swarm-doctor"))
-}
-
-/// The commit and its date, which `swarm-doctor version` prints. `SOURCE_DATE_EPOCH` replaces the date, so that the same
-/// sources give the same binary. Empty outside a repository.
-fn origin() -> Vec<(&'static str, String)> {
-    let git = |arguments: &[&str]| {
-        let output = Command::new("git").current_dir(crate::root()).args(arguments).output().ok()?;
-        let text = String::from_utf8(output.stdout).ok()?.trim().to_owned();
-        (output.status.success() && !text.is_empty()).then_some(text)
-    };
-    let date = std::env::var("SOURCE_DATE_EPOCH").ok().map(|seconds| format!("@{seconds}"));
-    let date = date.or_else(|| git(&["log", "-1", "--format=%cI"]));
-    let commit = git(&["rev-parse", "--short=12", "HEAD"]);
-    [("SWARM_DOCTOR_COMMIT", commit), ("SWARM_DOCTOR_DATE", date)]
-        .into_iter()
-        .filter_map(|(name, value)| Some((name, value?)))
-        .collect()
+    Ok(crate::target_directory().join(target).join(folder).join("swarm-doctor"))
 }
 
 /// Runs it in a root file system without libraries, /proc and /etc. Without root, prints that this is skipped.

@@ -4,8 +4,8 @@ use crate::check_page;
 use anyhow::{Context, bail};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use swarm_doctor::report::{Format, Human, Page};
-use swarm_doctor::{demo, report, why};
+use swarm_doctor::demo;
+use swarm_doctor::report::{Format, Human, Page, Terminal};
 
 /// Writes the pages; with `check`, only lists those that differ.
 pub(crate) fn generate(check: bool) -> anyhow::Result<()> {
@@ -57,6 +57,7 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
     pages.insert("docs/checks/README.md".into(), index);
     pages.insert("docs/errors.md".into(), crate::errors_page::page());
     pages.insert("README.md".into(), readme()?);
+    pages.insert("docs/report.svg".into(), picture()?);
     pages.insert("docs/help.txt".into(), swarm_doctor::cli::help_pages());
     pages.insert("docs/report.schema.json".into(), swarm_doctor::report::SCHEMA.to_owned());
     pages.insert("docs/facts.schema.json".into(), swarm_doctor::rules::facts_schema());
@@ -66,24 +67,19 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
     Ok(pages)
 }
 
-/// The README, with the map and the answer of `demo why` and the summary of the measurements between their markers.
+/// The README, with the summary of the measurements between its markers.
 fn readme() -> anyhow::Result<String> {
     let text = std::fs::read_to_string(crate::root().join("README.md"))?;
     let measurements = std::fs::read_to_string(crate::root().join("docs/measurements.md"))?;
-    let site = demo::site().map_err(anyhow::Error::msg)?;
-    let (mut map, mut answer) = (Vec::new(), Vec::new());
-    Human { page: Page { verbose: true, ..Page::PLAIN } }.render(&site.diagnosis, &mut map)?;
-    let map = String::from_utf8(map)?;
-    let map =
-        map.split("\n\n").find(|part| part.contains(":443")).context("the report of the site has no map")?;
-    report::why(
-        &why::explain(demo::URL, None, &site.snapshot, &site.diagnosis).map_err(anyhow::Error::msg)?,
-        Page::PLAIN.terminal,
-        &mut answer,
-    )?;
-    let text = with_part(&text, "map", &format!("```\n{map}\n```\n"))?;
-    let text = with_part(&text, "why", &format!("```\n{}```\n", String::from_utf8(answer)?))?;
     with_part(&text, "figures", &figures(&measurements)?)
+}
+
+/// The report of `demo`, in its colours.
+fn picture() -> anyhow::Result<String> {
+    let mut report = b"$ sudo swarm-doctor run\n".to_vec();
+    let page = Page { terminal: Terminal { color: true, ..Terminal::PLAIN }, ..Page::PLAIN };
+    Human { page }.render(&demo::diagnosis().map_err(anyhow::Error::msg)?, &mut report)?;
+    Ok(anstyle_svg::Term::new().palette(anstyle_svg::WIN10_CONSOLE).render_svg(&String::from_utf8(report)?))
 }
 
 /// A table with the sentence that begins with "Result:" in each section of the measurements that has one.

@@ -30,6 +30,7 @@ mod vm;
 use clap::Parser;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use swarm_package::Architecture;
 
 /// The developer commands of swarm-doctor.
 #[derive(Parser)]
@@ -52,12 +53,19 @@ enum Xtask {
     /// Install the packages that labs and tests need, with apt
     Install,
     /// Build one stripped static binary
-    Dist,
-    /// Pack the static binary: .deb, tar.gz, image, checksums
+    Dist {
+        /// The processor: x86_64 or aarch64
+        #[arg(long, default_value = std::env::consts::ARCH, value_parser = Architecture::named)]
+        arch: Architecture,
+    },
+    /// Build the files of a release: static binaries, .deb, .rpm, tar.gz, images, checksums
     Package {
         /// A static binary that is there already
         #[arg(long, value_name = "PATH")]
-        binary: Option<PathBuf>,
+        binary: Vec<PathBuf>,
+        /// Only for this processor [default: x86_64 and aarch64]
+        #[arg(long, conflicts_with = "binary", value_parser = Architecture::named)]
+        arch: Vec<Architecture>,
     },
     /// Write the pages that are generated from the code
     Generate {
@@ -124,8 +132,8 @@ fn main() -> ExitCode {
         Xtask::Test { all, quick } => test::test(all, quick).map(|()| ExitCode::SUCCESS),
         Xtask::Live { name } => live::live(&name.unwrap_or_default()).map(|()| ExitCode::SUCCESS),
         Xtask::Install => test::install(false).map(|()| ExitCode::SUCCESS),
-        Xtask::Dist => dist::dist().map(|()| ExitCode::SUCCESS),
-        Xtask::Package { binary } => package::package(binary).map(|()| ExitCode::SUCCESS),
+        Xtask::Dist { arch } => dist::dist(arch).map(|_| ExitCode::SUCCESS),
+        Xtask::Package { binary, arch } => package::package(binary, &arch).map(|()| ExitCode::SUCCESS),
         Xtask::Generate { check } => generate::generate(check).map(|()| ExitCode::SUCCESS),
         Xtask::NewCheck { id } => new_check::new_check(&id).map(|()| ExitCode::SUCCESS),
         Xtask::RecordFixture { folder, node, lab } => {

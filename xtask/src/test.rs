@@ -84,7 +84,10 @@ fn in_spare_time(all: bool) -> anyhow::Result<()> {
     // The priority is that of this thread, and of the programs that it starts.
     rustix::process::setpriority_process(None, 19)?;
     if !all {
-        dist::on_an_empty_root(&dist::build("dev")?)?;
+        dist::on_an_empty_root(&dist::build(
+            "dev",
+            swarm_package::Architecture::named(std::env::consts::ARCH)?,
+        )?)?;
         println!("== static binary, not optimised: passed");
     }
     let sweeps = ["test", "--workspace", "--lib", "--test", "it", "--no-fail-fast", "--"];

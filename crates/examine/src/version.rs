@@ -1,6 +1,6 @@
 //! What this binary was built from.
 
-/// Set by `cargo xtask dist`, or by `build.rs` for `cargo install --git`; absent in a development build.
+/// Set by `build.rs`; absent in a development build.
 const COMMIT: Option<&str> = option_env!("SWARM_DOCTOR_COMMIT");
 /// The date of the commit, or `SOURCE_DATE_EPOCH`, so that the same commit gives the same binary.
 pub const DATE: Option<&str> = option_env!("SWARM_DOCTOR_DATE");

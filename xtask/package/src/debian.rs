@@ -1,7 +1,7 @@
-//! The Debian package, built by dpkg-deb. It has no maintainer scripts: neither unit is enabled by the installation.
+//! The Debian package, built by dpkg-deb.
 
 use super::tree::{Entry, entries};
-use super::{Source, VERSION};
+use super::{AFTER_INSTALL, BEFORE_REMOVAL, Source, VERSION};
 use anyhow::{Context, ensure};
 use std::fs::Permissions;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -38,8 +38,13 @@ pub fn package(source: &Source, compression: Compression) -> anyhow::Result<Path
     }
     let control = staged.path().join("DEBIAN");
     std::fs::create_dir(&control)?;
-    std::fs::write(control.join("control"), fields(bytes.div_ceil(1024)))?;
-    let path = source.folder.join(format!("swarm-doctor_{VERSION}_amd64.deb"));
+    let architecture = source.architecture()?.debian;
+    std::fs::write(control.join("control"), fields(architecture, bytes.div_ceil(1024)))?;
+    for (name, script) in [("postinst", AFTER_INSTALL), ("prerm", BEFORE_REMOVAL)] {
+        std::fs::write(control.join(name), script)?;
+        std::fs::set_permissions(control.join(name), Permissions::from_mode(0o755))?;
+    }
+    let path = source.folder.join(format!("swarm-doctor_{VERSION}_{architecture}.deb"));
     let output = Command::new("dpkg-deb")
         .args([
             "--root-owner-group",
@@ -56,20 +61,18 @@ pub fn package(source: &Source, compression: Compression) -> anyhow::Result<Path
 }
 
 /// The control file; the size is in KiB.
-fn fields(size: usize) -> String {
+fn fields(architecture: &str, size: usize) -> String {
     format!(
         "Package: swarm-doctor
 Version: {VERSION}
-Architecture: amd64
-Maintainer: swarm-doctor <swarm-doctor@users.noreply.github.com>
+Architecture: {architecture}
+Maintainer: the authors of swarm-doctor
 Installed-Size: {size}
 Section: admin
 Priority: optional
-Homepage: {}
 Description: diagnoses a Docker Swarm
  Names the root cause when a Docker Swarm is broken, shows the evidence, and says
  what to do on which node. One static program, read-only unless asked to fix.
-",
-        env!("CARGO_PKG_REPOSITORY")
+"
     )
 }

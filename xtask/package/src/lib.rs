@@ -4,8 +4,11 @@
     reason = "dpkg-deb builds the package, and the doctor writes its manual"
 )]
 
+mod architecture;
 pub mod debian;
 pub mod tree;
+
+pub use architecture::Architecture;
 
 use std::path::PathBuf;
 
@@ -21,3 +24,15 @@ pub struct Source {
     /// Where the packages go.
     pub folder: PathBuf,
 }
+
+impl Source {
+    /// The processor of the program.
+    pub fn architecture(&self) -> anyhow::Result<Architecture> {
+        Architecture::of_binary(&self.binary)
+    }
+}
+
+/// What runs after an installation or an upgrade, for dpkg and rpm alike.
+pub const AFTER_INSTALL: &str = include_str!("../after-install.sh");
+/// What runs before a removal.
+pub const BEFORE_REMOVAL: &str = include_str!("../before-removal.sh");

@@ -1,12 +1,11 @@
 //! The files of an installed swarm-doctor.
 
-use crate::Source;
+use crate::{Architecture, Source};
 use anyhow::Context as _;
 use flate2::{Compression, GzBuilder};
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// A file, a link or a folder of a package.
 pub enum Entry {
@@ -43,21 +42,17 @@ pub fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
         entries.push((path.into(), read(packaging.join(file))?));
     }
     let documents = Path::new("usr/share/doc/swarm-doctor");
-    entries.push((documents.join("README.md"), read(repository.join("README.md"))?));
     entries.push((
         documents.join("swarm-doctor.toml"),
         read(repository.join("crates/diagnosis/src/policy/swarm-doctor.toml"))?,
     ));
     let changes = std::fs::read(repository.join("CHANGELOG.md"))?;
     entries.push((documents.join("changelog.gz"), Entry::File(0o644, gzip(&changes)?)));
-    for folder in ["rules", "monitoring"] {
-        let mut files: Vec<PathBuf> = Vec::new();
-        for entry in std::fs::read_dir(repository.join("docs").join(folder)).into_iter().flatten() {
-            files.push(entry?.path());
-        }
-        for file in files {
-            let name = file.file_name().unwrap_or_default().to_owned();
-            entries.push((documents.join(folder).join(name), read(file)?));
+    let pages = repository.join("docs");
+    for entry in walkdir::WalkDir::new(&pages) {
+        let file = entry?.into_path();
+        if file.is_file() {
+            entries.push((documents.join(file.strip_prefix(&pages)?), read(file)?));
         }
     }
     for (name, page) in manual(source)? {
@@ -122,8 +117,12 @@ pub fn tar(entries: &[(PathBuf, Entry)], below: &Path, time: u64) -> anyhow::Res
 
 /// What the binary prints for these arguments, in an empty environment.
 fn output_of(binary: &Path, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
-    let output =
-        Command::new(binary).args(arguments).env_clear().output().context("failed to start the binary")?;
+    let output = Architecture::of_binary(binary)?
+        .command(binary)
+        .args(arguments)
+        .env_clear()
+        .output()
+        .context("failed to start the binary")?;
     anyhow::ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(output.stdout)
 }

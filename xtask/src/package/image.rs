@@ -21,7 +21,7 @@ pub(super) fn image(source: &Source) -> anyhow::Result<PathBuf> {
     let layer = tar(&files, Path::new(""), source.time)?;
     let created = created(source.time)?;
     let config = serde_json::to_vec(&json!({
-        "architecture": "amd64",
+        "architecture": source.architecture()?.debian,
         "os": "linux",
         "created": created,
         "config": {
@@ -31,7 +31,6 @@ pub(super) fn image(source: &Source) -> anyhow::Result<PathBuf> {
                 "org.opencontainers.image.title": NAME,
                 "org.opencontainers.image.description": "Diagnoses a Docker Swarm",
                 "org.opencontainers.image.version": VERSION,
-                "org.opencontainers.image.source": env!("CARGO_PKG_REPOSITORY"),
                 "org.opencontainers.image.licenses": env!("CARGO_PKG_LICENSE"),
             },
         },
@@ -71,7 +70,8 @@ pub(super) fn image(source: &Source) -> anyhow::Result<PathBuf> {
     for content in [config, manifest, layer] {
         files.push((blob(&content).into(), Entry::File(0o644, content)));
     }
-    let path = source.folder.join(format!("swarm-doctor-{VERSION}-x86_64-image.tar"));
+    let path =
+        source.folder.join(format!("swarm-doctor-{VERSION}-{}-image.tar", source.architecture()?.name));
     std::fs::write(&path, tar(&files, Path::new(""), source.time)?)?;
     Ok(path)
 }

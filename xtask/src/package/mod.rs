@@ -1,37 +1,42 @@
-//! `cargo xtask package`: a Debian package, an RPM package, a tar archive and an image for `docker load`, with their checksums. The same
-//! sources and binary give the same bytes.
+//! `cargo xtask package`: for each processor the static binary, a .deb, an .rpm, a tar archive and an image, with their checksums.
+//! The same sources and binary give the same bytes.
 
 mod archive;
 mod image;
 mod rpm;
 
+use crate::dist;
 use anyhow::Context;
 use sha2::{Digest, Sha256};
 use std::path::PathBuf;
 use std::process::Command;
-use swarm_package::{Source, VERSION, debian, tree};
+use swarm_package::{Architecture, Source, VERSION, debian, tree};
 
-/// Packs a static binary; builds it where none is named.
-pub(crate) fn package(binary: Option<PathBuf>) -> anyhow::Result<()> {
+/// Packs static binaries. Where none is named, it builds them for these processors, or else for all.
+pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> anyhow::Result<()> {
+    if binaries.is_empty() {
+        let wanted = if wanted.is_empty() { &Architecture::ALL } else { wanted };
+        wanted.iter().copied().try_for_each(dist::ensure_tools)?;
+        binaries = wanted.iter().copied().map(dist::dist).collect::<anyhow::Result<_>>()?;
+    }
     let folder = crate::root().join("target/package");
-    let binary = match binary {
-        Some(binary) => binary,
-        None => {
-            crate::dist::dist()?;
-            crate::root().join("target/dist/swarm-doctor")
-        }
-    };
     if folder.exists() {
         std::fs::remove_dir_all(&folder)?;
     }
     std::fs::create_dir_all(&folder)?;
-    let source = Source { binary, time: time()?, folder };
-    let made = [
-        debian::package(&source, debian::Compression::Xz)?,
-        rpm::package(&source)?,
-        archive::archive(&source)?,
-        image::image(&source)?,
-    ];
+    let mut made = Vec::new();
+    for binary in binaries {
+        let source = Source { binary, time: time()?, folder: folder.clone() };
+        let program = folder.join(format!("swarm-doctor-{VERSION}-{}", source.architecture()?.name));
+        std::fs::copy(&source.binary, &program)?;
+        made.extend([
+            program,
+            debian::package(&source, debian::Compression::Xz)?,
+            rpm::package(&source)?,
+            archive::archive(&source)?,
+            image::image(&source)?,
+        ]);
+    }
     let mut sums = String::new();
     for path in &made {
         let content = std::fs::read(path)?;
@@ -39,7 +44,7 @@ pub(crate) fn package(binary: Option<PathBuf>) -> anyhow::Result<()> {
         sums.push_str(&format!("{}  {name}\n", digest(&content)));
         println!("{}: {:.1} MiB", path.display(), content.len() as f64 / f64::from(1 << 20));
     }
-    std::fs::write(source.folder.join("SHA256SUMS"), sums)?;
+    std::fs::write(folder.join("SHA256SUMS"), sums)?;
     Ok(())
 }
 

@@ -1,5 +1,4 @@
-//! The package for Fedora, Red Hat Enterprise Linux and their relatives. It has no scripts: neither unit is enabled by the
-//! installation.
+//! The package for Fedora, Red Hat Enterprise Linux and their relatives.
 
 use super::tree::{Entry, entries};
 use super::{Source, VERSION};
@@ -9,12 +8,13 @@ use std::path::PathBuf;
 pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
     let time = Timestamp(u32::try_from(source.time)?);
     let license = env!("CARGO_PKG_LICENSE");
+    let architecture = source.architecture()?.name;
     let mut builder =
-        PackageBuilder::new("swarm-doctor", VERSION, license, "x86_64", "Diagnoses a Docker Swarm");
+        PackageBuilder::new("swarm-doctor", VERSION, license, architecture, "Diagnoses a Docker Swarm");
     builder
         .using_config(BuildConfig::v4().source_date(time).compression(CompressionType::Gzip))
         .release("1")
-        .url(env!("CARGO_PKG_REPOSITORY"))
+        .post_install_script(swarm_package::AFTER_INSTALL).pre_uninstall_script(swarm_package::BEFORE_REMOVAL)
         .build_host("localhost")
         .description(
             "Names the root cause when a Docker Swarm is broken, shows the evidence, and says what to do on which node.\n\
@@ -29,7 +29,7 @@ pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
             Entry::Folder => builder.with_dir_entry(FileOptions::dir(path).permissions(0o755))?,
         };
     }
-    let path = source.folder.join(format!("swarm-doctor-{VERSION}-1.x86_64.rpm"));
+    let path = source.folder.join(format!("swarm-doctor-{VERSION}-1.{architecture}.rpm"));
     builder.build()?.write_file(&path)?;
     Ok(path)
 }
