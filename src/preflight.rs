@@ -75,6 +75,17 @@ fn set_aside_running_services(diagnosis: &mut Diagnosis) {
     diagnosis.findings = kept;
 }
 
+/// Notes what a stack needs and this host cannot see, such as a folder on another node.
+fn note_unread(diagnosis: &mut Diagnosis) {
+    let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
+    let unread = gaps.filter_map(|(_, gap)| match &gap.why {
+        GapReason::NotAsked { reason } if gap.source.need == FactGroup::Stack => Some(reason.clone()),
+        _ => None,
+    });
+    let unread: BTreeSet<String> = unread.collect();
+    diagnosis.notes.extend(unread);
+}
+
 async fn examine(
     preflight: &Preflight,
     policy: &Policy,
@@ -90,7 +101,10 @@ async fn examine(
         false => live(&preflight.source, save, policy, asked).await?,
     };
     if !is_for_stack || snapshot.hosts.iter().any(is_node) {
-        let diagnosis = judged(&snapshot, &manifest, policy);
+        let mut diagnosis = judged(&snapshot, &manifest, policy);
+        if is_for_stack {
+            note_unread(&mut diagnosis);
+        }
         return Ok((snapshot, diagnosis));
     }
     // What is wrong with this host does not matter to a stack that is deployed elsewhere.
@@ -101,13 +115,7 @@ async fn examine(
         let selected = of_files.selection.note();
         diagnosis.notes.retain(|note| Some(note) != selected.as_ref());
         diagnosis.notes.push("nodes, ports in use and external resources are not checked offline".into());
-        let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
-        let unread = gaps.filter_map(|(_, gap)| match &gap.why {
-            GapReason::NotAsked { reason } if gap.source.need == FactGroup::Stack => Some(reason.clone()),
-            _ => None,
-        });
-        let unread: BTreeSet<String> = unread.collect();
-        diagnosis.notes.extend(unread);
+        note_unread(&mut diagnosis);
     } else if diagnosis.open().next().is_some() {
         diagnosis.notes.push("to check the files alone, without a swarm, add --offline".into());
     }

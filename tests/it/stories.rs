@@ -258,3 +258,26 @@ fn an_empty_folder_is_no_remedy_where_the_service_needs_its_content() {
         assert!(said.contains(right) && !said.contains("mkdir"), "{said}");
     }
 }
+
+#[test]
+fn a_node_without_the_folder_stays_a_warning_until_the_service_is_pinned() {
+    let warning = |constraints: Vec<String>| {
+        let diagnosis = judged("folder-on-one-node", |snapshot| {
+            seen(&mut snapshot.services)
+                .iter_mut()
+                .for_each(|service| service.placement.constraints = constraints.clone());
+        });
+        diagnosis
+            .all_findings()
+            .find(|finding| finding.check == "service/task-rejected")
+            .map(|finding| (finding.severity, said(finding)))
+    };
+    let (severity, text) = warning(Vec::new()).unwrap();
+    assert!(
+        severity == Severity::Warning
+            && text.contains("site_pages cannot fail over to node2")
+            && text.contains("node.hostname==node1"),
+        "{text}"
+    );
+    assert_eq!(warning(vec!["node.hostname==node1".into()]), None);
+}

@@ -1,11 +1,59 @@
-//! The steps for a bind mount whose source a node does not have.
+//! A bind mount whose source a node does not have.
 
 use super::start_error::mount_of;
 use std::path::Path;
-use swarm_catalogue::ErrorMatch;
-use swarm_facts::NodeName;
-use swarm_facts::service::Service;
-use swarm_model::{Repair, ServiceChange, Step, shell_quote};
+use swarm_catalogue::{ErrorMatch, ErrorSource};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
+use swarm_model::placement::{is_open, satisfies};
+use swarm_model::tasks::task_slots::nodes_of;
+use swarm_model::{
+    CheckContext, Confidence, Evidence, Findings, Repair, ServiceChange, Severity, Step, Target, shell_quote,
+};
+
+/// How often a node has to have rejected a task, and how recently, once swarm has placed that task elsewhere.
+const MIN_REJECTIONS: usize = 3;
+const MAX_REJECTION_AGE: SignedDuration = SignedDuration::from_hours(1);
+
+/// Warns of a node that swarm has given up on. All replicas run, but none could move there.
+pub(super) fn report_avoided_node(
+    service: &Service,
+    tasks: &Sourced<Vec<Task>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let in_state = |state| {
+        ctx.tasks_of(service).filter(move |task| task.state == state && task.template == service.template)
+    };
+    let Some(oldest) = in_state(TaskState::Running).min_by_key(|task| task.since) else { return };
+    // Before any task ran, the folder may have been missing everywhere, and may have been made everywhere since.
+    let rejected: Vec<&Task> = in_state(TaskState::Rejected)
+        .filter(|task| task.since > oldest.since && ctx.age_of(task.since) < MAX_REJECTION_AGE)
+        .collect();
+    let Some(last) = rejected.iter().max_by_key(|task| task.since) else { return };
+    let Some(node) = ctx.snapshot.nodes.items().iter().find(|node| last.node.as_ref() == Some(&node.id))
+    else {
+        return;
+    };
+    let is_avoided = rejected.iter().filter(|task| task.node == last.node).count() >= MIN_REJECTIONS
+        && in_state(TaskState::Running).all(|task| task.node != last.node);
+    if !is_avoided || !is_open(node) || !satisfies(&service.placement.constraints, node) {
+        return;
+    }
+    let error = ctx.errors.find(ErrorSource::TaskStart, &last.error);
+    let Some(folders) = error.and_then(|error| MissingFolders::find(&error, service)) else { return };
+    let summary = format!(
+        "{} cannot fail over to {}, which rejected its tasks because {} was missing",
+        service.name, node.name, folders.paths[0]
+    );
+    let steps = folders.steps(std::slice::from_ref(&node.name), nodes_of([oldest], ctx).first());
+    out.report(service, summary, Evidence::value(tasks, format!("task {}: {}", last.id, last.error)))
+        .severity(Severity::Warning)
+        .confidence(Confidence::Medium)
+        .remedy(
+            remedy!("service/run-where-folder-is", Target::AnyManager, service = service.name).then(steps),
+        );
+}
 
 pub(super) struct MissingFolders<'a> {
     service: &'a Service,

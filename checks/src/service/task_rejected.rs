@@ -1,4 +1,4 @@
-use super::missing_folder::MissingFolders;
+use super::missing_folder::{MissingFolders, report_avoided_node};
 use super::port_holder::Holder;
 use super::start_error::start_step;
 use std::collections::BTreeMap;
@@ -22,7 +22,8 @@ check! {
     /// Fix on the nodes named what the error says.
     ///
     /// ## When it is wrong
-    /// The cause was removed after the snapshot: the next attempt starts the task.
+    /// The cause was removed after the snapshot: the next attempt starts the task. If swarm has moved the task away from a node
+    /// that lacks a folder, a warning stays for an hour, even if you have copied the folder since.
     ///
     /// Source: moby `daemon/cluster/executor/container/controller.go`, `adapter.go`.
     "service/task-rejected": Error, "nodes cannot start a container for the service";
@@ -60,6 +61,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         // The most frequent reason makes the summary; the others are evidence.
         let Some((state, (failure, most))) = by_state.iter().max_by_key(|(_, (_, tasks))| tasks.len()) else {
+            report_avoided_node(service, tasks, ctx, out);
             continue;
         };
         if failure.is(Kind::EachNode) {
@@ -148,7 +150,7 @@ fn report<'a>(
     let of_node =
         ctx.errors.matching(ErrorSource::TaskStart, &first.error).filter(|row| row.condition.is_some());
     finding.rests_on_those_of(of_node.take(1));
-    let twin_nodes = nodes_of(twin_elsewhere(first, tasks).into_iter(), ctx);
+    let twin_nodes = nodes_of(twin_elsewhere(first, tasks), ctx);
     match holder {
         Some(holder) => finding.with(holder.evidence()).remedy(holder.remedy(service)),
         None => {

@@ -19,7 +19,7 @@ check! {
     ///
     /// Source: moby#24103; Docker docs "Administer and maintain a swarm", section "Force the swarm to rebalance".
     "service/unbalanced": Info, "all tasks of a service run on one node";
-    healthy "the tasks of each service run on more than one node";
+    healthy "no service that could spread has stayed on one node";
     needs Services, Tasks, Nodes;
     shows Placement;
     for each Cluster: run

@@ -67,7 +67,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .map(|node| node.name.as_str())
             .collect();
         if !elsewhere.is_empty() {
-            let reason = format!("the paths of {} cannot be read from here", elsewhere.join(", "));
+            let reason = format!("the mounted paths were not checked on {}", elsewhere.join(", "));
             out.inconclusive(subject(service), stack.not_asked(reason));
         }
     }
