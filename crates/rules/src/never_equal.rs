@@ -38,6 +38,10 @@ fn choices(schema: &Value) -> Option<Vec<&str>> {
     if let Some(alternatives) = schema["oneOf"].as_array() {
         return Some(alternatives.iter().map(choices).collect::<Option<Vec<_>>>()?.concat());
     }
+    // An open one also takes words of a future engine, which a rule is unlikely to mean.
+    if let Some(alternatives) = schema["anyOf"].as_array() {
+        return alternatives.iter().filter_map(choices).reduce(|known, more| [known, more].concat());
+    }
     match schema["enum"].as_array() {
         Some(words) => words.iter().map(Value::as_str).collect(),
         None => Some(vec![schema["const"].as_str()?]),

@@ -336,7 +336,7 @@ fn a_comparison_that_can_never_be_true_gets_a_warning() {
         ("service", "service.health_test == null", "never true, because service.health_test is a list"),
         ("service", r#""3" != service.replicas"#, "always true, because service.replicas is a number"),
         ("service", r#"service.env["PORT"] == 80"#, "put the value in quotes"),
-        ("task", r#"task.state == "Running""#, "is one of"),
+        ("node", r#"node.state == "Down""#, "is one of"),
     ] {
         assert!(rule(subject, when).warnings().concat().contains(warning), "{when}");
     }
