@@ -207,7 +207,7 @@ fn report_fix(
     // The conversation has shown each cause in full.
     let is_brief = run.output.format == swarm_options::Format::Human
         && !run.output.verbose
-        && !diagnosis.findings.is_empty();
+        && !(diagnosis.findings.is_empty() && diagnosis.open_steps.is_empty());
     let output = Output { quiet: run.output.quiet || is_brief, ..run.output.clone() };
     let code = show(&diagnosis, policy, &output, false, began)?;
     summary.lines().for_each(|line| console(&run.output).say(MessageKind::Plain, line));

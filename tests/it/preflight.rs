@@ -113,7 +113,7 @@ fn a_variable_that_looks_optional_is_a_warning_where_a_dotenv_file_has_it() {
     let arguments = ["--stack", "a.yml", "--fail-on", "warning"];
     assert_eq!(offline(&[stack], &arguments).0, Some(0));
     let (code, report) = offline(&[stack, (".env", "SITE=a\n")], &arguments);
-    assert!(code == Some(4) && report.ends_with("/.env; set +a\n"), "{report}");
+    assert!(code == Some(4) && report.contains("/.env; set +a\n"), "{report}");
 }
 
 #[test]

@@ -31,6 +31,11 @@ impl State {
                 directory.display()
             ))
         };
+        let user = nix::unistd::geteuid();
+        let nearest = directory.ancestors().find_map(|path| fs::metadata(path).ok());
+        if !user.is_root() && nearest.is_some_and(|folder| folder.uid() == 0 && folder.mode() & 0o022 == 0) {
+            return Err(failed(&"only root may; run this with sudo"));
+        }
         let create = |path: &Path| {
             DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(|error| failed(&error))
         };
@@ -39,7 +44,7 @@ impl State {
         if metadata.is_symlink() {
             return Err(failed(&"it is a symbolic link"));
         }
-        if metadata.uid() != nix::unistd::geteuid().as_raw() || metadata.mode() & 0o022 != 0 {
+        if metadata.uid() != user.as_raw() || metadata.mode() & 0o022 != 0 {
             return Err(failed(&"other users can write to it"));
         }
         let receipts = directory.join("receipts");

@@ -186,7 +186,7 @@ impl Session<'_> {
         let undo = tally
             .undoable
             .as_ref()
-            .map(|id| format!(" Undo: {}", self.fixing.receipts.undo_command(id)))
+            .map(|id| format!("\nUndo: {}", self.fixing.receipts.undo_command(id)))
             .unwrap_or_default();
         Ended {
             diagnosis: Some(diagnosis),

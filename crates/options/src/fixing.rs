@@ -25,11 +25,12 @@ impl Receipts {
 
     /// The command that undoes one of these receipts.
     pub fn undo_command(&self, id: &str) -> String {
+        let doctor = swarm_terminal::own_command();
         if self.state_dir == Self::from_environment().state_dir {
-            return format!("swarm-doctor undo {id}");
+            return format!("{doctor} undo {id}");
         }
         format!(
-            "swarm-doctor undo {id} --state-dir {}",
+            "{doctor} undo {id} --state-dir {}",
             swarm_model::shell_quote(&self.state_dir.to_string_lossy())
         )
     }

@@ -30,7 +30,7 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
     let (style, symbol, verdict, rest) = match worst {
         Some(severity @ Severity::Error) => {
             let of = if found <= causes { String::new() } else { format!(" ({})", count(found, "finding")) };
-            let first = if causes > 1 { " Start with the first." } else { "" };
+            let first = if causes > 1 && incomplete.is_empty() { " Start with the first." } else { "" };
             let rest = format!(": {}{of}.{first}{incomplete}", count(causes, "root cause"));
             (Style::Red, Symbol::Severity(severity), "Unhealthy", rest)
         }

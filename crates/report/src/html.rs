@@ -167,7 +167,7 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     }
     let picture = Picture::new(diagnosis);
     writeln!(out, "<section id=\"nodes\">\n<h2>{}</h2>", count(nodes, "node"))?;
-    let open = if picture.has_broken_path() { " open" } else { "" };
+    let open = if picture.shows_trouble() { " open" } else { "" };
     writeln!(out, "<details{open}><summary>Nodes and the paths between them</summary>\n<figure>")?;
     picture.draw(out)?;
     write!(out, "<figcaption><p>")?;

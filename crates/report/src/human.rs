@@ -98,7 +98,7 @@ fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) ->
 
 /// The verdict, the causes and the next step; nothing where nothing was found and nothing is incomplete.
 fn quietly(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
-    if diagnosis.findings.is_empty() && diagnosis.open().next().is_none() {
+    if diagnosis.findings.is_empty() && diagnosis.open().next().is_none() && diagnosis.open_steps.is_empty() {
         return Ok(());
     }
     head::not_examined(writer, diagnosis)?;
@@ -229,7 +229,7 @@ mod tests {
     fn a_node_has_its_name_although_no_leader_lists_it() {
         let shown =
             shown(PLAIN, &swarm_diagnosis::diagnose(&swarm_diagnosis::demo::without_leader().unwrap()));
-        assert!(shown.contains("node2 (192.0.2.2)") && shown.contains("On node2 "), "{shown}");
+        assert!(shown.contains("node2 (192.0.2.2)") && shown.contains("On node2, then node3:"), "{shown}");
     }
 
     #[test]
@@ -248,10 +248,7 @@ mod tests {
         let quiet = Page { quiet: true, ..PLAIN };
         assert_eq!(shown(quiet, &sample::healthy()), "");
         let brief = shown(quiet, &sample::rich());
-        assert!(
-            brief.starts_with("✗ Unhealthy: 2 root causes (9 findings). Start with the first."),
-            "{brief}"
-        );
+        assert!(brief.starts_with("✗ Unhealthy: 2 root causes (9 findings)."), "{brief}");
         assert!(brief.contains("Next, on m1 (") && !brief.contains("Evidence"), "{brief}");
         assert!(shown(quiet, &sample::blind()).starts_with("? Incomplete"));
     }

@@ -14,10 +14,13 @@ pub(super) fn hints(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: 
     other_nodes(writer, diagnosis)?;
     as_root(writer, diagnosis)?;
     let Some(first) = diagnosis.findings.first() else { return Ok(()) };
+    let check = &first.finding.check;
+    let is_built_in = swarm_checks::built_in().any(|built_in| built_in.meta.id == *check);
+    let folder = if is_built_in || check.starts_with("change/") { "" } else { ", with any --checks" };
     let flag = if page.verbose { "" } else { "add -v, or run " };
     writer.flow(
         Indent(0, 2),
-        &[Span::new(Style::Faint, format!("More: {flag}swarm-doctor explain {}", first.finding.check))],
+        &[Span::new(Style::Faint, format!("More: {flag}swarm-doctor explain {check}{folder}"))],
     )?;
     if first.severity() > Severity::Info && page.here.is_some_and(|here| here.fixable) {
         writer.flow(
@@ -32,7 +35,10 @@ pub(super) fn hints(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: 
 }
 
 fn fix_command(diagnosis: &Diagnosis) -> String {
-    format!("{}swarm-doctor run --fix", if diagnosis.header.unprivileged { "sudo " } else { "" })
+    format!(
+        "{} run --fix",
+        if diagnosis.header.unprivileged { "sudo swarm-doctor" } else { swarm_terminal::own_command() }
+    )
 }
 
 /// What a fix has left open, or what a preflight was for, where it found nothing in the way.

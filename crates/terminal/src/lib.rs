@@ -80,6 +80,12 @@ pub fn color_wanted(when: When, terminal: bool, set: &dyn Fn(&str) -> String) ->
     }
 }
 
+/// How the user would start this program again with the same rights.
+pub fn own_command() -> &'static str {
+    // In a shell from `sudo -i` the prefix is needless, but works.
+    if env::var_os("SUDO_UID").is_some() { "sudo swarm-doctor" } else { "swarm-doctor" }
+}
+
 /// Whether the terminal is one that follows OSC 8 links. Others may print the escape.
 fn follows_links(set: &dyn Fn(&str) -> String) -> bool {
     LINKING.contains(&set("TERM_PROGRAM").as_str())

@@ -39,7 +39,7 @@ fn another_port_with_the_same_target_is_published_again() {
         }
         let commands = commands(&findings(&snapshot, check)[..1]);
         assert!(commands[0].contains("--publish-rm"), "{commands:?}");
-        assert!(commands[1].starts_with("docker service update --publish-add 18002:"), "{commands:?}");
+        assert!(commands[1].contains("--publish-add 18002:"), "{commands:?}");
     }
 }
 

@@ -400,8 +400,7 @@ impl Step {
                         .to_owned()
                 };
                 format!(
-                    "only if {lost} permanently lost: back up the swarm state, then make this node the only manager. If the \
-                     command times out, restart dockerd and repeat it"
+                    "only if {lost} permanently lost: back up, then make this the only manager. On a timeout, restart dockerd and try again"
                 )
             }
             Self::RenewCertificate { .. } => {

@@ -115,8 +115,8 @@ impl<'a> Picture<'a> {
         Self { map, spots, links, labels: broken }
     }
 
-    pub(super) fn has_broken_path(&self) -> bool {
-        self.links.values().any(|health| *health > Health::Healthy)
+    pub(super) fn shows_trouble(&self) -> bool {
+        self.links.values().any(|health| *health > Health::Healthy) || self.spots.contains(&Health::Error)
     }
 
     /// The unhealthy nodes, each with how many of the paths to and from it are broken.

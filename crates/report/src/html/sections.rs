@@ -106,12 +106,13 @@ pub(super) fn index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
     writeln!(out, r#"<nav><ol class="index">"#)?;
     for (at, group) in grouping::grouped(&diagnosis.findings).iter().enumerate() {
         let Cause { finding, .. } = group.first;
+        let headline = if group.others.is_empty() { finding.summary.clone() } else { group.sentence() };
         writeln!(
             out,
             r##"<li class="{}"><a href="#finding-{}">{}</a> <span class="about">· <bdi>{}</bdi></span></li>"##,
             finding.severity.as_str(),
             at + 1,
-            prose(&cut_end(&finding.summary, INDEXED, false)),
+            prose(&cut_end(&headline, INDEXED, false)),
             markup(&finding.subject.to_string()),
         )?;
     }
