@@ -35,7 +35,7 @@ fn killed(node: &Node, how: &[&str]) -> bool {
     let fix = ["swarm-doctor", "run", "--fix=safe", "--yes"];
     let output =
         node.command(&[how, &fix].concat()).unwrap().timeout(Duration::from_secs(120)).run().unwrap();
-    !output.stdout.contains(" passed")
+    !output.stdout.contains(" left for you.")
 }
 
 /// For each kill: injects the fault, kills the fix, verifies the state, and verifies it again after a second fix.
@@ -66,6 +66,7 @@ fn each_kill(node: &Node, inject: &dyn Fn(), verify: &dyn Fn(&str)) -> (u64, u64
             if !kill(&how, &format!("{call} {number}")) {
                 break;
             }
+            assert!(number < 200, "the fix never seems to get past {call}");
             boundaries += 1;
         }
     }
