@@ -24,8 +24,10 @@ use swarm_terminal::exit::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// What the second container may do: enter the namespaces of the host, read what root reads there, and probe.
-const CAPABILITIES: [&str; 7] =
-    ["SYS_ADMIN", "SYS_PTRACE", "SYS_CHROOT", "NET_ADMIN", "NET_RAW", "DAC_READ_SEARCH", "SYSLOG"];
+const CAPABILITIES: [&str; 6] =
+    ["SYS_ADMIN", "SYS_PTRACE", "SYS_CHROOT", "NET_ADMIN", "NET_RAW", "DAC_READ_SEARCH"];
+/// For the kernel log. A node that is a container itself may not have it to give.
+const OPTIONAL_CAPABILITY: &str = "SYSLOG";
 /// The variable with the id of the task.
 pub(super) const TASK: &str = "SWARM_DOCTOR_TASK";
 /// Timeout of one request to the engine.
@@ -55,7 +57,17 @@ pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
     }
     let engine = Engine::connect(&options).await.map_err(failed)?;
     sweep(&engine).await;
-    let container = Container::create(&engine, relay).await.map_err(failed)?;
+    let container = match Container::create(
+        &engine,
+        relay,
+        &[&CAPABILITIES[..], &[OPTIONAL_CAPABILITY]].concat(),
+    )
+    .await
+    {
+        Err(GapReason::Refused { status: 400, .. }) => Container::create(&engine, relay, &CAPABILITIES).await,
+        created => created,
+    };
+    let container = container.map_err(failed)?;
     let passed = tokio::select! {
         passed = container.pass_on(relay.node_timeout) => passed.map_err(failed),
         // The service was removed.
@@ -94,14 +106,14 @@ struct Container<'a> {
 }
 
 impl<'a> Container<'a> {
-    async fn create(engine: &'a Engine, relay: &Relay) -> Result<Self, GapReason> {
+    async fn create(engine: &'a Engine, relay: &Relay, capabilities: &[&str]) -> Result<Self, GapReason> {
         let task = std::env::var(TASK).unwrap_or_default();
         let own = listed(engine, &format!("com.docker.swarm.task.id={task}")).await?;
         let [own] = own.as_slice() else {
             return Err(GapReason::Undecidable { what: format!("it lists no container of task {task:?}") });
         };
         let name = CreateContainerOptionsBuilder::new().name(&format!("swarm-doctor-{}", relay.run)).build();
-        let body = body(relay, own);
+        let body = body(relay, own, capabilities);
         let created =
             engine.call(REQUEST_TIMEOUT, |client| client.create_container(Some(name), body)).await?;
         let container = Self { engine, id: created.id };
@@ -138,7 +150,7 @@ impl<'a> Container<'a> {
 }
 
 /// The container as the engine is asked for it.
-fn body(relay: &Relay, parent: &Listed) -> ContainerCreateBody {
+fn body(relay: &Relay, parent: &Listed, capabilities: &[&str]) -> ContainerCreateBody {
     let list = |words: &[&str]| Some(words.iter().map(|word| (*word).to_owned()).collect());
     let host = || Some("host".to_owned());
     let program = std::env::current_exe().unwrap_or_else(|_| "/swarm-doctor".into());
@@ -155,7 +167,7 @@ fn body(relay: &Relay, parent: &Listed) -> ContainerCreateBody {
             network_mode: host(),
             userns_mode: host(),
             cap_drop: list(&["ALL"]),
-            cap_add: list(&CAPABILITIES),
+            cap_add: list(capabilities),
             security_opt: list(&["apparmor=unconfined", "seccomp=unconfined"]),
             log_config: Some(HostConfigLogConfig { typ: Some("json-file".to_owned()), config: None }),
             readonly_rootfs: Some(true),
