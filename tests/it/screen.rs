@@ -57,8 +57,12 @@ fn the_classic_troubles_and_five_faults_fit_one_screen_with_all_their_commands()
             .unwrap();
         let text = String::from_utf8(text).unwrap();
         let steps = &diagnosis.findings[0].finding.remedy.as_ref().unwrap().steps;
-        let mut commands =
-            steps.iter().filter(|step| !step.is_alternative()).flat_map(|step| step.commands());
+        let mut commands = steps
+            .iter()
+            .filter(|step| {
+                !step.is_alternative() || diagnosis.findings[0].finding.check == "network/vxlan-blocked"
+            })
+            .flat_map(|step| step.commands());
         if rows(&text) >= 24 || !commands.all(|command| text.contains(&command)) {
             wrong += &format!("{} rows:\n{text}\n", rows(&text));
         }

@@ -4,7 +4,7 @@ use super::grouping::{Group, grouped};
 use super::{Detail, Page, Terminal, evidence, head, ignored, remedy, service_map, summary, verdicts};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Cause, Diagnosis};
-use swarm_model::{Confidence, Evidence, Remedy, Step};
+use swarm_model::{Confidence, Effect, Evidence, Remedy, Step};
 use swarm_terminal::text::{columns, count};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
@@ -21,7 +21,9 @@ enum DetailLevel {
     Steps,
     /// Also one piece of evidence.
     Evidence,
-    /// Also the other ways.
+    /// The other ways instead of the evidence.
+    Ways,
+    /// Both.
     Alternatives,
     /// Also blank lines and the tally.
     Spaced,
@@ -33,11 +35,23 @@ enum DetailLevel {
 
 /// Writes as much as fits one screen. A remedy that is too long for any level keeps its evidence and its alternatives.
 pub(super) fn write(diagnosis: &Diagnosis, page: &Page, out: &mut dyn Write) -> io::Result<()> {
-    use DetailLevel::{Alternatives, Consequences, Evidence, Map, Spaced, Steps};
+    use DetailLevel::{Alternatives, Consequences, Evidence, Map, Spaced, Steps, Ways};
     let screen = Screen { diagnosis, page, groups: grouped(&diagnosis.findings) };
-    let levels = [Map, Consequences, Spaced, Alternatives, Evidence].map(|level| (level, MAX_CAUSES));
+    // A safe alternative, such as opening a port, is often the repair itself. It is worth more than the evidence.
+    let mut steps = diagnosis
+        .findings
+        .iter()
+        .take(1)
+        .flat_map(|cause| &cause.finding.remedy)
+        .flat_map(|remedy| &remedy.steps);
+    let ways = steps.any(|step| step.is_alternative() && step.effect() == Effect::Configures).then_some(Ways);
+    let levels = [Map, Consequences, Spaced, Alternatives]
+        .into_iter()
+        .chain(ways)
+        .chain([Evidence])
+        .map(|level| (level, MAX_CAUSES));
     let fewer_causes = (MIN_CAUSES..=MAX_CAUSES).rev().map(|causes| (Steps, causes));
-    let fitting = levels.into_iter().chain(fewer_causes).find(|(level, causes)| screen.fits(*level, *causes));
+    let fitting = levels.chain(fewer_causes).find(|(level, causes)| screen.fits(*level, *causes));
     let (level, causes) = fitting.unwrap_or((Alternatives, MIN_CAUSES));
     screen.write(&mut ReportWriter::new(out, page.terminal), level, causes)
 }
@@ -122,7 +136,7 @@ fn details(
         .iter()
         .filter(is_new)
         .take(match level {
-            DetailLevel::Steps => 0,
+            DetailLevel::Steps | DetailLevel::Ways => 0,
             DetailLevel::Consequences | DetailLevel::Map => 3,
             _ => 1,
         })
@@ -159,9 +173,7 @@ fn details(
         )?;
     }
     match &finding.remedy {
-        Some(remedy)
-            if level < DetailLevel::Alternatives && remedy.steps.iter().any(Step::is_alternative) =>
-        {
+        Some(remedy) if level < DetailLevel::Ways && remedy.steps.iter().any(Step::is_alternative) => {
             let steps = remedy.steps.iter().filter(|step| !step.is_alternative()).cloned().collect();
             remedy::write(writer, 0, &Remedy { steps, ..remedy.clone() })?;
             writer.line(2, Style::Plain, "If that is not possible, -v shows another way.")
