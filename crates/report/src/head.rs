@@ -1,6 +1,6 @@
 //! The first lines of a report for people: what was examined, and the verdict.
 
-use super::headline::{Headline, headline};
+use super::headline::Headline;
 use std::io;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::FactGroup;
@@ -91,14 +91,14 @@ pub(super) fn not_examined(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis)
 
 pub(super) fn verdict(
     writer: &mut ReportWriter<'_>,
-    diagnosis: &Diagnosis,
+    headline: &Headline,
     elapsed_ms: Option<u64>,
 ) -> io::Result<()> {
-    let Headline { style, symbol, verdict, rest } = headline(diagnosis);
-    let verdict = Span::solid(style, format!("{} {verdict}", writer.symbol(symbol)));
+    let Headline { style, symbol, verdict, rest } = headline;
+    let verdict = Span::solid(*style, format!("{} {verdict}", writer.symbol(*symbol)));
     let rest = match elapsed_ms {
         Some(elapsed) => format!("{} ({}).", rest.trim_end_matches('.'), duration(elapsed)),
-        None => rest,
+        None => rest.clone(),
     };
     writer.flow(Indent(0, 2), &[verdict, Span::plain(rest)])
 }

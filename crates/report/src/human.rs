@@ -2,6 +2,7 @@
 
 use super::grouping::{Group, grouped};
 use super::head::{self, verdict};
+use super::headline::headline;
 use super::screen::{self, SCREEN};
 use super::summary::{self, go_on};
 use super::{Detail, Format, Page, finding, ignored, names, peers, service_map, timeline, verdicts};
@@ -34,7 +35,7 @@ impl Format for Human {
         if is_clean && !page.verbose {
             return healthy(&mut writer, diagnosis, page);
         }
-        verdict(&mut writer, diagnosis, None)?;
+        verdict(&mut writer, &headline(diagnosis), None)?;
         body(&mut writer, diagnosis, page)?;
         writer.items(Indent(0, 2), summary::tally(diagnosis, page.elapsed_ms))?;
         summary::hints(&mut writer, diagnosis, page)
@@ -83,7 +84,7 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
 
 /// The rest of a report without findings or gaps.
 fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
-    verdict(writer, diagnosis, page.elapsed_ms)?;
+    verdict(writer, &headline(diagnosis), page.elapsed_ms)?;
     if diagnosis.next.is_empty() {
         service_map::inventory(writer, diagnosis)?;
         service_map::write(writer, diagnosis, SCREEN / 2)?;
@@ -102,7 +103,7 @@ fn quietly(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) ->
         return Ok(());
     }
     head::not_examined(writer, diagnosis)?;
-    verdict(writer, diagnosis, None)?;
+    verdict(writer, &headline(diagnosis), None)?;
     let groups = grouped(&diagnosis.findings);
     screen::list(writer, &groups, screen::MAX_CAUSES)?;
     summary::other_nodes(writer, diagnosis)?;

@@ -88,12 +88,16 @@ const TOOL_VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Where the packages install the manual.
 pub const MANUAL: &str = "/usr/share/doc/swarm-doctor";
 
+fn is_built_in(check: &str) -> bool {
+    swarm_checks::built_in().any(|built_in| built_in.meta.id == check)
+}
+
 /// The path of the page of a check; for a rule of the user, that of the page about rules.
 fn page_of(check: &str) -> String {
     if check == NOT_EXAMINED {
         return format!("{MANUAL}/fleet.md");
     }
-    match swarm_checks::built_in().any(|built_in| built_in.meta.id == check) {
+    match is_built_in(check) {
         true => format!("{MANUAL}/checks/{check}.md"),
         false => format!("{MANUAL}/rules/README.md"),
     }

@@ -1,6 +1,7 @@
 //! The default report: a line for each root cause, then the evidence and the remedy of the first one.
 
 use super::grouping::{Group, grouped};
+use super::headline::{Headline, headline};
 use super::{Detail, Page, Terminal, evidence, head, ignored, remedy, service_map, summary, verdicts};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Cause, Diagnosis};
@@ -36,7 +37,8 @@ enum DetailLevel {
 /// Writes as much as fits one screen. A remedy that is too long for any level keeps its evidence and its alternatives.
 pub(super) fn write(diagnosis: &Diagnosis, page: &Page, out: &mut dyn Write) -> io::Result<()> {
     use DetailLevel::{Alternatives, Consequences, Evidence, Map, Spaced, Steps, Ways};
-    let screen = Screen { diagnosis, page, groups: grouped(&diagnosis.findings) };
+    let screen =
+        Screen { diagnosis, page, headline: headline(diagnosis), groups: grouped(&diagnosis.findings) };
     // A safe alternative, such as opening a port, is often the repair itself. It is worth more than the evidence.
     let mut steps = diagnosis
         .findings
@@ -59,6 +61,7 @@ pub(super) fn write(diagnosis: &Diagnosis, page: &Page, out: &mut dyn Write) -> 
 struct Screen<'a> {
     diagnosis: &'a Diagnosis,
     page: &'a Page,
+    headline: Headline,
     groups: Vec<Group<'a>>,
 }
 
@@ -72,14 +75,14 @@ impl Screen<'_> {
     }
 
     fn write(&self, writer: &mut ReportWriter<'_>, level: DetailLevel, max_causes: usize) -> io::Result<()> {
-        let Self { diagnosis, page, groups } = self;
+        let Self { diagnosis, page, headline, groups } = self;
         let space = |writer: &mut ReportWriter<'_>| {
             if level >= DetailLevel::Spaced { writer.blank() } else { Ok(()) }
         };
         let problems = groups.iter().filter(|group| group.is_problem()).count();
         let shows_rest = problems == 0 || level >= DetailLevel::Consequences;
         head::write(writer, diagnosis, false)?;
-        head::verdict(writer, diagnosis, None)?;
+        head::verdict(writer, headline, None)?;
         if let Some(group) = groups.first() {
             space(writer)?;
             list(writer, groups, if shows_rest { max_causes } else { problems.min(max_causes) })?;

@@ -15,8 +15,8 @@ pub(super) fn hints(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: 
     as_root(writer, diagnosis)?;
     let Some(first) = diagnosis.findings.first() else { return Ok(()) };
     let check = &first.finding.check;
-    let is_built_in = swarm_checks::built_in().any(|built_in| built_in.meta.id == *check);
-    let folder = if is_built_in || check.starts_with("change/") { "" } else { ", with any --checks" };
+    let folder =
+        if super::is_built_in(check) || check.starts_with("change/") { "" } else { ", with any --checks" };
     let flag = if page.verbose { "" } else { "add -v, or run " };
     writer.flow(
         Indent(0, 2),

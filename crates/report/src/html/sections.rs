@@ -93,7 +93,6 @@ fn consequence(found: &Finding, out: &mut dyn Write) -> io::Result<()> {
     )
 }
 
-/// The id of a check as a link to its page.
 fn check_id(check: &str) -> String {
     format!(r#"<span class="id">{}</span>"#, markup(check))
 }
