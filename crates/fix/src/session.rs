@@ -159,13 +159,9 @@ impl Session<'_> {
 
     /// The last line, and the exit code where a fix failed.
     async fn ended(&self, mut diagnosis: Diagnosis, context: &FixContext<'_>, tally: &Tally) -> Ended {
-        let mut plans = Plan::all(&diagnosis, &context.here);
-        plans.retain(|plan| {
-            self.wanted(plan)
-                && diagnosis.findings.iter().any(|cause| {
-                    cause.finding.is_same_problem(&plan.finding) && cause.severity() > Severity::Info
-                })
-        });
+        let problems = diagnosis.findings.iter().filter(|cause| cause.severity() > Severity::Info);
+        let mut plans: Vec<Plan> = problems.map(|cause| Plan::of(&cause.finding, &context.here)).collect();
+        plans.retain(|plan| self.wanted(plan));
         let reason = |plan: &Plan| {
             format!(
                 "Left: {} ({}): {}.\n",
