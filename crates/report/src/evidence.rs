@@ -44,7 +44,7 @@ pub(super) fn write_beside(
         Evidence::Value { shown, .. } => format!(" {}", without_task_ids(shown)),
         Evidence::Absent { source, what } => format!(" {}: {what}", source.origin),
     };
-    let text = cut(&writer.clean(&text), writer.room(2) * LINES, writer.ascii).into_owned();
+    let text = shortened(&text, 2, writer);
     writer.flow(Indent(0, 2), &[heading, Span::plain(text)])
 }
 
@@ -94,9 +94,7 @@ fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail
         && matches!(source.need, FactGroup::Tasks | FactGroup::Services | FactGroup::Nodes)
         && !detail.verbose
     {
-        let text =
-            cut(&writer.clean(&without_task_ids(shown)), writer.room(indent + 2) * LINES, writer.ascii)
-                .into_owned();
+        let text = shortened(&without_task_ids(shown), indent + 2, writer);
         return writer.flow(Indent(indent, indent + 2), &[Span::plain(text)]);
     }
     let origin = match evidence {
@@ -114,9 +112,13 @@ fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail
     }
     // A long text starts on a new line.
     writer.flow(Indent(indent, indent + 2), &[Span::new(Style::Faint, origin.trim_end())])?;
-    let limit = if detail.verbose { usize::MAX } else { writer.room(indent + 2) * LINES };
-    let text = cut(&text, limit, writer.ascii).into_owned();
+    let text = if detail.verbose { text } else { shortened(&text, indent + 2, writer) };
     writer.flow(Indent(indent + 2, indent + 2), &[Span::plain(text)])
+}
+
+/// As much of a piece as fits into its lines of the page.
+fn shortened(text: &str, indent: usize, writer: &ReportWriter<'_>) -> String {
+    cut(&writer.clean(text), writer.room(indent) * LINES, writer.ascii).into_owned()
 }
 
 fn without_task_ids(text: &str) -> String {
