@@ -146,6 +146,7 @@ impl Swarm {
         self.tasks.push(Task {
             id: "other1".into(),
             service: "other".into(),
+            reserved: self.services[0].reserved,
             node: Some(self.node2.clone()),
             ..self.tasks[0].clone()
         });
@@ -287,6 +288,19 @@ fn a_job_takes_room_until_it_is_complete() {
             swarm.add_neighbour();
             swarm.services[1].job = true;
             (swarm.tasks[1].state, swarm.tasks[1].desired) = (state, TaskState::Complete);
+        }));
+        assert_eq!(found.contains("no other node has room"), is_full, "{found}");
+    }
+}
+
+#[test]
+fn a_task_keeps_its_reservation_until_an_update_replaces_it() {
+    for (of_task, of_service, is_full) in [(600, 100, true), (100, 600, false)] {
+        let found = lines(&without_node1(|swarm| {
+            swarm.services[0].reserved.memory_bytes = 600;
+            swarm.add_neighbour();
+            swarm.tasks[1].reserved.memory_bytes = of_task;
+            swarm.services[1].reserved.memory_bytes = of_service;
         }));
         assert_eq!(found.contains("no other node has room"), is_full, "{found}");
     }

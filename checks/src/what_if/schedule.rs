@@ -62,7 +62,7 @@ pub(super) fn without<'a>(gone: &Node, ctx: &CheckContext<'a>) -> Result<Vec<Fat
             let Some(node) = &task.node else { continue };
             if *node != gone.id {
                 fate.elsewhere += usize::from(task.state == TaskState::Running);
-                candidates.entry(node).and_modify(|candidate| candidate.add(service));
+                candidates.entry(node).and_modify(|candidate| candidate.add(service, task.reserved));
             } else if service.replicas.is_none() {
                 fate.stranded.push(Obstacle::Global);
             } else if service.restart == RestartCondition::None {
@@ -98,7 +98,7 @@ fn place<'a>(fate: &mut Fate<'a>, count: usize, candidates: &mut Candidates<'a>,
             // A node only gets fuller, so it is not asked again.
             Some(obstacle) => closest = closest.max(obstacle),
             None => {
-                best.add(service);
+                best.add(service, service.reserved);
                 fate.moved.push(best.node);
                 queue.insert(best.rank(service), best);
             }
@@ -127,18 +127,11 @@ impl<'a> Candidate<'a> {
         Self { node, tasks: 0, tasks_by_service, reserved, host_ports }
     }
 
-    fn add(&mut self, service: &'a Service) {
+    fn add(&mut self, service: &'a Service, reserved: Resources) {
         self.tasks += 1;
         *self.tasks_by_service.entry(service.id.as_str()).or_default() += 1;
-        self.reserved = self.reserved_with(service);
+        self.reserved = self.reserved.saturating_add(reserved);
         self.host_ports.extend(host_ports(service));
-    }
-
-    fn reserved_with(&self, service: &Service) -> Resources {
-        Resources {
-            nano_cpus: self.reserved.nano_cpus.saturating_add(service.reserved.nano_cpus),
-            memory_bytes: self.reserved.memory_bytes.saturating_add(service.reserved.memory_bytes),
-        }
     }
 
     fn replicas(&self, service: &Service) -> u64 {
@@ -165,7 +158,8 @@ impl<'a> Candidate<'a> {
         if let Some((port, _)) = host_ports(service).find(|port| self.host_ports.contains(port)) {
             return Some(Obstacle::HostPort(port));
         }
-        let (wanted, total, capacity) = (service.reserved, self.reserved_with(service), self.node.resources);
+        let (wanted, capacity) = (service.reserved, self.node.resources);
+        let total = self.reserved.saturating_add(wanted);
         let lacks_memory = wanted.memory_bytes > 0 && total.memory_bytes > capacity.memory_bytes;
         let lacks_cpu = wanted.nano_cpus > 0 && total.nano_cpus > capacity.nano_cpus;
         (lacks_memory || lacks_cpu).then_some(Obstacle::Reservations)

@@ -403,6 +403,17 @@ pub struct Resources {
     pub memory_bytes: i64,
 }
 
+impl Resources {
+    /// The sum of both.
+    #[must_use]
+    pub fn saturating_add(self, other: Self) -> Self {
+        Self {
+            nano_cpus: self.nano_cpus.saturating_add(other.nano_cpus),
+            memory_bytes: self.memory_bytes.saturating_add(other.memory_bytes),
+        }
+    }
+}
+
 /// How the tasks of a service are replaced by an update.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct UpdateConfig {
@@ -474,6 +485,8 @@ pub struct Task {
     /// The same without the placement. Swarm keeps a task if only that differs and its node still fits.
     #[serde(skip)]
     pub unplaced_template: Option<u64>,
+    /// What it reserves. During an update, that can differ from what its service asks for.
+    pub reserved: Resources,
     /// Its addresses.
     pub addresses: Vec<IpAddr>,
     /// Its networks, with its addresses on each.

@@ -125,6 +125,7 @@ pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
             since: stamp(&answer.status.timestamp),
             unplaced_template: answer.spec.unplaced_digest(),
             image: answer.spec.image,
+            reserved: answer.spec.reserved,
             template: answer.spec.digest,
             addresses: attachments.iter().flat_map(|it| it.addresses.iter().copied()).collect(),
             attachments,

@@ -1,6 +1,7 @@
 //! What stays of the specification of a task. Specifications are most of the text of a large swarm, so they are digested as they
 //! are read.
 
+use crate::service::Resources;
 use foldhash::quality::FixedState;
 use serde::de::{Deserialize, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;
@@ -11,6 +12,7 @@ pub(super) struct Template {
     /// It does not depend on the order of keys. `None` for an empty specification.
     pub(super) digest: Option<u64>,
     pub(super) image: String,
+    pub(super) reserved: Resources,
     /// What the placement adds to the digest.
     placement: u64,
 }
@@ -44,6 +46,10 @@ enum Place {
     Top,
     Container,
     Image,
+    Resources,
+    Reservations,
+    ReservedMemory,
+    ReservedCpus,
     Other,
 }
 
@@ -87,6 +93,12 @@ impl<'de> Visitor<'de> for Reader<'_> {
     }
 
     fn visit_u64<E>(self, value: u64) -> Result<u64, E> {
+        let amount = i64::try_from(value).unwrap_or(i64::MAX);
+        match self.place {
+            Place::ReservedMemory => self.template.reserved.memory_bytes = amount,
+            Place::ReservedCpus => self.template.reserved.nano_cpus = amount,
+            _ => {}
+        }
         Ok(hash(value))
     }
 
@@ -115,6 +127,10 @@ impl<'de> Visitor<'de> for Reader<'_> {
             let place = match self.place {
                 Place::Top if key == hash("ContainerSpec") => Place::Container,
                 Place::Container if key == hash("Image") => Place::Image,
+                Place::Top if key == hash("Resources") => Place::Resources,
+                Place::Resources if key == hash("Reservations") => Place::Reservations,
+                Place::Reservations if key == hash("MemoryBytes") => Place::ReservedMemory,
+                Place::Reservations if key == hash("NanoCPUs") => Place::ReservedCpus,
                 _ => Place::Other,
             };
             let value = entries.next_value_seed(self.at(place))?;
@@ -132,10 +148,17 @@ impl<'de> Visitor<'de> for Reader<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::Template;
+    use super::{Resources, Template};
 
     fn read(text: &str) -> Template {
         serde_json::from_str(text).unwrap()
+    }
+
+    #[test]
+    fn reservations_are_read_and_limits_are_not() {
+        let text =
+            r#"{"Resources":{"Reservations":{"MemoryBytes":1,"NanoCPUs":2},"Limits":{"MemoryBytes":3}}}"#;
+        assert_eq!(read(text).reserved, Resources { memory_bytes: 1, nano_cpus: 2 });
     }
 
     #[test]
