@@ -3,7 +3,8 @@
 use super::tree::{Entry, entries};
 use super::{Source, VERSION};
 use rpm::{BuildConfig, CompressionType, FileOptions, PackageBuilder, Timestamp};
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
     let time = Timestamp(u32::try_from(source.time)?);
@@ -20,7 +21,7 @@ pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
             "Names the root cause when a Docker Swarm is broken, shows the evidence, and says what to do on which node.\n\
              One static program, read-only unless asked to fix.",
         );
-    for (path, entry) in entries(source)? {
+    for (path, entry) in with_own_folders(entries(source)?) {
         let path = format!("/{}", path.display());
         match entry {
             Entry::File(mode, content) => builder
@@ -32,4 +33,29 @@ pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
     let path = source.folder.join(format!("swarm-doctor-{VERSION}-1.{architecture}.rpm"));
     builder.build()?.write_file(&path)?;
     Ok(path)
+}
+
+/// Adds the folders that belong to this package alone, because rpm removes only the folders that a package lists.
+fn with_own_folders(entries: Vec<(PathBuf, Entry)>) -> BTreeMap<PathBuf, Entry> {
+    let is_own = |folder: &&Path| folder.iter().any(|name| name == "swarm-doctor");
+    let mut all = BTreeMap::new();
+    for (path, entry) in entries {
+        all.extend(path.ancestors().skip(1).filter(is_own).map(|folder| (folder.to_owned(), Entry::Folder)));
+        all.insert(path, entry);
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_package_lists_its_own_folders_and_no_shared_one() {
+        let files = ["bin/swarm-doctor", "doc/swarm-doctor/rules/README.md"];
+        let all = with_own_folders(files.map(|path| (path.into(), Entry::File(0o644, Vec::new()))).into());
+        let folders = all.iter().filter(|(_, entry)| matches!(entry, Entry::Folder));
+        let folders: Vec<_> = folders.map(|(path, _)| path).collect();
+        assert_eq!(folders, ["doc/swarm-doctor", "doc/swarm-doctor/rules"].map(Path::new));
+    }
 }
