@@ -29,6 +29,7 @@ pub mod loss;
 pub mod messages;
 pub mod network;
 pub mod overlay;
+pub mod own_service;
 pub mod parallel;
 pub mod parse;
 mod peers;

@@ -27,7 +27,7 @@ use crate::stack::Stack;
 use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManager, SwarmState};
 use crate::usage::Usage;
 use crate::volume::Volume;
-use crate::{Fact, FactGroup, Gap, NodeId, NodeName, parallel};
+use crate::{Fact, FactGroup, Gap, NodeId, NodeName, own_service, parallel};
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -308,6 +308,7 @@ impl Snapshot {
             || Self::read(bundle, taken, Vec::new()),
         );
         snapshot.hosts = vec![host];
+        own_service::leave_out(&mut snapshot);
         snapshot
     }
 

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The run that created it.
-pub(super) const RUN: &str = "swarm-doctor.run";
+pub(super) const RUN: &str = swarm_facts::own_service::RUN_LABEL;
 /// The second of the epoch from which it is stale.
 pub(super) const UNTIL: &str = "swarm-doctor.until";
 /// The process that created it: the boot of its host, its pid and its start.

@@ -132,19 +132,39 @@ impl Service {
         }
         stage.set("waiting for its task");
         let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
-        let late = |_| Err(GapReason::TimedOut { after_ms });
-        tokio::time::timeout(self.timeout, self.wait(node, stage)).await.unwrap_or_else(late)
+        let mut state = String::new();
+        let receive = async {
+            let task = self.wait(node, stage, &mut state).await;
+            self.read_log(&task, stage).await
+        };
+        match tokio::time::timeout(self.timeout, receive).await {
+            Ok(received) => received,
+            Err(_) if state == "preparing" => Err(GapReason::Undecidable {
+                what: format!(
+                    "its task did not start within {after_ms} ms; pull the image on that node, or raise --node-timeout"
+                ),
+            }),
+            Err(_) => Err(GapReason::TimedOut { after_ms }),
+        }
     }
 
-    async fn wait(&self, node: &NodeId, stage: &Stage) -> Result<Bundle, GapReason> {
-        let task = loop {
-            match self.task(node).await {
-                Some(task) if has_ended(&task.status.state) => break task,
-                Some(task) if task.status.state == "running" => stage.set("collecting"),
-                _ => {}
+    /// The task on a node, once it has ended. Until then, `state` has the last state in which it was seen.
+    async fn wait(&self, node: &NodeId, stage: &Stage, state: &mut String) -> Task {
+        loop {
+            if let Some(task) = self.task(node).await {
+                state.clone_from(&task.status.state);
+                if has_ended(state) {
+                    return task;
+                }
+                if state == "running" {
+                    stage.set("collecting");
+                }
             }
             sleep(MAX_TASK_LIST_AGE).await;
-        };
+        }
+    }
+
+    async fn read_log(&self, task: &Task, stage: &Stage) -> Result<Bundle, GapReason> {
         stage.set("reading its log");
         let mut last = None;
         for attempt in 0..ATTEMPTS {
@@ -287,8 +307,8 @@ fn ended(status: &Status, message: Option<&str>, lines: &str) -> GapReason {
         ("complete", _, _) => {
             return GapReason::Malformed { line: 0, what: format!("the bundle is damaged: {lines}") };
         }
-        (_, err, Some(message)) => format!("its task is {state}: {err}: {message}"),
-        (_, err, None) => format!("its task is {state}: {err}"),
+        (_, err, Some(message)) => format!("its task ended as {state}: {err}: {message}"),
+        (_, err, None) => format!("its task ended as {state}: {err}"),
     };
     GapReason::Undecidable { what }
 }
