@@ -229,3 +229,16 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
         "{ticks} ticks, {requests} requests: {failures:#?}"
     );
 }
+
+#[test]
+fn a_failed_lookup_gets_no_tick_without_the_list_of_tasks() {
+    let mut states = Vec::new();
+    swarm_bundle::each(&fixtures().join("field/firewall-on-each-node.tar.zst"), &mut |bundle| {
+        let (snapshot, run) = judge(&hide(&bundle, FactGroup::Tasks));
+        let questions = [Asked::Connection("es_master1".into(), "master2".into())].into();
+        let hops = ask(&snapshot, &run, &questions, &mut Vec::new());
+        states.push(hops["why es_master1 master2: master2 resolves"]);
+    })
+    .unwrap();
+    assert_eq!(states, [State::Unknown]);
+}

@@ -110,6 +110,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .as_ref()
             .and_then(|it| Some(format!("to {} on {}", it.name, network_name(it.network?, self.ctx))));
         let addrs = trace.resolved().map(|addrs| format!("to {}", join_names(addrs)));
+        let lookup_failed = dependency.probe.is_some() && addrs.is_none();
         match (fault, network.or(addrs)) {
             (Some(PathFailure::NoSharedNetwork), _) => {
                 return self.hop(Condition::Name, caller.name, State::Broken, resolves, "no shared network");
@@ -149,6 +150,10 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     statement!("{dependency} answers", "{dependency} does not answer"),
                     "it is the container itself",
                 );
+            }
+            (_, Some(_)) if lookup_failed && self.ctx.snapshot.tasks.peek().is_none() => {
+                let detail = "the lookup failed, and the tasks that would explain it were not seen";
+                self.hop(Condition::Name, caller.name, State::Unknown, resolves, detail);
             }
             (_, Some(detail)) => self.hop(Condition::Name, caller.name, State::Holds, resolves, detail),
             (_, None) => return self.unprobed(resolves, caller),
