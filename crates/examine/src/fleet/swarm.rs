@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use swarm_collect::{Engine, Options, filters};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{Availability, GapReason, NodeId};
+use swarm_facts::{Availability, GapReason, NodeId, TaskState};
 use swarm_terminal::error::{ExpectedError, notice};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
@@ -72,7 +72,7 @@ struct Task {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct Status {
-    state: String,
+    state: TaskState,
     err: String,
 }
 
@@ -132,14 +132,14 @@ impl Service {
         }
         stage.set("waiting for its task");
         let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
-        let mut state = String::new();
+        let mut state = TaskState::New;
         let receive = async {
             let task = self.wait(node, stage, &mut state).await;
             self.read_log(&task, stage).await
         };
         match tokio::time::timeout(self.timeout, receive).await {
             Ok(received) => received,
-            Err(_) if state == "preparing" => Err(GapReason::Undecidable {
+            Err(_) if state == TaskState::Preparing => Err(GapReason::Undecidable {
                 what: format!(
                     "its task did not start within {after_ms} ms; pull the image on that node, or raise --node-timeout"
                 ),
@@ -149,14 +149,14 @@ impl Service {
     }
 
     /// The task on a node, once it has ended. Until then, `state` has the last state in which it was seen.
-    async fn wait(&self, node: &NodeId, stage: &Stage, state: &mut String) -> Task {
+    async fn wait(&self, node: &NodeId, stage: &Stage, state: &mut TaskState) -> Task {
         loop {
             if let Some(task) = self.task(node).await {
                 state.clone_from(&task.status.state);
                 if has_ended(state) {
                     return task;
                 }
-                if state == "running" {
+                if *state == TaskState::Running {
                     stage.set("collecting");
                 }
             }
@@ -185,7 +185,7 @@ impl Service {
                 Err(why) => last = Some(why.clone()),
             }
             // A task that failed sends no more.
-            if task.status.state != "complete" {
+            if task.status.state != TaskState::Complete {
                 break;
             }
             sleep(MAX_TASK_LIST_AGE * (attempt + 1)).await;
@@ -303,8 +303,8 @@ fn refusal(node: &Node) -> Option<GapReason> {
 /// Why a task that has ended sent no bundle.
 fn ended(status: &Status, message: Option<&str>, lines: &str) -> GapReason {
     let Status { state, err } = status;
-    let what = match (state.as_str(), err.as_str(), message) {
-        ("complete", _, _) => {
+    let what = match (state, err.as_str(), message) {
+        (TaskState::Complete, _, _) => {
             return GapReason::Malformed { line: 0, what: format!("the bundle is damaged: {lines}") };
         }
         (_, err, Some(message)) => format!("its task ended as {state}: {err}: {message}"),
@@ -313,8 +313,9 @@ fn ended(status: &Status, message: Option<&str>, lines: &str) -> GapReason {
     GapReason::Undecidable { what }
 }
 
-fn has_ended(state: &str) -> bool {
-    matches!(state, "complete" | "shutdown" | "failed" | "rejected" | "remove" | "orphaned")
+fn has_ended(state: &TaskState) -> bool {
+    use TaskState::{Complete, Failed, Orphaned, Rejected, Remove, Shutdown};
+    matches!(state, Complete | Shutdown | Failed | Rejected | Remove | Orphaned)
 }
 
 /// An id that no other run has.
