@@ -231,14 +231,30 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
 }
 
 #[test]
-fn a_failed_lookup_gets_no_tick_without_the_list_of_tasks() {
+fn a_failed_lookup_gets_no_tick() {
     let mut states = Vec::new();
     swarm_bundle::each(&fixtures().join("field/firewall-on-each-node.tar.zst"), &mut |bundle| {
-        let (snapshot, run) = judge(&hide(&bundle, FactGroup::Tasks));
-        let questions = [Asked::Connection("es_master1".into(), "master2".into())].into();
-        let hops = ask(&snapshot, &run, &questions, &mut Vec::new());
-        states.push(hops["why es_master1 master2: master2 resolves"]);
+        let without_list = judge(&hide(&bundle, FactGroup::Tasks));
+        let (mut stopped, run) = judge(&bundle);
+        let server = stopped.services.items().iter().find(|it| it.name == "es_master2").unwrap().id.clone();
+        crate::stories::seen(&mut stopped.tasks).retain(|task| task.service != server);
+        for (snapshot, run) in [without_list, (stopped, run)] {
+            let questions = [Asked::Connection("es_master1".into(), "master2".into())].into();
+            let hops = ask(&snapshot, &run, &questions, &mut Vec::new());
+            let state = |hop| hops.get(&format!("why es_master1 master2: {hop}")).copied();
+            states.push(["master2 resolves", "es_master2 runs"].map(state));
+        }
     })
     .unwrap();
-    assert_eq!(states, [State::Unknown]);
+    assert_eq!(states, [[Some(State::Unknown); 2], [None, Some(State::Broken)]]);
+}
+
+#[test]
+fn a_broken_layer_of_a_node_does_not_hide_its_other_error() {
+    let bundle = swarm_doctor::bundle::read(&fixtures().join("runc-too-old.tar.zst")).unwrap();
+    let (snapshot, run) = judge(&hide(&bundle, FactGroup::Tasks));
+    let node = Asked::Name("srv1".into(), Subject::Node(snapshot.hosts[0].name.clone()));
+    let answer = explain("srv1", None, &snapshot, &run).unwrap();
+    assert!(answer.causes.len() > 1, "{answer:#?}");
+    assert_eq!(disagreement(&answer, &node, &run, &snapshot), None);
 }

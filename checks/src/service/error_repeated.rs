@@ -242,5 +242,5 @@ fn is_database(caller: &ClientService<'_>, ctx: &CheckContext<'_>) -> bool {
 fn needs<'a>(client: &ClientService<'a>, server: &str, ctx: &CheckContext<'a>) -> bool {
     let mut traces = client.dependencies.iter().map(|it| Trace::of(client, it, ctx));
     client.name != server
-        && traces.any(|it| it.fault.is_none() && it.server.is_some_and(|it| it.name == server))
+        && traces.any(|it| it.is_clear(ctx) && it.server.is_some_and(|it| it.name == server))
 }

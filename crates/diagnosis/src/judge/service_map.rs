@@ -183,7 +183,7 @@ fn calls<'a>(
             |finding: &&Finding| finding.severity > Severity::Info && ends.contains(&finding.subject);
         let state = match trace.fault {
             Some(_) if found.iter().any(is_about_it) => State::Broken,
-            None if trace.has_connected() => State::Holds,
+            None if trace.is_clear(ctx) && trace.has_connected() => State::Holds,
             _ => State::Unknown,
         };
         // Several settings may name one server, and only some of them have a port to probe.

@@ -110,7 +110,6 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .as_ref()
             .and_then(|it| Some(format!("to {} on {}", it.name, network_name(it.network?, self.ctx))));
         let addrs = trace.resolved().map(|addrs| format!("to {}", join_names(addrs)));
-        let lookup_failed = dependency.probe.is_some() && addrs.is_none();
         match (fault, network.or(addrs)) {
             (Some(PathFailure::NoSharedNetwork), _) => {
                 return self.hop(Condition::Name, caller.name, State::Broken, resolves, "no shared network");
@@ -151,7 +150,9 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     "it is the container itself",
                 );
             }
-            (_, Some(_)) if lookup_failed && self.ctx.snapshot.tasks.peek().is_none() => {
+            // A service without tasks has no record. The next hop says that none runs.
+            (Some(PathFailure::NoTask), _) if trace.lookup_failed() => {}
+            (_, Some(_)) if trace.lookup_failed() => {
                 let detail = "the lookup failed, and the tasks that would explain it were not seen";
                 self.hop(Condition::Name, caller.name, State::Unknown, resolves, detail);
             }
@@ -267,6 +268,10 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     what,
                     summary(&trace, fault, self.ctx),
                 ),
+                None if !trace.is_clear(self.ctx) => {
+                    let detail = format!("the tasks of {} were not seen", trace.target());
+                    self.hop(Condition::Reach, caller.name, State::Unknown, what, detail);
+                }
                 None if trace.has_connected() => {
                     self.hop(Condition::Reach, caller.name, State::Holds, what, "a probe connects")
                 }

@@ -42,9 +42,9 @@ impl AnswerBuilder<'_, '_> {
             self.present(what, evaluation);
         }
         // An error that none of these layers shows, such as tasks that do not start here.
-        if self.answer.hops.iter().all(|hop| hop.state != State::Broken)
-            && let Some((_, summary)) =
-                self.relate(|found| found.severity == Severity::Error && found.subject == subject)
+        if let Some((_, summary)) =
+            self.relate(|found| found.severity == Severity::Error && found.subject == subject)
+            && self.answer.hops.iter().all(|hop| hop.state != State::Broken)
         {
             self.hop_at(
                 Condition::Containers,

@@ -109,7 +109,7 @@ impl<'a> AnswerBuilder<'a, '_> {
                 let trace = Trace::of(proxy, dependency, self.ctx);
                 let ends = trace.ends();
                 let what = statement!("{} reaches {dependency}", "{} cannot reach {dependency}", proxy.name);
-                if trace.fault.is_none() || self.answer.hops.iter().any(|hop| hop.what == what.holds) {
+                if trace.is_clear(self.ctx) || self.answer.hops.iter().any(|hop| hop.what == what.holds) {
                     continue;
                 }
                 let is_served = request.front.succeeded()
@@ -133,7 +133,11 @@ impl<'a> AnswerBuilder<'a, '_> {
                         proxy.name,
                         State::Unknown,
                         what,
-                        "a probe does not connect",
+                        if trace.fault.is_some() {
+                            "a probe does not connect"
+                        } else {
+                            "its tasks were not seen"
+                        },
                     ),
                     None => {}
                 }

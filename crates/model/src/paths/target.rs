@@ -149,6 +149,11 @@ impl<'a> Server<'a> {
         }
     }
 
+    /// Whether `instances` is complete. A manager may list the services, and then fail to list their tasks.
+    pub(super) fn are_tasks_known(&self, ctx: &CheckContext<'_>) -> bool {
+        self.service.is_none() || ctx.snapshot.tasks.peek().is_some()
+    }
+
     /// The port on which it serves: by its sockets, its output, its published ports or its image. Of several, a usual one of HTTP.
     pub fn likely_port(&self) -> Option<u16> {
         const OF_HTTP: [u16; 6] = [8080, 80, 3000, 8000, 5000, 9000];

@@ -191,6 +191,16 @@ impl<'a, 't> Trace<'a, 't> {
         self.probe()?.resolved.as_deref().ok().filter(|addrs| !addrs.is_empty())
     }
 
+    /// Whether the path was followed to its end without a fault. Unseen tasks hide the rest of it.
+    pub fn is_clear(&self, ctx: &CheckContext<'a>) -> bool {
+        self.fault.is_none() && self.server.as_ref().is_none_or(|server| server.are_tasks_known(ctx))
+    }
+
+    /// Whether a probe asked for the host and got no address.
+    pub fn lookup_failed(&self) -> bool {
+        self.probe().is_some() && self.resolved().is_none()
+    }
+
     /// Whether one of our probes connects.
     pub fn has_connected(&self) -> bool {
         self.connects().any(|connect| connect.outcome == Outcome::Open)
@@ -258,9 +268,9 @@ impl<'a, 't> Trace<'a, 't> {
             return Some(PathFailure::NoSharedNetwork);
         }
         if server.instances.is_empty() {
-            return Some(PathFailure::NoTask);
+            return server.are_tasks_known(ctx).then_some(PathFailure::NoTask);
         }
-        if self.probe().is_some() && self.resolved().is_none() {
+        if self.lookup_failed() {
             // A worker only guesses that the name is an alias.
             return server.service.map(|_| PathFailure::NoRecord);
         }
