@@ -25,10 +25,13 @@ pub async fn wait(
     loop {
         let diagnosis = examine().await?;
         let left = limit.saturating_sub(began.elapsed());
-        if diagnosis.exit_code(policy.fail_on, policy.allow_unknown) == ExitCode::Healthy || left.is_zero() {
-            return Ok(diagnosis);
-        }
-        let why = fails(&diagnosis);
+        let passes = diagnosis.exit_code(policy.fail_on, policy.allow_unknown) == ExitCode::Healthy;
+        let why = if passes {
+            diagnosis.just_started.first().map(|service| format!("{service} has only just started"))
+        } else {
+            Some(fails(&diagnosis))
+        };
+        let Some(why) = why.filter(|_| !left.is_zero()) else { return Ok(diagnosis) };
         if printed.as_ref() != Some(&why) {
             console.say(MessageKind::Plain, &format!("Waiting, {} s left: {why}", left.as_secs()));
             printed = Some(why);

@@ -5,6 +5,7 @@
 use crate::stories::{errors, judged, path, seen};
 use crate::support::{fixtures, scenario};
 use swarm_diagnosis::Examination;
+use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::why::{Deployment, State};
 use swarm_facts::TaskState::{self, Complete, Failed, Ready, Running, Shutdown};
 use swarm_facts::service::{RestartCondition, Service, Task, UpdateStatus};
@@ -65,6 +66,46 @@ fn a_schedule_is_no_crash_loop() {
         history.extend((0..4).map(|turn| (Complete, (turn + 1) * period, turn * period)));
         let errors = errors(&judged(TWO_NODES, |snapshot| deploy(snapshot, &service, &history)));
         assert_eq!(errors.iter().any(|error| error.contains("work exits")), is_error, "{period} s");
+    }
+}
+
+/// The diagnosis of a swarm with one more service, whose failed tasks exited with this code.
+fn with_exits(service: &Service, history: History<'_>, code: i64) -> Diagnosis {
+    judged(TWO_NODES, |snapshot| {
+        deploy(snapshot, service, history);
+        let tasks = seen(&mut snapshot.tasks).iter_mut();
+        for task in tasks.filter(|task| task.service == service.id && task.state == Failed) {
+            (task.exit_code, task.error) = (Some(code), format!("task: non-zero exit ({code})"));
+        }
+    })
+}
+
+#[test]
+fn a_task_that_runs_between_two_crashes_proves_nothing() {
+    let corrected = Service { template: Some(1), ..service() };
+    let global = Service { replicas: None, ..service() };
+    let once = [(Failed, 4, 2), (Running, 2, 0)];
+    let cases: [(&str, &Service, History<'_>, i64, bool); 8] = [
+        ("one crash", &service(), &once, 1, true),
+        ("two crashes", &service(), &[(Failed, 6, 4), (Failed, 4, 2), (Running, 2, 0)], 1, true),
+        ("a slow crash", &service(), &[(Failed, 60, 25), (Running, 25, 20)], 1, true),
+        ("outlived", &service(), &[(Failed, 10, 8), (Running, 8, 6)], 1, false),
+        ("after a long life", &service(), &[(Failed, 900, 2), (Running, 2, 0)], 1, false),
+        ("killed from outside", &service(), &once, 137, false),
+        ("an earlier version", &corrected, &once, 1, false),
+        ("another task works", &global, &[(Failed, 4, 2), (Running, 60, 58)], 1, false),
+    ];
+    for (name, service, history, code, is_starting) in cases {
+        assert_eq!(with_exits(service, history, code).is_starting(), is_starting, "{name}");
+    }
+}
+
+#[test]
+fn a_new_service_gets_five_seconds_to_fail_even_if_its_clock_is_ahead() {
+    for (age, is_new) in [(0, true), (4, true), (5, false), (-3600, false)] {
+        let diagnosis = with_exits(&service(), &[(Running, 9, age)], 0);
+        assert_eq!(diagnosis.just_started.contains(&service().name), is_new, "{age} s");
+        assert!(!diagnosis.is_starting(), "{age} s");
     }
 }
 

@@ -1,4 +1,4 @@
-//! `why STACK --wait` after each of three deployments.
+//! The commands that wait for a deployment.
 
 use crate::live::doctor::{install, parsed};
 use crate::live::needs_a_lab;
@@ -27,4 +27,18 @@ fn only_the_last_deployment_counts() {
             verdict.json
         );
     }
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn waiting_does_not_end_between_two_crashes() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).up().unwrap();
+    let node = lab.node("node1");
+    install(node);
+    let create = r#"docker service create -d --no-resolve-image --restart-delay 1s "$1" sh -c 'sleep 2; exit 1'
+        until [ "$(docker ps -aq)" ]; do sleep 0.1; done"#;
+    node.shell(create, &[swarm_lab::IMAGE]).unwrap();
+    let waited = node.exec(&["swarm-doctor", "run", "service", "--wait", "12s"]).unwrap();
+    assert!(matches!(waited.status.code(), Some(1 | 3)), "{}{}", waited.stdout, waited.stderr);
 }

@@ -8,6 +8,7 @@ use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::exit_output::{Explained, is_killed, unhealthy};
 use swarm_model::tasks::health_output::{Cause, health_output};
+use swarm_model::tasks::probation::Probation;
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
 use swarm_model::tasks::{Purpose, purpose};
 use swarm_model::{
@@ -51,6 +52,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
     for service in services.iter() {
+        if Probation::of(service, ctx) == Some(Probation::AfterCrash) {
+            out.inconclusive(
+                service,
+                tasks.starting(format!("{} has only just restarted after a crash", service.name)),
+            );
+        }
         let slots = slots(service, ctx);
         let is_down = is_down_for_good(service, &slots, ctx);
         let looping: Vec<Vec<&Task>> =

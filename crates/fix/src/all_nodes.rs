@@ -196,7 +196,7 @@ impl Rollout<'_> {
         let began = Instant::now();
         loop {
             let swarm = self.examine().await?;
-            if !swarm.diagnosis.is_starting() || began.elapsed() >= SETTLE_TIMEOUT {
+            if swarm.diagnosis.is_settled() || began.elapsed() >= SETTLE_TIMEOUT {
                 return Ok(swarm);
             }
             self.interrupts.unless_caught(tokio::time::sleep(POLL_INTERVAL)).await?;

@@ -90,7 +90,7 @@ impl Session<'_> {
             context.renew(&diagnosis).await;
         }
         let has_work = |plan: &Plan| self.wanted(plan) && !plan.here.is_empty();
-        if diagnosis.is_starting() && !Plan::all(&diagnosis, &context.here).iter().any(has_work) {
+        if !diagnosis.is_settled() && !Plan::all(&diagnosis, &context.here).iter().any(has_work) {
             self.console
                 .say(MessageKind::Plain, "The swarm is still starting. Waiting to see what stays broken...");
             (snapshot, diagnosis) = self.after_start(&context).await?;

@@ -79,6 +79,7 @@ pub(super) fn conclude(
         header,
         map,
         services: ServiceMap::find(ctx, &reported),
+        just_started: super::too_early::just_started(ctx),
         change: None,
         requested: Requested::all(ctx),
         findings: causes,

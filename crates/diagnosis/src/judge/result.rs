@@ -21,6 +21,8 @@ pub struct Diagnosis {
     pub map: Map,
     /// Its services, where a manager lists them.
     pub services: Option<ServiceMap>,
+    /// The services whose tasks are all so new that they may still crash. Commands that wait also wait for these.
+    pub just_started: Vec<String>,
     /// The change that a preflight predicts, such as `drain node2`.
     pub change: Option<String>,
     /// What is wrong: causes, worst first, each with what follows from it.
@@ -146,6 +148,11 @@ impl Diagnosis {
             .iter()
             .flat_map(Verdict::open)
             .any(|(_, gap)| matches!(gap.why, GapReason::Starting { .. }))
+    }
+
+    /// Whether nothing is starting, and each service has had the time to fail.
+    pub fn is_settled(&self) -> bool {
+        !self.is_starting() && self.just_started.is_empty()
     }
 
     /// Why it is too early for a verdict on this subject, if it is.

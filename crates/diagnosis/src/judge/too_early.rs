@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use swarm_facts::GapReason;
 use swarm_model::conditions::{Model, Observation};
 use swarm_model::settling::Settling;
+use swarm_model::tasks::probation::Probation;
 use swarm_model::{CheckContext, Finding, Findings, Severity, Subject};
 use tracing::debug;
 
@@ -23,6 +24,15 @@ pub(super) fn sort_out(
                 && broken.contains(subject))
         });
     }
+}
+
+/// The names of the services that run, but have not had the time to fail.
+pub(super) fn just_started(ctx: &CheckContext<'_>) -> Vec<String> {
+    let services = ctx.snapshot.services.items().iter();
+    services
+        .filter(|service| Probation::of(service, ctx) == Some(Probation::JustStarted))
+        .map(|service| service.name.clone())
+        .collect()
 }
 
 /// A symptom with a cause of its own stays under that cause. One without a cause waits, and so does all that follows from it.

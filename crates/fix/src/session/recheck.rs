@@ -48,7 +48,7 @@ impl Session<'_> {
         let deadline = context.system.uptime() + STARTING_GRACE;
         loop {
             let (snapshot, diagnosis) = self.examine().await?;
-            if !diagnosis.is_starting() || context.system.uptime() >= deadline {
+            if diagnosis.is_settled() || context.system.uptime() >= deadline {
                 return Ok((snapshot, diagnosis));
             }
             self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;

@@ -7,6 +7,7 @@ pub mod last_update;
 pub mod missing_image;
 pub mod mounted_files;
 pub mod present;
+pub mod probation;
 pub mod purpose;
 pub mod rollout;
 pub mod task_slots;

@@ -1,8 +1,8 @@
 //! How far the deployment of one service has come.
 
 use super::ending::{EndedBy, ended_by};
+use super::probation::{MIN_STABLE_TIME, time_to_outlive};
 use super::purpose::{Purpose, has_clients, purpose};
-use super::task_slots::lifetime;
 use crate::CheckContext;
 use crate::placement::{has_to_run, satisfies};
 use swarm_facts::TaskState::{Complete, Failed, Pending, Ready, Rejected, Running};
@@ -11,12 +11,8 @@ use swarm_facts::host::Protocol;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{SignedDuration, Timestamp};
 
-/// How long a state has to last. Swarm watches a new task as long.
-const MIN_STABLE_TIME: SignedDuration = SignedDuration::from_secs(5);
 /// A program may exit once or twice until its database is up.
 const EXITS: usize = 3;
-/// A task that lived longer did not fail at its start.
-const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(2);
 
 /// How far one service is.
 #[derive(Debug)]
@@ -145,8 +141,5 @@ fn wanted_tasks(service: &Service, current: usize, ctx: &CheckContext<'_>) -> us
 fn probation(exits: &[&Task], began: Option<Timestamp>, ctx: &CheckContext<'_>) -> SignedDuration {
     let of_deployment =
         exits.iter().filter(|task| ctx.age_of(task.created) <= ctx.age_of(began) + MIN_STABLE_TIME);
-    of_deployment
-        .map(|task| lifetime(task, ctx))
-        .filter(|life| *life <= MAX_CRASH_LIFETIME)
-        .fold(MIN_STABLE_TIME, Ord::max)
+    time_to_outlive(of_deployment.copied(), ctx)
 }
