@@ -24,6 +24,10 @@ pub fn clean(text: &str, ascii: bool) -> Cow<'_, str> {
         match char {
             '\n' if ascii => shown.push_str("\\n"),
             '\n' => shown.push('⏎'),
+            // The signs in our own texts.
+            '→' if ascii => shown.push_str("->"),
+            '…' if ascii => shown.push_str("..."),
+            '·' if ascii => shown.push('|'),
             '\t' => shown.push_str("\\t"),
             '\r' => shown.push_str("\\r"),
             _ if misleads(char) || marks > STACKED_MARKS || (ascii && !char.is_ascii()) => {
@@ -266,6 +270,13 @@ mod tests {
     #[test]
     fn an_ascii_terminal_gets_ascii() {
         assert_eq!(clean("Grüße \u{6db}", true), "Gr\\u{fc}\\u{df}e \\u{6db}");
+    }
+
+    #[test]
+    fn an_ascii_terminal_gets_our_own_signs_in_ascii() {
+        let text = "ports: 80:8080/tcp → 80:80/tcp · and…";
+        assert_eq!(clean(text, true), "ports: 80:8080/tcp -> 80:80/tcp | and...");
+        assert_eq!(clean(text, false), text);
     }
 
     #[test]
