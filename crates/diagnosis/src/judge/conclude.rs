@@ -73,6 +73,7 @@ pub(super) fn conclude(
     let secrets = MountedSecrets::new(ctx, !manifest.unprivileged);
     let mut notes = Vec::from_iter(policy.selection.note());
     notes.extend(ignore_notes);
+    notes.extend(swarm_model::engine::tested::newer_engine_note(ctx.snapshot));
     notes.extend(super::sites::notes(ctx, policy.sites));
     notes.extend(secrets.warning_for(reported.iter().copied()));
     Diagnosis {

@@ -4,3 +4,4 @@ pub mod copied_log;
 pub mod ipvs_family;
 pub mod regression_scope;
 pub mod regressions;
+pub mod tested;

@@ -1,0 +1,52 @@
+//! The engines that the checks were tested with.
+
+use std::collections::BTreeSet;
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::Snapshot;
+
+/// From the oldest to the newest. docs/install.md lists them, too.
+pub const TESTED: [&str; 5] = ["20.10", "26.1", "28.5", "29.7.2", "29.8.0-dev"];
+
+const NEWEST: &str = TESTED[TESTED.len() - 1];
+
+/// A note for the report if a node of the swarm has a newer engine.
+pub fn newer_engine_note(snapshot: &Snapshot) -> Option<String> {
+    let examined = snapshot.hosts.iter().filter_map(|host| host.version.peek()).map(|it| it.engine.as_str());
+    let listed = snapshot.nodes.peek().into_iter().flatten().map(|node| node.engine.as_str());
+    note(&examined.chain(listed).collect())
+}
+
+fn note(engines: &BTreeSet<&str>) -> Option<String> {
+    let newest = engines.iter().max_by_key(|engine| rank(engine))?;
+    (rank(newest) > rank(NEWEST)).then(|| {
+        format!("engine {newest} is newer than any that this swarm-doctor was tested with, so a finding may be wrong")
+    })
+}
+
+/// Orders versions. A development build comes before the release with its number.
+fn rank(engine: &str) -> Option<(EngineVersion, bool)> {
+    Some((EngineVersion::parse(engine)?, !engine.ends_with("-dev")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_engine_after_the_newest_tested_one_gets_a_note() {
+        for engine in TESTED.into_iter().chain(["19.03.15", "20.10.24+dfsg1", "29.7.3", "master", ""]) {
+            assert_eq!(note(&[engine].into()), None, "{engine}");
+        }
+        for engine in ["29.8.0", "29.8.1-dev", "29.10.0", "30.0.0-rc.1"] {
+            let said = note(&["29.7.2", engine].into()).unwrap();
+            assert!(said.starts_with(&format!("engine {engine} is newer")), "{said}");
+        }
+    }
+
+    #[test]
+    fn the_manual_lists_the_tested_engines() {
+        let manual = include_str!("../../../../docs/install.md");
+        assert!(TESTED.iter().all(|engine| manual.contains(&format!("| {engine} |"))));
+        assert!(TESTED.is_sorted_by_key(|engine| rank(engine)));
+    }
+}
