@@ -38,7 +38,7 @@ impl Addresses {
         }
     }
 
-    fn subnet(&mut self, addr: IpAddr, prefix: u8) {
+    pub(super) fn subnet(&mut self, addr: IpAddr, prefix: u8) {
         if let IpAddr::V4(addr) = addr
             && (LARGEST..31).contains(&prefix)
         {

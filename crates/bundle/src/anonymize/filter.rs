@@ -30,8 +30,11 @@ pub(super) fn replaced(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>>
 fn rule_replaced(exprs: &mut [Expr], places: [u32; 2], addresses: &Addresses, sets: &mut BTreeSet<String>) {
     let mut held: BTreeMap<u32, u32> = BTreeMap::new();
     let mut macs: BTreeSet<u32> = BTreeSet::new();
+    let does_nat = exprs.iter().any(|expr| matches!(expr, Expr::Redirect { .. } | Expr::Masquerade { .. }));
     for expr in exprs {
         match expr {
+            // NAT takes the new address from a register.
+            Expr::Constant { data, .. } if does_nat && data.0.len() == 4 => bytes(data, addresses, u32::MAX),
             // An address, or its first bytes. Of IPv6 the places of IPv4 are parts of its source, which is compared with more
             // than four bytes.
             Expr::Load { what: Load::Network { offset, length: 1..=4 }, to } if places.contains(offset) => {
@@ -116,4 +119,20 @@ fn number(mask: &Bytes) -> u32 {
     let length = mask.0.len().min(4);
     whole[..length].copy_from_slice(&mask.0[..length]);
     u32::from_be_bytes(whole)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_address_of_a_dnat_rule_is_replaced() {
+        let (addr, mut addresses) = (Ipv4Addr::new(10, 20, 7, 9), Addresses::default());
+        addresses.subnet(addr.into(), 16);
+        let constant = |addr: Ipv4Addr| Expr::Constant { to: 1, data: Bytes(addr.octets().to_vec()) };
+        let mut exprs = [constant(addr), Expr::Redirect { name: "dnat".into() }];
+        rule_replaced(&mut exprs, [12, 16], &addresses, &mut BTreeSet::new());
+        assert_ne!(exprs[0], constant(addr));
+        assert_eq!(exprs[0], constant(addresses.address(addr)));
+    }
 }
