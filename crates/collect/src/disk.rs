@@ -71,7 +71,7 @@ fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, 
         Err(Errno::ENOENT) => return Ok(None),
         Err(errno) => return Err(why(&errno.into(), &format!("statvfs {shown}"))),
     };
-    let mountinfo = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
+    let mountinfo = swarm_os::proc_table::text("/proc/self/mountinfo").unwrap_or_default();
     let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let mount = Mount::find(&mountinfo, &real);
     let read_only = stat.flags().contains(FsFlags::ST_RDONLY);

@@ -78,7 +78,8 @@ pub(super) fn awaits_activation(root: &Path, socket: &Path) -> bool {
         socket.canonicalize().is_ok_and(|socket| own.is_ok_and(|own| own == socket))
             && !root.join("run/docker.sock").is_symlink()
     };
-    let listens = || std::fs::read_to_string(proc.join("net/unix")).is_ok_and(|table| has_listener(&table));
+    let listens =
+        || swarm_os::proc_table::text(proc.join("net/unix")).is_ok_and(|table| has_listener(&table));
     has_socket_unit(root)
         && !is_pid_in_use()
         && sees_processes()

@@ -1,9 +1,9 @@
 //! Counters of the kernel: neighbour table, connection tracking, reverse path filter.
 
 use super::{Artifact, Session};
-use std::fs;
 use swarm_facts::artifact;
 use swarm_facts::host::{ConntrackStats, KernelStats, NeighbourTable};
+use swarm_os::proc_table;
 
 pub(super) async fn kernel_stats(session: &Session) -> Vec<Artifact> {
     let origin = "/proc/net/stat/arp_cache, /proc/net/stat/nf_conntrack, /proc/net/netstat";
@@ -11,7 +11,7 @@ pub(super) async fn kernel_stats(session: &Session) -> Vec<Artifact> {
 }
 
 fn read() -> KernelStats {
-    let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
+    let text = |path: &str| proc_table::text(path).unwrap_or_default();
     KernelStats {
         neighbours: neighbour_table(&text("/proc/net/stat/arp_cache")),
         conntrack: conntrack(&text("/proc/net/stat/nf_conntrack")),

@@ -25,6 +25,7 @@ mod firewall;
 mod gossip_capture;
 mod in_root;
 mod ip;
+mod ipvs;
 mod join;
 mod kernel_stats;
 mod log_driver;

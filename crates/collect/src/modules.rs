@@ -68,7 +68,7 @@ struct Kernel<'a> {
 
 impl<'a> Kernel<'a> {
     fn new(root: &'a Path, release: &'a str) -> Self {
-        Self { root, release, loaded: fs::read_to_string(root.join("proc/modules")).ok() }
+        Self { root, release, loaded: swarm_os::proc_table::text(root.join("proc/modules")).ok() }
     }
 
     /// Cheap sources come first; files of hundreds of KiB are read only for modules that those do not decide.

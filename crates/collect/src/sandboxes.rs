@@ -2,18 +2,19 @@
 
 use super::firewall::Reader;
 use super::netns::connect_all;
-use super::{Artifact, ArtifactLocation, Session, files, kernel_stats, netlink, spawn_detached, why};
+use super::{Artifact, ArtifactLocation, Session, files, ipvs, kernel_stats, netlink, spawn_detached, why};
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
 use std::io::ErrorKind;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 use swarm_facts::balancer::{Backend, Rules, Sandbox};
 use swarm_facts::host::Protocol;
-use swarm_facts::network::Network;
+use swarm_facts::network::{MeshPort, Network};
 use swarm_facts::{Fact, FactGroup, GapReason, artifact};
+use swarm_os::proc_table;
 
 /// The maximum number of namespaces that are entered.
 const MAX_NAMESPACES: usize = 64;
@@ -100,7 +101,7 @@ fn compare_again(sandboxes: &mut [(Sandbox, PathBuf)], networks: &[Network]) -> 
         thread::sleep(CATCH_UP);
     }
     for (sandbox, path) in doubtful {
-        sandbox.changing |= !enter(path)? || table() != sandbox.backends;
+        sandbox.changing |= !enter(path)? || table()? != sandbox.backends;
     }
     Ok(())
 }
@@ -109,8 +110,8 @@ fn compare_again(sandboxes: &mut [(Sandbox, PathBuf)], networks: &[Network]) -> 
 fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox, GapReason> {
     let value = |key: &str| fs::read_to_string(format!("/proc/sys/net/{key}")).ok();
     let number = |key: &str| value(key)?.trim().parse::<u64>().ok();
-    let stats = fs::read_to_string("/proc/thread-self/net/stat/nf_conntrack").unwrap_or_default();
-    let backends = table();
+    let stats = proc_table::text("/proc/thread-self/net/stat/nf_conntrack").unwrap_or_default();
+    let backends = table()?;
     let ruleset = backends.as_ref().filter(|all| !all.is_empty()).and_then(|_| firewall.all());
     let mut sandbox = Sandbox {
         name,
@@ -119,12 +120,12 @@ fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox,
         conntrack_count: number("netfilter/nf_conntrack_count"),
         conntrack: kernel_stats::conntrack(&stats),
         interfaces: netlink::links().map_err(|error| netlink::gap(&error))?,
-        has_default_route: fs::read_to_string("/proc/thread-self/net/route")
+        has_default_route: proc_table::text("/proc/thread-self/net/route")
             .ok()
             .map(|table| table.lines().any(|route| route.split_whitespace().nth(MASK) == Some("00000000"))),
         rules: ruleset.map(|ruleset| Rules::of(&ruleset, number("ipv4/vs/conntrack") != Some(0))),
         // The engine adds a virtual server after its address and its rules, and removes it before them.
-        changing: table() != backends,
+        changing: table()? != backends,
         backends,
         connects: Vec::new(),
     };
@@ -139,57 +140,50 @@ fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox,
 fn published(sandbox: &Sandbox, ingress: &Network) -> Vec<SocketAddr> {
     let is_tcp =
         |port| sandbox.rules.as_ref().is_none_or(|it| it.marked_ports.contains(&(port, Protocol::Tcp)));
-    let ports = ingress.ports.iter().filter(|port| is_tcp(port.published));
-    let targets = ports.flat_map(|port| {
+    // The records name no protocol, so they do not tell which of two services with the same number has it for TCP.
+    let is_shared = |port: &MeshPort| {
+        ingress.ports.iter().any(|other| other.published == port.published && other.service != port.service)
+    };
+    let mut ports: Vec<_> =
+        ingress.ports.iter().filter(|port| is_tcp(port.published) && !is_shared(port)).collect();
+    ports.dedup_by_key(|port| port.published);
+    let targets = ports.into_iter().flat_map(|port| {
         let tasks = ingress.servers.iter().filter(|it| it.service == port.service).flat_map(|it| &it.tasks);
         tasks.take(CONNECTS.1).map(|addr| SocketAddr::new(*addr, port.published))
     });
     targets.take(CONNECTS.0).collect()
 }
 
-/// The IPVS table of the namespace that this thread is in.
-fn table() -> Option<Vec<Backend>> {
-    fs::read_to_string("/proc/thread-self/net/ip_vs").ok().map(|table| backends(&table))
-}
-
-/// The real servers of the virtual servers by firewall mark, which is how the engine balances.
-fn backends(table: &str) -> Vec<Backend> {
-    let mut mark = None;
-    let mut backends = Vec::new();
-    for line in table.lines() {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        match words[..] {
-            ["FWM", number, ..] => mark = u32::from_str_radix(number, 16).ok(),
-            ["->", server, _, weight, ..] => {
-                let addr = server.split_once(':').and_then(|(addr, _)| u32::from_str_radix(addr, 16).ok());
-                if let (Some(mark), Some(addr), Ok(weight)) = (mark, addr, weight.parse()) {
-                    backends.push(Backend { mark, addr: Ipv4Addr::from(addr).into(), weight });
-                }
-            }
-            _ => mark = None,
-        }
-    }
-    backends.sort();
-    backends
+/// The IPVS table of the namespace that this thread is in; `None` without IPVS.
+fn table() -> Result<Option<Vec<Backend>>, GapReason> {
+    ipvs::backends().map_err(|error| why(&error, "read the IPVS table"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use swarm_facts::network::VirtualServer;
 
     #[test]
-    fn reads_the_backends_of_firewall_marks() {
-        let table = "IP Virtual Server version 1.2.1 (size=4096)\n\
-                     Prot LocalAddress:Port Scheduler Flags\n\
-                     \u{20} -> RemoteAddress:Port Forward Weight ActiveConn InActConn\n\
-                     FWM  00000100 rr\n\
-                     \u{20} -> 0A000106:0000      Masq    1      0          0\n\
-                     \u{20} -> 0A000105:0000      Masq    0      2          0\n\
-                     TCP  0A000102:0050 rr\n\
-                     \u{20} -> 0A000107:0050      Masq    1      0          0\n";
-        let backend = |addr: &str, weight| Backend { mark: 256, addr: addr.parse().unwrap(), weight };
-        assert_eq!(backends(table), [backend("10.0.1.5", 0), backend("10.0.1.6", 1)]);
-        assert!(backends("").is_empty());
+    fn only_ports_that_a_service_certainly_has_for_tcp_are_probed() {
+        use Protocol::{Tcp, Udp};
+        let port =
+            |(service, published): (&str, u16)| MeshPort { service: service.into(), published, target: 80 };
+        let server = |(service, host): (&str, u8)| VirtualServer {
+            service: service.into(),
+            vip: [10, 0, 0, 2].into(),
+            mark: host.into(),
+            tasks: vec![[10, 0, 0, host].into()],
+        };
+        let ingress = Network {
+            ports: [("dns", 53), ("dns", 53), ("dns", 443), ("dns", 514), ("web", 443)].map(port).into(),
+            servers: [("dns", 5), ("web", 6)].map(server).into(),
+            ..Network::default()
+        };
+        let marked_ports = [(53, Tcp), (53, Udp), (443, Tcp), (443, Udp), (514, Udp)].into();
+        let sandbox =
+            Sandbox { rules: Some(Rules { marked_ports, ..Rules::default() }), ..Sandbox::default() };
+        assert_eq!(published(&sandbox, &ingress), [SocketAddr::from(([10, 0, 0, 5], 53))]);
     }
 
     #[test]

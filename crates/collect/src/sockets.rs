@@ -248,7 +248,7 @@ fn read() -> io::Result<Vec<Bound>> {
     {
         for file in files {
             // `/proc/net` belongs to the main thread, which does not enter the namespace of this one.
-            match fs::read_to_string(format!("/proc/thread-self/net/{file}")) {
+            match swarm_os::proc_table::text(format!("/proc/thread-self/net/{file}")) {
                 Ok(text) => {
                     bound.extend(text.lines().skip(1).filter_map(|line| listed(line, protocol, state)))
                 }
@@ -370,7 +370,7 @@ mod tests {
     #[test]
     fn proc_files_match_sock_diag() {
         let sockets = [TcpListener::bind("127.0.0.1:0").unwrap(), TcpListener::bind("[::]:0").unwrap()];
-        let _udp = UdpSocket::bind("[::1]:0").unwrap();
+        let _udp = UdpSocket::bind("[::]:0").unwrap();
         let ours = |mut bound: Vec<Bound>| {
             let mut search = Search::new(&bound);
             search.examine(std::process::id()).unwrap();

@@ -81,8 +81,10 @@ impl Rules {
                     |field: Field| asked.iter().filter(move |it| it.field == field).flat_map(|it| &it.values);
                 let addrs = values(Field::Destination).map(|it| it.trim_end_matches("/32").parse::<IpAddr>());
                 rules.marked_addrs.extend(addrs.flatten());
-                let is_udp = values(Field::Protocol).any(|it| it == "udp");
-                let protocol = if is_udp { Protocol::Udp } else { Protocol::Tcp };
+                let is_named =
+                    |protocol: &Protocol| values(Field::Protocol).any(|it| *it == protocol.to_string());
+                let protocol =
+                    [Protocol::Udp, Protocol::Sctp].into_iter().find(is_named).unwrap_or(Protocol::Tcp);
                 let ports = values(Field::DestinationPort).filter_map(|it| it.parse().ok());
                 rules.marked_ports.extend(ports.map(|port| (port, protocol)));
             }

@@ -17,6 +17,7 @@ mod xt;
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::net::IpAddr;
 
 pub use bpf::{Instruction, Number, Step};
 pub use bytes::Bytes;
@@ -175,6 +176,23 @@ pub struct Rule {
     pub comment: Option<String>,
     /// Its expressions, in order.
     pub exprs: Vec<Expr>,
+}
+
+impl Rule {
+    /// The IPv4 address to which it redirects packets, if it has one fixed address. DNAT takes that from a register.
+    pub fn new_destination(&self) -> Option<IpAddr> {
+        let dnat =
+            self.exprs.iter().position(|expr| matches!(expr, Expr::Redirect { name } if name == "dnat"))?;
+        let constants = self.exprs[..dnat].iter().rev().map_while(|expr| match expr {
+            Expr::Constant { data, .. } => Some(data.0.as_slice()),
+            _ => None,
+        });
+        let addrs: Vec<[u8; 4]> = constants.filter_map(|data| data.try_into().ok()).collect();
+        match addrs[..] {
+            [addr] => Some(addr.into()),
+            _ => None,
+        }
+    }
 }
 
 /// The verdict of a rule or of an element of a verdict map.

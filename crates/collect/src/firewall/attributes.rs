@@ -1,4 +1,4 @@
-//! Netlink attributes of nf_tables and ipset messages.
+//! Netlink attributes of nf_tables, ipset and IPVS messages.
 
 use netlink_packet_core::{NLA_ALIGNTO, NLA_HEADER_SIZE, NlasIterator};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -8,7 +8,7 @@ const NUMBER: u16 = 0x3fff;
 
 /// The attributes of a message, or of a nested attribute.
 #[derive(Clone, Copy)]
-pub(super) struct Attributes<'a>(pub(super) &'a [u8]);
+pub(crate) struct Attributes<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Attributes<'a> {
     /// All attributes with their types; a truncated one is skipped.
@@ -20,11 +20,11 @@ impl<'a> Attributes<'a> {
         })
     }
 
-    pub(super) fn get(self, number: u16) -> Option<&'a [u8]> {
+    pub(crate) fn get(self, number: u16) -> Option<&'a [u8]> {
         self.all().find(|(other, _)| *other == number).map(|(_, value)| value)
     }
 
-    pub(super) fn nested(self, number: u16) -> Option<Self> {
+    pub(crate) fn nested(self, number: u16) -> Option<Self> {
         self.get(number).map(Attributes)
     }
 
@@ -33,7 +33,7 @@ impl<'a> Attributes<'a> {
         Attributes(self.get(number).unwrap_or_default()).all().map(|(_, item)| Attributes(item))
     }
 
-    pub(super) fn text(self, number: u16) -> Option<String> {
+    pub(crate) fn text(self, number: u16) -> Option<String> {
         self.get(number).map(text)
     }
 
@@ -47,13 +47,18 @@ impl<'a> Attributes<'a> {
     }
 }
 
-/// Encodes a text attribute: its length, its type, and the text with a terminating zero and padding.
-pub(super) fn encode_text(number: u16, text: &str) -> Vec<u8> {
-    let length = u16::try_from(NLA_HEADER_SIZE + text.len() + 1).unwrap_or(u16::MAX);
+/// Encodes an attribute: its length, its type, its value and padding.
+pub(crate) fn encode(number: u16, value: &[u8]) -> Vec<u8> {
+    let length = u16::try_from(NLA_HEADER_SIZE + value.len()).unwrap_or(u16::MAX);
     let mut bytes = [length.to_ne_bytes(), number.to_ne_bytes()].concat();
-    bytes.extend(text.bytes());
+    bytes.extend(value);
     bytes.resize(usize::from(length).next_multiple_of(NLA_ALIGNTO), 0);
     bytes
+}
+
+/// Encodes a text attribute, with its terminating zero.
+pub(super) fn encode_text(number: u16, text: &str) -> Vec<u8> {
+    encode(number, &[text.as_bytes(), &[0]].concat())
 }
 
 /// Text up to the terminating zero.

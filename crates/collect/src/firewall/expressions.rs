@@ -25,6 +25,7 @@ fn expression(one: Attributes<'_>, v6: bool) -> Vec<Expr> {
         }
         "target" => xt::target(
             &data.text(NFTA_TARGET_NAME).unwrap_or_default(),
+            data.u32(NFTA_TARGET_REV).unwrap_or_default(),
             data.get(NFTA_TARGET_INFO).unwrap_or_default(),
             v6,
         ),

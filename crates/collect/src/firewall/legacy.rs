@@ -137,6 +137,8 @@ struct Entry<'a> {
     at: usize,
     asked: Vec<Expr>,
     target: String,
+    /// The revision of the target.
+    revision: u32,
     info: &'a [u8],
     goes: bool,
 }
@@ -248,13 +250,23 @@ impl Reading<'_> {
         let size = u16_at(whole, target)?;
         let target = whole.get(target..target + size).filter(|_| size >= NAME)?;
         let goes = flags & if v6 { 4 } else { 2 } != 0;
-        Some((Entry { at, asked, target: text(&target[2..31]), info: &target[NAME..], goes }, length))
+        Some((
+            Entry {
+                at,
+                asked,
+                target: text(&target[2..31]),
+                revision: target[31].into(),
+                info: &target[NAME..],
+                goes,
+            },
+            length,
+        ))
     }
 
     fn rule(&self, entry: &Entry<'_>, names: &BTreeMap<usize, String>) -> Option<Rule> {
         let mut exprs = entry.asked.clone();
         if !entry.target.is_empty() {
-            exprs.extend(xt::target(&entry.target, entry.info, self.version.addr == 16));
+            exprs.extend(xt::target(&entry.target, entry.revision, entry.info, self.version.addr == 16));
             return Some(Rule { exprs, ..Rule::default() });
         }
         // A negative number is a verdict; any other is the offset to jump to, which may be the next rule.

@@ -1,6 +1,6 @@
 //! Reads the firewall rules of this network namespace from the kernel. Nothing is changed, and no module is loaded.
 
-mod attributes;
+pub(super) mod attributes;
 mod conntrack;
 mod expressions;
 mod ipsets;

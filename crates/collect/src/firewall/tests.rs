@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 use swarm_facts::firewall::{
-    Base, Chain, Direction, Expr, Flow, Hook, Link, Outcome, Packet, Rule, evaluate,
+    Base, Chain, Direction, Expr, Flow, Hook, Link, Outcome, Packet, Rule, evaluate, evaluate_before_routing,
 };
 use swarm_facts::host::Protocol;
 
@@ -100,7 +100,7 @@ fn heard(socket: &UdpSocket) -> bool {
     socket.recv_from(&mut [0; 8]).is_ok()
 }
 
-fn packet(direction: Direction, protocol: Protocol, port: u16) -> Packet {
+fn packet(direction: Direction, protocol: Protocol, port: u16, link: &Link) -> Packet {
     let (source, destination) = if direction == Direction::In { (THERE, HERE) } else { (HERE, THERE) };
     Packet {
         direction,
@@ -110,7 +110,7 @@ fn packet(direction: Direction, protocol: Protocol, port: u16) -> Packet {
         destination: IpAddr::V4(destination),
         source_port: None,
         destination_port: Some(port),
-        link: Some(Link { name: "eth0".into(), index: interface_index() }),
+        link: Some(link.clone()),
         onward: None,
         source_mac: None,
         vni: None,
@@ -119,15 +119,18 @@ fn packet(direction: Direction, protocol: Protocol, port: u16) -> Packet {
     }
 }
 
-fn interface_index() -> u32 {
+/// The interface that `two_hosts` gives the first host.
+fn link_to_other_host() -> Link {
     let links = crate::netlink::links().unwrap();
-    links.iter().find(|link| link.name == "eth0").unwrap().index
+    let link = links.into_iter().find(|link| link.name == "eth0").unwrap();
+    Link { name: link.name, index: link.index }
 }
 
 /// Loads each ruleset, and compares the kernel's behaviour for packets to every port, in and out, with the evaluation.
 /// Only for a ruleset marked with `true` may the outcome be undetermined.
 fn compare(rulesets: &'static [(&'static str, bool)]) {
     two_hosts(move |other| {
+        let link = link_to_other_host();
         let own = Listening::on(HERE);
         let (keep, kept) = mpsc::channel();
         other.does(move || keep.send(Listening::on(THERE)).unwrap());
@@ -146,7 +149,9 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                     let seen = match (direction, protocol) {
                         (Direction::In, Protocol::Tcp) => other.does(move || connects_by_tcp(HERE, port)),
                         (Direction::Out, Protocol::Tcp) => connects_by_tcp(THERE, port),
-                        (Direction::Forward, _) | (_, Protocol::Esp) => panic!("not sent in this test"),
+                        (Direction::Forward, _) | (_, Protocol::Esp | Protocol::Sctp) => {
+                            panic!("not sent in this test")
+                        }
                         (Direction::In, Protocol::Udp) => {
                             other.does(move || sends_by_udp(HERE, port));
                             heard(&own.0[at].1)
@@ -156,11 +161,11 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                             heard(&theirs.0[at].1)
                         }
                     };
-                    let mut said = evaluate(&rules, &packet(direction, protocol, port));
+                    let mut said = evaluate(&rules, &packet(direction, protocol, port, &link));
                     if protocol == Protocol::Tcp && said == Outcome::Passes {
                         // A connection also needs a reply.
                         let back = if direction == Direction::In { Direction::Out } else { Direction::In };
-                        let mut answer = packet(back, protocol, port);
+                        let mut answer = packet(back, protocol, port, &link);
                         answer.flow = Flow::Answer;
                         std::mem::swap(&mut answer.source_port, &mut answer.destination_port);
                         said = evaluate(&rules, &answer);
@@ -288,6 +293,30 @@ fn iptables_rules_are_evaluated_as_in_the_kernel() {
 }
 
 #[test]
+fn a_port_of_each_protocol_is_redirected_to_the_address_of_its_rule() {
+    two_hosts(|_| {
+        let published = [(Protocol::Tcp, 2), (Protocol::Udp, 3), (Protocol::Sctp, 4)];
+        for program in ["iptables-nft", "iptables-legacy"].into_iter().filter(|it| is_installed(it)) {
+            for (protocol, host) in published {
+                let rule = format!("-p {protocol} --dport 53 -j DNAT --to-destination 172.18.0.{host}:53");
+                sh(&format!("{program} -t nat -A PREROUTING {rule}"));
+            }
+            let (rules, link) = (ruleset(true).unwrap(), link_to_other_host());
+            for (protocol, host) in published {
+                let meets =
+                    |port| evaluate_before_routing(&rules, &packet(Direction::In, protocol, port, &link));
+                let Outcome::Redirected { location, .. } = meets(53) else {
+                    panic!("{program}, {protocol}: {:?}", meets(53))
+                };
+                assert_eq!(location.rule.unwrap().1.new_destination(), Some([172, 18, 0, host].into()));
+                assert_eq!(meets(54), Outcome::Passes, "{program}, {protocol}");
+            }
+            sh(&format!("{program} -t nat -F"));
+        }
+    });
+}
+
+#[test]
 fn no_rules_are_no_tables() {
     two_hosts(|_| assert_eq!(ruleset(true).unwrap(), Ruleset::default()));
 }
@@ -344,6 +373,7 @@ fn fuzz_netlink() {
     for name in [
         "tcp",
         "udp",
+        "sctp",
         "conntrack",
         "set",
         "multiport",
@@ -361,7 +391,7 @@ fn fuzz_netlink() {
         let data = [attribute(1, &[name.as_bytes(), b"\0"].concat()), number(2, 0), attribute(3, &[0; 40])];
         seeds.push(expression("target", &data));
     }
-    let packet = packet(Direction::In, Protocol::Udp, 7946);
+    let packet = packet(Direction::In, Protocol::Udp, 7946, &Link { name: "eth0".into(), index: 2 });
     swarm_fuzz::fuzz("netlink", 10_000, &seeds, |bytes| {
         for v6 in [false, true] {
             let exprs = expressions::expressions(attributes::Attributes(bytes), v6);

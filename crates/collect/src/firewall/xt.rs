@@ -8,6 +8,7 @@ pub(super) fn matched(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<E
     let questions = match (name, revision) {
         ("tcp", _) => tcp(info),
         ("udp", _) => udp(info),
+        ("sctp", 0) => sctp(info),
         ("multiport", 1) => multiport(info),
         ("conntrack", 2 | 3) => conntrack(info, revision),
         ("state", 0) => u32_at(info, 0).map(|mask| vec![(Xt::State(mask & 0x4f), false)]),
@@ -36,7 +37,7 @@ pub(super) fn matched(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<E
 }
 
 /// The expressions of a target.
-pub(super) fn target(name: &str, info: &[u8], v6: bool) -> Vec<Expr> {
+pub(super) fn target(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {
     let one = match name {
         "REJECT" => Expr::Reject { with: reject(info, v6) },
         "LOG" | "NFLOG" | "AUDIT" | "TRACE" | "TCPMSS" | "CLASSIFY" | "CHECKSUM" | "DSCP" | "TOS" | "SET" => {
@@ -49,6 +50,12 @@ pub(super) fn target(name: &str, info: &[u8], v6: bool) -> Vec<Expr> {
         "CT" if info.first().is_some_and(|flags| flags & 1 != 0) => Expr::Notrack,
         "CT" => Expr::Aside { name: "ct".to_owned() },
         "MASQUERADE" | "SNAT" => Expr::Masquerade { name: name.to_lowercase() },
+        "DNAT" if !v6 => {
+            // As in nftables, the address is in a register.
+            let addr =
+                nat_address(info, revision).map(|addr| Expr::Constant { to: 1, data: Bytes(addr.to_vec()) });
+            return addr.into_iter().chain([Expr::Redirect { name: name.to_lowercase() }]).collect();
+        }
         "DNAT" | "REDIRECT" | "NETMAP" | "TPROXY" | "SYNPROXY" => {
             Expr::Redirect { name: name.to_lowercase() }
         }
@@ -56,6 +63,15 @@ pub(super) fn target(name: &str, info: &[u8], v6: bool) -> Vec<Expr> {
         _ => Expr::Unknown { name: format!("-j {name}"), to: None },
     };
     vec![one]
+}
+
+/// The IPv4 address of a NAT target, unless it has none or a range. Revision 0 is `struct nf_nat_ipv4_multi_range_compat`, and the
+/// later ones begin like `struct nf_nat_range`.
+fn nat_address(info: &[u8], revision: u32) -> Option<&[u8]> {
+    const NF_NAT_RANGE_MAP_IPS: u32 = 1;
+    let (flags, first, last) = if revision == 0 { (4, 8, 12) } else { (0, 4, 20) };
+    let (first, last) = (info.get(first..first + 4)?, info.get(last..last + 4)?);
+    (u32_at(info, flags)? & NF_NAT_RANGE_MAP_IPS != 0 && first == last).then_some(first)
 }
 
 /// `enum ipt_reject_with` and `enum ip6t_reject_with`.
@@ -113,7 +129,21 @@ fn udp(info: &[u8]) -> Questions {
     ports(info, *info.get(8)?)
 }
 
-/// The port ranges that both structures start with.
+/// `struct xt_sctp_info`: destination and source ports, chunk types, and at its end which of them are tested and negated.
+fn sctp(info: &[u8]) -> Questions {
+    const SOURCE: u32 = 1;
+    const DESTINATION: u32 = 2;
+    let (tested, negated) = (u32_at(info, 284)?, u32_at(info, 288)?);
+    if tested & !(SOURCE | DESTINATION) != 0 {
+        return None;
+    }
+    let range = |at| Some(Range16(u16_at(info, at)?, u16_at(info, at + 2)?));
+    let sides = [(SOURCE, Xt::SourcePorts(range(4)?)), (DESTINATION, Xt::DestinationPorts(range(0)?))];
+    let asked = sides.into_iter().filter(|(side, _)| tested & side != 0);
+    Some(asked.map(|(side, ask)| (ask, negated & side != 0)).collect())
+}
+
+/// The port ranges that `struct xt_tcp` and `struct xt_udp` start with.
 fn ports(info: &[u8], negated: u8) -> Questions {
     let at = |at| u16_at(info, at);
     let (source, destination) = (Range16(at(0)?, at(2)?), Range16(at(4)?, at(6)?));

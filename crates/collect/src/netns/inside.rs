@@ -196,12 +196,8 @@ impl Process {
     }
 
     fn read(&self, path: &str, flags: OFlag) -> Result<Vec<u8>, GapReason> {
-        let mut content = Vec::new();
-        File::from(self.open_at(path, flags)?)
-            .take(MAX_BYTES)
-            .read_to_end(&mut content)
-            .map_err(|error| why(&error, &format!("read /proc/{}/{path}", self.pid)))?;
-        Ok(content)
+        swarm_os::proc_table::read(File::from(self.open_at(path, flags)?).take(MAX_BYTES))
+            .map_err(|error| why(&error, &format!("read /proc/{}/{path}", self.pid)))
     }
 
     /// Moves this thread into the network namespace of the process.

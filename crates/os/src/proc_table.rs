@@ -1,0 +1,50 @@
+//! Tables in `/proc`, such as those of sockets and mounts.
+//!
+//! The kernel builds such a table again for each read, and finds its place by counting entries. An entry is lost where the table
+//! has changed in between. `fs::read_to_string` begins with reads of 32 bytes; here each read takes all that the kernel offers.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
+use std::path::Path;
+
+/// The kernel offers one page at a time, and a page has at most this size.
+const PAGE: usize = 64 << 10;
+
+/// The table at a path, as text.
+pub fn text(path: impl AsRef<Path>) -> io::Result<String> {
+    Ok(String::from_utf8_lossy(&read(File::open(path)?)?).into_owned())
+}
+
+/// The content of an open table.
+pub fn read(mut table: impl Read) -> io::Result<Vec<u8>> {
+    let (mut content, mut page) = (Vec::new(), vec![0; PAGE]);
+    loop {
+        match table.read(&mut page) {
+            Ok(0) => return Ok(content),
+            Ok(length) => content.extend_from_slice(&page[..length]),
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Gives one page to each read, and loses what does not fit.
+    struct Pages(usize);
+
+    impl Read for Pages {
+        fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+            let length = if self.0 == 0 { 0 } else { buffer.len().min(4096) };
+            self.0 = self.0.saturating_sub(1);
+            Ok(length)
+        }
+    }
+
+    #[test]
+    fn each_read_has_room_for_a_whole_page() {
+        assert_eq!(read(Pages(3)).unwrap().len(), 3 * 4096);
+    }
+}
