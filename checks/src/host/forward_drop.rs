@@ -4,7 +4,6 @@ use super::firewall::remedy::{iptables_delete, iptables_insert, nft_chain, nft_i
 use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
 use std::collections::BTreeSet;
 use swarm_facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
-use swarm_facts::host::Protocol;
 use swarm_facts::{Host, Sourced};
 use swarm_model::networks::gateway_bridge::{GATEWAY, working};
 use swarm_model::phrase::joined;
@@ -177,6 +176,7 @@ fn inward(
         let remedy = match owner {
             _ if lacks_engine_rule => publish_again(&ports, host),
             RuleOwner::Ufw => let_in_by_ufw(host, &ports),
+            RuleOwner::Nft if location.rule.is_none() => let_in_by_nft(host, &location, &ports),
             _ => remedy(host, &owner, &location, &firewall.value),
         };
         let shown = Evidence::value(firewall, format!("published port {listed}: {rule}"));
@@ -210,16 +210,27 @@ fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
 
 /// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.
 fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
-    let opened = ports
-        .iter()
-        .map(|port| (if port.protocol == Protocol::Udp { "udp" } else { "tcp" }, port.forwarded()));
+    let opened = ports.iter().map(|port| (port.protocol, port.forwarded()));
     remedy!("host/route-in-ufw", host)
         .running(
             opened.clone().map(|(protocol, port)| {
                 format!("ufw route allow proto {protocol} from any to any port {port}")
             }),
         )
-        .offering(opened.map(|(protocol, port)| Repair::AllowPort { protocol: protocol.to_owned(), port }))
+        .offering(opened.map(|(protocol, port)| Repair::AllowPort { protocol: protocol.to_string(), port }))
+}
+
+/// Accepts published ports in a chain whose policy drops them. A person decides that, because it opens them to everyone.
+fn let_in_by_nft(host: &Host, location: &Location<'_>, ports: &[Published<'_>]) -> Remedy {
+    let (table, chain) = (shell_quote(&location.table.name), shell_quote(&location.chain.name));
+    let accept = |port: &Published<'_>| {
+        let rule = format!("oifname {GATEWAY} {} dport {} accept", port.protocol, port.forwarded());
+        format!("nft insert rule {} {table} {chain} {rule}", location.table.family)
+    };
+    let text = "accept the published ports now, and in the file that the chain is loaded from at boot";
+    let step =
+        Step::manual(&host.name, Effect::GrantsAccess, text, ports.iter().map(accept).collect::<Vec<_>>());
+    remedy!("host/allow-forwarding", host).then([step])
 }
 
 const ACCEPT_REPLIES: &str =

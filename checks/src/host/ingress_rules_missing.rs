@@ -1,160 +1,233 @@
-use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend, tables};
-use super::firewall::forwarding::{Forwarding, published};
-use super::firewall::rule_owner::render;
+use super::firewall::engine_rules::{RuleBackend, rule_backend};
+use super::firewall::mesh::{MeshPath, Obstacle, is_engine_chain};
+use super::firewall::rule_owner::{removal, render};
 use std::collections::BTreeSet;
-use swarm_facts::Host;
+use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::balancer::Sandbox;
-use swarm_facts::firewall::{Expr, Field, Outcome, Rule, Ruleset, Table, Verdict, conditions, evaluate};
-use swarm_facts::host::Protocol;
+use swarm_facts::firewall::Ruleset;
+use swarm_facts::host::{Listener, Owner};
 use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, Host};
 use swarm_model::engine::ipvs_family::unknown_family;
-use swarm_model::phrase::joined;
-use swarm_model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Step};
+use swarm_model::networks::mesh_ports::{Certainty, PortHolder, PortInMesh, mesh_ports};
+use swarm_model::phrase::{and_more, join_names, joined};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step,
+};
 
 check! {
-    /// The firewall rules of the ingress routing mesh (DOCKER-INGRESS) are missing on this node, or another rule comes first.
+    /// The firewall rules of this node do not lead a published port to the ingress routing mesh.
     ///
     /// ## Why it matters
-    /// The engine redirects published ports to the ingress sandbox with rules in the chain DOCKER-INGRESS, which it creates when a
-    /// service is published. A reload of firewalld, `iptables -t nat -F` or a script that loads other rules removes them. On a
-    /// reload of firewalld only engines from 25.0.13 and from 29.0 create them again. Then published ports do not answer on this node.
-    /// In 28.0.0 a rule that drops packets to docker_gwbridge comes before DOCKER-INGRESS.
+    /// For each published port the engine writes a DNAT rule that leads to the ingress sandbox, and a rule that accepts those packets.
+    /// Up to 29.7 they are in the chain DOCKER-INGRESS, and later in the chain DOCKER. A reload of firewalld, `iptables -t nat -F` or a
+    /// script that loads other rules removes them. On a reload of firewalld only engines from 25.0.13 and from 29.0 create them
+    /// again. Then published ports do not answer on this node. In 28.0.0 a rule that drops packets to docker_gwbridge comes first.
+    ///
+    /// The check follows a packet of the port's own protocol through the rules. Engines after 29.7 also hold each port with
+    /// docker-proxy, which serves it without a DNAT rule if the chain INPUT admits the packet. They publish no port of a service
+    /// if another program holds one of them.
     ///
     /// ## How to fix it
-    /// Restart the engine. Keep your own rules in DOCKER-USER. Upgrade 28.0.0.
+    /// Restart the engine. Keep your own rules in DOCKER-USER. Upgrade 28.0.0. If a program holds the port, stop it first.
     ///
     /// ## When it is wrong
-    /// In the first seconds after a service is published.
+    /// In the first seconds after a service is published. A DNAT rule of your own may take the port on purpose, so that is a warning.
     ///
-    /// Source: moby `libnetwork/service_linux.go`, moby#50443, moby#49536, firewalld#503.
+    /// Source: moby `libnetwork/service_linux.go`, moby#50443, moby#49536, moby#53118, firewalld#503.
     "host/ingress-rules-missing": Error, "the firewall rules of the ingress routing mesh are missing";
     healthy "the firewall rules of the ingress routing mesh are in place";
-    needs Firewall, Networks, Modules, EngineLog, Info, DaemonJson, EngineProcess, Interfaces, Routes, Sysctls;
+    needs Firewall, Networks, Modules, EngineLog, Info, DaemonJson, EngineProcess, Interfaces, Routes, Sysctls, Sockets;
     shows MeshRules;
     for each Host: run
 }
 
-const CHAIN: &str = "DOCKER-INGRESS";
+/// How many ports a summary names.
+const MAX_NAMED: usize = 2;
+/// The release whose rule for docker_gwbridge drops the packets before another one accepts them.
+const WRONG_ORDER: EngineVersion = EngineVersion(28, 0, 0);
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let info = host.info.get()?;
-    if info.swarm.state != LocalState::Active {
+/// Why published ports do not work.
+enum Cause<'a> {
+    Rules(Obstacle<'a>),
+    /// A program has a port of the service, so the engine has published none of them.
+    Held {
+        listener: &'a Listener,
+        pid: u32,
+        program: &'a str,
+    },
+}
+
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
     let networks = host.networks.get()?;
     let attached = networks.iter().any(|network| network.ingress && !network.endpoints.is_empty());
-    let ports: BTreeSet<u16> = published(host)?.into_iter().map(|port| port.published).collect();
-    if !attached || ports.is_empty() {
-        return Ok(());
-    }
-    // Without IPVS the engine creates no ingress rules, and host/ipvs-missing reports that.
-    if !host.modules.get()?.is_active("ip_vs") {
-        return Ok(());
-    }
-    let log = host.log.get()?;
-    if unknown_family(log).is_some() {
-        return Ok(());
-    }
-    let sandboxes = host.sandboxes.get()?;
-    let has_ipvs = |sandbox: &Sandbox| sandbox.conn_reuse_mode.is_some() || sandbox.backends.is_some();
-    if !sandboxes.iter().any(has_ipvs) {
+    let ports = mesh_ports(host, ctx.known_services())?;
+    if !attached || ports.is_empty() || !has_ipvs(host)? {
         return Ok(());
     }
     let firewall = host.firewall.get()?;
     if rule_backend(host)? != RuleBackend::Iptables {
         return Ok(());
     }
-    let rules = &firewall.value;
-    let mut missing = Vec::new();
-    for (table, from) in [("nat", "PREROUTING"), ("filter", "FORWARD")] {
-        if !has_chain(rules, table, CHAIN) {
-            missing.push(format!("{table} has no chain {CHAIN}"));
-        } else if !reached(rules, table, from) {
-            missing.push(format!("no rule in {table} {from} leads to {CHAIN}"));
+    let Some(path) = MeshPath::of(host)? else { return Ok(()) };
+    let mut broken: Vec<(Cause<'_>, Vec<&PortInMesh<'_>>)> = Vec::new();
+    let mut outcome = Ok(());
+    for port in &ports {
+        let cause = match path.obstacle(port) {
+            Ok(Some(obstacle)) => holder(host, port, &ports).unwrap_or(Cause::Rules(obstacle)),
+            Ok(None) => continue,
+            Err(gap) => {
+                outcome = Err(gap);
+                continue;
+            }
+        };
+        match broken.iter_mut().find(|(other, _)| other.is_like(&cause)) {
+            Some((_, affected)) => affected.push(port),
+            None => broken.push((cause, vec![port])),
         }
     }
-    let (what, confidence) = if missing.is_empty() {
-        let closed = joined(ports.iter().filter(|port| !redirects(rules, **port)));
-        if closed.is_empty() {
-            return order(host, &ports, out);
-        }
-        missing.push(format!("nat {CHAIN} has no rule for published port {closed}"));
-        (format!("published port {closed} does"), Confidence::Medium)
-    } else {
-        ("published ports do".to_owned(), Confidence::High)
-    };
-    let summary = format!("{what} not work on {} because {}", host.name, missing.join(" and "));
-    let listed = joined(ports.iter());
-    out.report(host, summary, Evidence::value(firewall, missing.join("; ")))
-        .with(Evidence::value(networks, format!("published through ingress: {listed}")))
-        .confidence(confidence)
-        .remedy(remedy(host, None));
-    Ok(())
-}
-
-/// Whether a chain of the kernel leads to DOCKER-INGRESS, directly or through another chain of Docker.
-fn reached(rules: &Ruleset, table: &str, from: &str) -> bool {
-    jumps(rules, table, from, &[CHAIN])
-        || jumps(rules, table, from, &["DOCKER-FORWARD"]) && jumps(rules, table, "DOCKER-FORWARD", &[CHAIN])
-}
-
-fn of_port(table: &Table, port: u16) -> impl Iterator<Item = &Rule> {
-    let port = port.to_string();
-    let chains = table.chains.iter().filter(|chain| chain.name == CHAIN);
-    chains.flat_map(|chain| &chain.rules).filter(move |rule| {
-        let (matches, _) = conditions(table, rule);
-        matches
-            .iter()
-            .any(|one| one.field == Field::DestinationPort && !one.negated && one.values.contains(&port))
-    })
-}
-
-fn redirects(rules: &Ruleset, port: u16) -> bool {
-    let dnat = |rule: &Rule| {
-        rule.exprs.iter().any(|expr| matches!(expr, Expr::Redirect { .. } | Expr::Unknown { .. }))
-    };
-    tables(rules, "nat").any(|table| of_port(table, port).any(dnat))
-}
-
-/// Whether a rule of Docker drops what DOCKER-INGRESS accepts.
-fn order(host: &Host, ports: &BTreeSet<u16>, out: &mut Findings<'_>) -> CheckResult {
-    let Some(forwarding) = Forwarding::of(host)? else { return Ok(()) };
-    let firewall = host.firewall.get()?;
-    let accepts = |rule: &Rule| {
-        rule.exprs.iter().any(|expr| matches!(expr, Expr::Verdict { verdict: Verdict::Accept }))
-    };
-    for port in ports {
-        let accepted = tables(&firewall.value, "filter").any(|table| of_port(table, *port).any(accepts));
-        if !accepted {
-            continue;
-        }
-        if let Outcome::Blocked { location, .. } =
-            evaluate(&firewall.value, &forwarding.inward(Protocol::Tcp, *port))
-            && location.path.iter().any(|chain| chain.starts_with("DOCKER") && *chain != "DOCKER-USER")
-        {
-            let summary = format!(
-                "published ports do not work on {} because `{}` drops their packets before {CHAIN}",
-                host.name,
-                render(&location)
-            );
-            let shown = format!("published port {port}: {}", render(&location));
-            out.report(host, summary, Evidence::value(firewall, shown))
-                .remedy(remedy(host, Some("upgrade the engine if it is 28.0.0")));
-            return Ok(());
+    for (cause, affected) in broken {
+        let numbers: BTreeSet<_> = affected.iter().map(|port| (port.published, port.to_string())).collect();
+        let names: Vec<String> = numbers.into_iter().map(|(_, name)| name).collect();
+        let summary = format!("{} not work on {} because {}", subject(&names), host.name, cause.reason());
+        let evidence = match cause {
+            Cause::Held { listener, program, .. } => Evidence::value(
+                host.listeners.get()?,
+                format!("{program} listens on {}:{}", listener.addr, listener.port),
+            ),
+            Cause::Rules(ref obstacle) => Evidence::value(firewall, shown(obstacle, &names[0])),
+        };
+        let finding = out.report(host, summary, evidence);
+        finding.with(Evidence::value(networks, format!("published through ingress: {}", joined(&names))));
+        finding.remedy(cause.remedy(host, firewall));
+        match cause {
+            Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {
+                finding.severity(Severity::Warning);
+            }
+            // The engine may be about to publish them.
+            Cause::Rules(_) if affected.iter().all(|port| port.is_unpublished(host)) => {
+                finding.confidence(Confidence::Medium);
+            }
+            _ => {}
         }
     }
-    Ok(())
+    outcome
 }
 
-fn remedy(host: &Host, before: Option<&'static str>) -> Remedy {
-    let before = before.map(|text| {
-        Step::manual(
-            &host.name,
-            Effect::RestartsEngine,
-            text,
-            ["docker version --format '{{.Server.Version}}'".into()],
-        )
-    });
-    remedy!("host/restore-ingress-rules", host)
-        .then(before.into_iter().chain([Step::restart_engine(&host.name)]))
+/// Without IPVS the engine creates no ingress rules, and host/ipvs-missing reports that.
+fn has_ipvs(host: &Host) -> Result<bool, Gap> {
+    if !host.modules.get()?.is_active("ip_vs") || unknown_family(host.log.get()?).is_some() {
+        return Ok(false);
+    }
+    let has_table = |sandbox: &Sandbox| sandbox.conn_reuse_mode.is_some() || sandbox.backends.is_some();
+    Ok(host.sandboxes.get()?.iter().any(has_table))
+}
+
+/// The program that keeps the engine from publishing the ports of a service.
+fn holder<'a>(host: &'a Host, port: &PortInMesh<'_>, all: &[PortInMesh<'_>]) -> Option<Cause<'a>> {
+    if !port.is_unpublished(host) {
+        return None;
+    }
+    let is_needed = |listener: &&Listener| {
+        let mut of_service = all.iter().filter(|other| other.service == port.service);
+        PortHolder::of(listener) != PortHolder::Engine
+            && of_service.any(|other| {
+                other.published == listener.port
+                    && (other.protocol == listener.protocol || other.certainty == Certainty::Assumed)
+            })
+    };
+    let listener = host.listeners.peek()?.iter().find(is_needed)?;
+    let Owner::Process { pid, name } = &listener.owner else { return None };
+    Some(Cause::Held { listener, pid: *pid, program: name })
+}
+
+/// The beginning of a summary, up to "not work".
+fn subject(ports: &[String]) -> String {
+    match ports {
+        [port] => format!("published port {port} does"),
+        _ if ports.len() <= MAX_NAMED => format!("published ports {} do", join_names(ports)),
+        _ => {
+            format!("published ports {}{} do", joined(&ports[..MAX_NAMED]), and_more(ports.len() - MAX_NAMED))
+        }
+    }
+}
+
+fn shown(obstacle: &Obstacle<'_>, port: &str) -> String {
+    match obstacle {
+        Obstacle::NoRule => format!("no rule in the table nat redirects a packet to port {port}"),
+        Obstacle::RuleNotReached(chain) => {
+            format!(
+                "the DNAT rule for port {port} is in the chain {chain}, which a packet from outside does not reach"
+            )
+        }
+        Obstacle::Diverted(location, addr) => {
+            format!("port {port} is redirected to {addr}: {}", render(location))
+        }
+        Obstacle::Dropped(location) => format!("published port {port}: {}", render(location)),
+    }
+}
+
+impl Cause<'_> {
+    /// Whether one finding covers both.
+    fn is_like(&self, other: &Self) -> bool {
+        use Obstacle::{Diverted, Dropped, NoRule, RuleNotReached};
+        match (self, other) {
+            (Self::Held { pid, .. }, Self::Held { pid: other, .. }) => pid == other,
+            (Self::Rules(own), Self::Rules(other)) => match (own, other) {
+                (NoRule, NoRule) | (RuleNotReached(_), RuleNotReached(_)) => true,
+                (Diverted(own, addr), Diverted(other, other_addr)) => {
+                    addr == other_addr
+                        && (own.rule == other.rule
+                            || is_engine_chain(&own.chain.name) && own.chain.name == other.chain.name)
+                }
+                (Dropped(own), Dropped(other)) => {
+                    own.rule == other.rule && own.chain.name == other.chain.name
+                }
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+
+    /// As it follows "because".
+    fn reason(&self) -> String {
+        match self {
+            Self::Held { listener, pid, program } => {
+                format!("{program} (pid {pid}) already listens on {}/{}", listener.port, listener.protocol)
+            }
+            Self::Rules(Obstacle::NoRule) => "dockerd's DNAT rule is missing".to_owned(),
+            Self::Rules(Obstacle::RuleNotReached(chain)) => {
+                format!("no rule in nat PREROUTING leads packets from outside to {chain}")
+            }
+            Self::Rules(Obstacle::Diverted(_, addr)) => {
+                format!("a DNAT rule sends the packets to {addr} instead of the routing mesh")
+            }
+            Self::Rules(Obstacle::Dropped(location)) => {
+                format!("the packets are dropped before a rule of dockerd accepts them: {}", render(location))
+            }
+        }
+    }
+
+    fn remedy(&self, host: &Host, rules: &Ruleset) -> Remedy {
+        let restore = remedy!("host/restore-ingress-rules", host);
+        let restart = Step::restart_engine(&host.name);
+        let engine = host.version.peek().and_then(|version| EngineVersion::parse(&version.engine));
+        match self {
+            Self::Held { listener, pid, program } => {
+                remedy!("host/free-mesh-port", host, port = listener.port, program, pid)
+            }
+            Self::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {
+                remedy!("host/remove-diverting-rule", host).running([removal(location, rules)])
+            }
+            Self::Rules(Obstacle::Dropped(_)) if engine == Some(WRONG_ORDER) => {
+                let text = "upgrade the engine to 28.0.1 or later";
+                let show_version = ["docker version --format '{{.Server.Version}}'".into()];
+                restore.then([Step::manual(&host.name, Effect::RestartsEngine, text, show_version), restart])
+            }
+            Self::Rules(_) => restore.then([restart]),
+        }
+    }
 }

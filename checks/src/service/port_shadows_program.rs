@@ -1,9 +1,9 @@
 use std::collections::BTreeMap;
 use swarm_facts::host::{Listener, Owner, Protocol};
 use swarm_facts::join_progress::since_start;
-use swarm_facts::network::{MeshPort, Network};
 use swarm_facts::{Gap, Host};
-use swarm_model::port_option::{added_at, free_port, in_mesh, replace};
+use swarm_model::networks::mesh_ports::{Certainty, PortHolder, PortInMesh, mesh_ports};
+use swarm_model::port_option::{added_at, free_port, replace};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target};
 
 check! {
@@ -18,9 +18,10 @@ check! {
     /// Publish another port, or move the program to another port.
     ///
     /// ## When it is wrong
-    /// The program only serves the node itself. One that listens on loopback only is not reported.
+    /// The program only serves the node itself. One that listens on loopback only is not reported. Engines after 29.7 leave a port to
+    /// the program that had it first; host/ingress-rules-missing reports that.
     ///
-    /// Source: libnetwork `service_linux.go`, `programIngress`: DNAT of packets to local addresses in DOCKER-INGRESS.
+    /// Source: libnetwork `service_linux.go`: DNAT of packets to local addresses.
     "service/port-shadows-program": Warning, "a published port hides a program of the node";
     healthy "no published port hides a program of the node";
     needs Networks, Sockets, EngineLog;
@@ -28,28 +29,33 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let Some(ingress) = networks.iter().find(|network| network.ingress) else { return Ok(()) };
+    if !networks.iter().any(|network| network.ingress) {
+        return Ok(());
+    }
+    let ports = mesh_ports(host, ctx.known_services())?;
     let listeners = match host.listeners.get() {
         Ok(listeners) => listeners,
-        Err(gap) => return by_the_log(host, ingress, gap, out),
+        Err(gap) => return by_the_log(host, &ports, gap, out),
     };
-    for port in &ingress.ports {
-        // What the mesh reports of its ports names no protocol; a program that is hidden listens on TCP.
+    for port in ports.iter().filter(|port| !port.is_unpublished(host)) {
+        // An engine that shows no socket for the port has lost it to the program, whose protocol it has then.
         let hidden = listeners.iter().find(|listener| {
-            listener.port == port.published && listener.protocol == Protocol::Tcp && is_program(listener)
+            let has_protocol = listener.protocol == port.protocol || port.certainty == Certainty::Assumed;
+            listener.port == port.published && has_protocol && is_program(listener)
         });
         let Some(listener) = hidden else { continue };
         let Owner::Process { pid, name } = &listener.owner else { continue };
-        let service = &port.service;
+        let port = &PortInMesh { protocol: listener.protocol, ..*port };
+        let service = port.service;
         let summary = format!(
-            "{name} (pid {pid}) on {} listens on {}/tcp, but connections from outside go to {service}, which publishes it",
-            host.name, port.published
+            "{name} (pid {pid}) on {} listens on {}/{}, but connections from outside go to {service}, which publishes it",
+            host.name, port.published, port.protocol
         );
         let shown = format!("{name} (pid {pid}) listens on {}:{}", listener.addr, listener.port);
         let finding =
-            out.report(Subject::Service(service.clone()), summary, Evidence::value(listeners, shown));
+            out.report(Subject::Service(service.to_owned()), summary, Evidence::value(listeners, shown));
         finding
             .with(Evidence::value(
                 networks,
@@ -57,26 +63,26 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             ))
             .also_affects(Subject::Node(host.name.clone()));
         // With ssh.socket, systemd listens for sshd.
-        if name.starts_with("sshd") || port.published == 22 {
+        if name.starts_with("sshd") || (port.published, port.protocol) == (22, Protocol::Tcp) {
             finding.severity(Severity::Error);
         }
-        finding.remedy(publish_another_port(port, ingress));
+        finding.remedy(publish_another_port(port, &ports));
     }
     Ok(())
 }
 
-fn publish_another_port(port: &MeshPort, ingress: &Network) -> Remedy {
-    let free = free_port(port.published, ingress.ports.iter().map(|it| it.published));
+fn publish_another_port(port: &PortInMesh<'_>, ports: &[PortInMesh<'_>]) -> Remedy {
+    let free = free_port(port.published, ports.iter().map(|it| it.published));
     let all: Vec<_> =
-        ingress.ports.iter().filter(|other| other.service == port.service).map(in_mesh).collect();
-    let old = in_mesh(port);
-    let commands = replace(&port.service, &old, Some(added_at(&old, free)), &all);
+        ports.iter().filter(|other| other.service == port.service).map(PortInMesh::specified).collect();
+    let old = port.specified();
+    let commands = replace(port.service, &old, Some(added_at(&old, free)), &all);
     remedy!("service/publish-another-port", Target::AnyManager, service = port.service).running(commands)
 }
 
 /// Where the sockets cannot be read, as without root, the engine's log names the ports on which it could not listen itself:
 /// `failed to create proxy for port 8080: listen tcp :8080: bind: address already in use`.
-fn by_the_log(host: &Host, ingress: &Network, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
+fn by_the_log(host: &Host, ports: &[PortInMesh<'_>], gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let mut taken = BTreeMap::new();
     for line in since_start(log) {
@@ -89,17 +95,17 @@ fn by_the_log(host: &Host, ingress: &Network, gap: Gap, out: &mut Findings<'_>) 
         }
     }
     let mut found = false;
-    for port in &ingress.ports {
+    for port in ports {
         let Some(line) = taken.get(&port.published) else { continue };
         found = true;
-        let service = &port.service;
+        let service = port.service;
         let summary = format!(
-            "another program on {} listens on {}/tcp, but connections from outside go to {service}, which publishes it",
-            host.name, port.published
+            "another program on {} listens on {}/{}, but connections from outside go to {service}, which publishes it",
+            host.name, port.published, port.protocol
         );
-        let mut remedy = publish_another_port(port, ingress);
+        let mut remedy = publish_another_port(port, ports);
         remedy.steps.insert(0, step!("service/find-listener", host, port = port.published));
-        out.report(Subject::Service(service.clone()), summary, Evidence::log(log, line))
+        out.report(Subject::Service(service.to_owned()), summary, Evidence::log(log, line))
             .also_affects(Subject::Node(host.name.clone()))
             .remedy(remedy);
     }
@@ -108,9 +114,5 @@ fn by_the_log(host: &Host, ingress: &Network, gap: Gap, out: &mut Findings<'_>) 
 
 /// Whether a program of the node, and not the engine, listens for connections from outside.
 fn is_program(listener: &Listener) -> bool {
-    let engine = match &listener.owner {
-        Owner::Process { name, .. } => name.starts_with("docker"),
-        _ => true,
-    };
-    !engine && !listener.addr.is_loopback()
+    PortHolder::of(listener) == PortHolder::Other && !listener.addr.is_loopback()
 }

@@ -2,6 +2,7 @@ use super::lost_packet::diverted;
 use super::serving::name_port_setting;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::connection::PortProbe;
+use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
 use swarm_facts::service::{PublishedPort, Service};
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced};
@@ -62,7 +63,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(probes) = by_service.get(service.name.as_str()) else { continue };
         // Its ports usually fail for one reason.
         let before = out.found.len();
-        for port in &service.ports {
+        for port in service.ports.iter().filter(|port| port.protocol == Some(Protocol::Tcp)) {
             if out.found.len() == before {
                 judge(service, port, probes, all, ctx, out);
             }

@@ -5,8 +5,9 @@ use swarm_facts::container::{Attachment, Container, Netns};
 use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 use swarm_facts::{Host, SignedDuration, Sourced};
+use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets};
-use swarm_model::port_option::{in_mesh, ports_of};
+use swarm_model::port_option::ports_of;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
 };
@@ -27,7 +28,8 @@ check! {
     ///
     /// ## When it is wrong
     /// While a program starts that opens its other ports first. A task that listens on no port at all is taken to be
-    /// starting for five minutes, and is a warning after that.
+    /// starting for five minutes, and is a warning after that. A program may open a UDP port or the ports of a range only on
+    /// demand, so these are not reported while it serves another published port. SCTP ports are not judged.
     ///
     /// Source: libnetwork `service_linux.go`; apache/nifi, `nifi.web.http.host`.
     "service/target-port-closed": Error, "a published port leads to a port on which the task does not listen";
@@ -44,23 +46,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     let ingress = networks.iter().find(|network| network.ingress);
+    let mut in_mesh = mesh_ports(host, ctx.known_services())?;
+    // SCTP sockets are not collected.
+    in_mesh.retain(|port| port.protocol != Protocol::Sctp);
     let mut reported = BTreeSet::new();
     for container in &containers.value {
         let attachment =
             container.attachments.iter().find(|it| Some(&it.network) == ingress.map(|it| &it.id));
         let mesh_addr = attachment.and_then(|attachment| attachment.addr);
-        let of_mesh = ingress
-            .iter()
-            .flat_map(|it| &it.ports)
-            .filter(|port| mesh_addr.is_some() && port.service == container.service_name);
-        let of_mesh = of_mesh.map(in_mesh);
-        for port in of_mesh.chain(container.ports.iter().cloned()) {
+        let of_mesh =
+            in_mesh.iter().filter(|port| mesh_addr.is_some() && port.service == container.service_name);
+        let ports: Vec<_> =
+            of_mesh.map(PortInMesh::specified).chain(container.ports.iter().cloned()).collect();
+        for port in &ports {
             // All tasks of a service behave alike, so one finding covers them.
             let key = (&container.service_name, port.published, port.target);
             match container.netns.get() {
                 Ok(netns) if !reported.contains(&key) => {
                     let addr = if port.ingress { mesh_addr } else { gateway_address(container, netns) };
-                    if addr.is_some_and(|addr| judge(container, netns, addr, &port, ctx, out)) {
+                    let Some(addr) = addr else { continue };
+                    if !may_open_on_demand(port, &ports, netns, addr)
+                        && judge(container, netns, addr, port, ctx, out)
+                    {
                         reported.insert(key);
                     }
                 }
@@ -77,6 +84,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     Ok(())
+}
+
+/// Whether it is a UDP port or part of a range, of a task that serves another published port. Media and FTP servers open such
+/// ports for each session.
+fn may_open_on_demand(port: &PublishedPort, all: &[PublishedPort], netns: &Netns, addr: IpAddr) -> bool {
+    let mismatch = |port: &PublishedPort| deaf(&netns.listeners, &[addr], port.target);
+    if matches!(mismatch(port), None | Some(ListenerMismatch::Elsewhere(_))) {
+        return false;
+    }
+    let is_next = |other: &PublishedPort| {
+        other.published.abs_diff(port.published) == 1 && other.target.abs_diff(port.target) == 1
+    };
+    (port.protocol == Some(Protocol::Udp) || all.iter().any(is_next))
+        && all.iter().any(|other| mismatch(other).is_none())
 }
 
 /// A container outside any service, such as the proxy of a panel, none of whose published ports leads to one of its sockets.

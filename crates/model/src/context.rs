@@ -10,6 +10,7 @@ use swarm_catalogue::KnownErrors;
 use swarm_facts::connection::Connection;
 use swarm_facts::connection::request::Url;
 use swarm_facts::link::Peer;
+use swarm_facts::service::Service;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Gap, Host, NodeId, NodeName, SignedDuration, Snapshot, Timestamp};
 
@@ -92,6 +93,11 @@ impl<'a> CheckContext<'a> {
     pub fn manager(&self) -> Option<NodeName> {
         let controls = |host: &&Host| host.info.get().is_ok_and(|info| info.swarm.control_available);
         self.snapshot.hosts.iter().find(controls).map(|host| host.name.clone())
+    }
+
+    /// The services where a manager has listed them, for what only refines an answer. A check need not list them among its needs.
+    pub fn known_services(&self) -> &'a [Service] {
+        self.snapshot.services.peek().map_or(&[], Vec::as_slice)
     }
 
     /// The entry with this id.

@@ -3,10 +3,10 @@
 //! Source: docker/cli `cli/command/service/update.go`, `updatePorts`.
 
 use crate::CheckContext;
+use crate::networks::mesh_ports::{PortInMesh, mesh_ports};
 use crate::service_change::update_command;
 use std::fmt::Display;
 use swarm_facts::host::Protocol;
-use swarm_facts::network::MeshPort;
 use swarm_facts::service::PublishedPort;
 
 /// The commands that remove one published port, and add the port `new` in its place. `all` are the ports of the service.
@@ -39,25 +39,13 @@ pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<Stri
     (!options.is_empty()).then(|| options.join(" "))
 }
 
-/// The ports that a service publishes. A worker knows only those of the routing mesh, without their protocol.
+/// The ports that a service publishes. A worker knows only those of the routing mesh.
 pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
     if let Some(listed) = ctx.services_called(service).find(|listed| listed.name == service) {
         return listed.ports.clone();
     }
-    let mut networks =
-        ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|all| all.iter());
-    let of_mesh = networks.find(|network| network.ingress).into_iter().flat_map(|network| &network.ports);
-    of_mesh.filter(|port| port.service == service).map(in_mesh).collect()
-}
-
-/// A port of the routing mesh as a specification has it. TCP is the default.
-pub fn in_mesh(port: &MeshPort) -> PublishedPort {
-    PublishedPort {
-        protocol: Some(Protocol::Tcp),
-        published: port.published,
-        target: port.target,
-        ingress: true,
-    }
+    let ports = ctx.snapshot.hosts.iter().find_map(|host| mesh_ports(host, &[]).ok()).unwrap_or_default();
+    ports.iter().filter(|port| port.service == service).map(PortInMesh::specified).collect()
 }
 
 /// The value of `--publish-rm`, which removes all ports with the same target, mode and protocol.
@@ -88,8 +76,8 @@ fn mode(port: &PublishedPort) -> &'static str {
 fn protocol(port: &PublishedPort) -> &'static str {
     match port.protocol {
         Some(Protocol::Udp) => ",protocol=udp",
+        Some(Protocol::Sctp) | None => ",protocol=sctp",
         Some(_) => "",
-        None => ",protocol=sctp",
     }
 }
 

@@ -128,7 +128,7 @@ impl ServiceChange {
 
     /// The options of a second update, which put back what [`Self::flag`] removes.
     ///
-    /// A port of the mesh waits for it: with the last old task, engine 29 would remove the firewall rules of the new ones.
+    /// A port of the mesh waits for it: with the last old task, engines 29.0 to 29.7 would remove the firewall rules of the new ones.
     pub(crate) fn later_flag(&self) -> Option<String> {
         let Self::Port { published, from, to, ingress, beside } = self else { return None };
         let port = |published, target| PublishedPort {

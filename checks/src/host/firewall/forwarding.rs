@@ -1,10 +1,8 @@
 //! The packets that a node forwards between its containers on overlay networks and the outside.
 
-use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use swarm_facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
 use swarm_facts::host::{Address, Interface, Protocol};
-use swarm_facts::network::MeshPort;
 use swarm_facts::{Gap, Host};
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::networks::gateway_bridge::GATEWAY;
@@ -97,12 +95,21 @@ impl Forwarding {
             ..Packet::first(Direction::Forward, protocol, self.outside, self.container, Some(port))
         }
     }
-}
 
-/// The ports that services publish through the routing mesh, as this node knows them.
-pub(in crate::host) fn published(host: &Host) -> Result<BTreeSet<&MeshPort>, Gap> {
-    let networks = &host.networks.get()?.value;
-    Ok(networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports).collect())
+    /// A packet of [`Self::inward`] before DNAT, as it arrives at a published port. `None` if its interface has no IPv4 address.
+    pub(in crate::host) fn arrival(
+        forwarded: &Packet,
+        port: u16,
+        interfaces: &[Interface],
+    ) -> Option<Packet> {
+        let link = forwarded.link.as_ref()?;
+        let interface = interfaces.iter().find(|one| one.index == link.index)?;
+        let own = interface.addresses.iter().find(|own| own.addr.is_ipv4())?;
+        Some(Packet {
+            link: Some(link.clone()),
+            ..Packet::first(Direction::In, forwarded.protocol, forwarded.source, own.addr, Some(port))
+        })
+    }
 }
 
 /// The address that a container has in the subnet of the bridge.

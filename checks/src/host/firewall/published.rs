@@ -1,17 +1,19 @@
 //! The path of a connection to a published port through the firewall of a node.
 
 use super::engine_rules::has_chain;
-use super::forwarding::{Forwarding, on_bridge, published};
+use super::forwarding::{Forwarding, on_bridge};
+use super::mesh::{balancer_address, is_left_to_engine};
 use super::rule_owner::render;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_facts::firewall::{
-    Direction, Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
+    Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
 };
 use swarm_facts::host::{Interface, Protocol};
 use swarm_facts::{Gap, Host};
 use swarm_model::CheckContext;
 use swarm_model::networks::gateway_bridge::working;
+use swarm_model::networks::mesh_ports::mesh_ports;
 
 /// A published port, with its service.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -21,6 +23,8 @@ pub(in crate::host) struct Published<'a> {
     pub(in crate::host) protocol: Protocol,
     /// The address and port of the task, where the port bypasses the routing mesh.
     task: Option<SocketAddr>,
+    /// The address of the load balancer, where the port is in the routing mesh and the address is known.
+    balancer: Option<IpAddr>,
 }
 
 impl Published<'_> {
@@ -32,8 +36,8 @@ impl Published<'_> {
     /// The port with its service, as a summary names it.
     pub(in crate::host) fn describe(&self) -> String {
         match self.protocol {
-            Protocol::Udp => format!("{}/udp of {}", self.port, self.service),
-            _ => format!("{} of {}", self.port, self.service),
+            Protocol::Tcp => format!("{} of {}", self.port, self.service),
+            protocol => format!("{}/{protocol} of {}", self.port, self.service),
         }
     }
 
@@ -46,7 +50,8 @@ impl Published<'_> {
     ) -> Result<Option<Block<'a>>, String> {
         let interfaces = host.interfaces.items();
         let mut outside = forwarding.inward(self.protocol, self.forwarded());
-        outside.destination = self.task.map_or(outside.destination, |task| task.ip());
+        outside.destination =
+            self.task.map(|task| task.ip()).or(self.balancer).unwrap_or(outside.destination);
         let Some(mut block) = self.follow(&outside, interfaces, rules)? else { return Ok(None) };
         // A neighbour on each network of the node, such as a VPN.
         let networks = interfaces.iter().filter(|one| one.up && one.name != "lo" && one.kind != "bridge");
@@ -74,13 +79,7 @@ impl Published<'_> {
         let block = |location, rejected: Option<&str>, lacks_engine_rule| {
             Ok(Some(Block { location, rejects: rejected.is_some(), lacks_engine_rule, for_all: false }))
         };
-        let arrives_on =
-            interfaces.iter().find(|one| forwarded.link.as_ref().is_some_and(|it| it.index == one.index));
-        let own = arrives_on.and_then(|one| one.addresses.iter().find(|own| own.addr.is_ipv4()));
-        let arrival = own.map(|own| Packet {
-            link: forwarded.link.clone(),
-            ..Packet::first(Direction::In, self.protocol, forwarded.source, own.addr, Some(self.port))
-        });
+        let arrival = Forwarding::arrival(forwarded, self.port, interfaces);
         let mut is_redirected = false;
         match arrival.as_ref().map(|packet| (packet, evaluate_before_routing(rules, packet))) {
             Some((_, Outcome::Blocked { location, rejected, .. })) => {
@@ -98,12 +97,10 @@ impl Published<'_> {
         }
         match evaluate(rules, forwarded) {
             Outcome::Blocked { location, rejected, .. } => {
-                let passed = |is_it: fn(&str) -> bool| {
-                    location.rule.is_none() || location.path.iter().any(|it| is_it(it))
-                };
+                let passed_ports = location.rule.is_none() || location.path.contains(&"DOCKER");
                 match self.task {
                     // The chain DOCKER accepts each port in host mode.
-                    Some(_) if passed(|chain| chain == "DOCKER") => {
+                    Some(_) if passed_ports => {
                         if is_redirected {
                             block(location, rejected, true)
                         } else {
@@ -111,7 +108,7 @@ impl Published<'_> {
                         }
                     }
                     // `host/ingress-rules-missing` judges the engine's rules for the routing mesh.
-                    None if passed(|chain| chain.starts_with("DOCKER") && chain != "DOCKER-USER") => Ok(None),
+                    None if is_left_to_engine(&location) => Ok(None),
                     _ => block(location, rejected, false),
                 }
             }
@@ -156,24 +153,18 @@ fn admits_some(location: &Location<'_>) -> bool {
 /// The offset of the source address in an IPv4 header.
 const SOURCE_ADDRESS: u32 = 12;
 
-/// The published ports. Only a manager knows the protocol; a worker knows ports alone, and they are taken as TCP.
+/// The published ports. Of those in host mode, only the TCP ports are known.
 pub(in crate::host) fn published_ports<'a>(
     host: &'a Host,
     ctx: &'a CheckContext<'_>,
 ) -> Result<BTreeSet<Published<'a>>, Gap> {
-    let services = ctx.snapshot.services.items();
-    let protocol = |service: &str, published: u16| {
-        let ports = services.iter().filter(|one| one.name == service).flat_map(|one| &one.ports);
-        ports
-            .filter(|port| port.published == published)
-            .find_map(|port| port.protocol)
-            .unwrap_or(Protocol::Tcp)
-    };
-    let ports = published(host)?.into_iter().map(|port| Published {
-        service: &port.service,
+    let balancer = balancer_address(host)?;
+    let ports = mesh_ports(host, ctx.snapshot.services.items())?.into_iter().map(|port| Published {
+        service: port.service,
         port: port.published,
-        protocol: protocol(&port.service, port.published),
+        protocol: port.protocol,
         task: None,
+        balancer,
     });
     let mut ports: BTreeSet<_> = ports.collect();
     let Some((_, subnet)) = working(host)? else { return Ok(ports) };
@@ -186,6 +177,7 @@ pub(in crate::host) fn published_ports<'a>(
             port: port.published,
             protocol: Protocol::Tcp,
             task: Some(SocketAddr::new(addr, port.target)),
+            balancer: None,
         }));
     }
     for plain in host.clients.peek().into_iter().flatten() {
@@ -195,6 +187,7 @@ pub(in crate::host) fn published_ports<'a>(
             port: *port,
             protocol: Protocol::Tcp,
             task: Some(SocketAddr::new(addr, *inside)),
+            balancer: None,
         }));
     }
     Ok(ports)

@@ -1,5 +1,6 @@
 use swarm_facts::Host;
-use swarm_facts::host::Owner;
+use swarm_facts::host::{Owner, Protocol};
+use swarm_model::networks::mesh_ports::{PortHolder, mesh_ports};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
@@ -9,6 +10,7 @@ check! {
     /// The routing mesh forwards IPv4 only. dockerd reserves each published port with a socket for IPv4 and IPv6, and never accepts
     /// a connection on it. A client that uses IPv6 connects and then hangs: `curl localhost:8080` gets no answer, while
     /// `curl 127.0.0.1:8080` does. The same happens to clients of a name with an AAAA record.
+    /// Engines after 29.7 serve IPv6 with docker-proxy, unless `userland-proxy` is off.
     ///
     /// ## How to fix it
     /// Connect to an IPv4 address, or publish the port with `mode: host`.
@@ -24,18 +26,19 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let networks = host.networks.get()?;
-    let Some(ingress) = networks.iter().find(|one| one.ingress && !one.ports.is_empty()) else {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let mut published = mesh_ports(host, ctx.known_services())?;
+    published.retain(|port| port.protocol == Protocol::Tcp);
+    if published.is_empty() {
         return Ok(());
-    };
+    }
     let listeners = host.listeners.get()?;
     let mut ports = Vec::new();
     let mut queues = Vec::new();
     for listener in listeners.iter().filter(|listener| listener.addr.is_ipv6()) {
         if let (Some(queued), Owner::Process { name, .. }) = (listener.queued, &listener.owner)
-            && name.starts_with("dockerd")
-            && let Some(port) = ingress.ports.iter().find(|port| port.published == listener.port)
+            && PortHolder::of(listener) == PortHolder::Engine
+            && let Some(port) = published.iter().find(|port| port.published == listener.port)
         {
             ports.push(format!("{}/tcp of {}", port.published, port.service));
             queues.push(format!("{name} listens on [{}]:{}, Recv-Q {queued}", listener.addr, listener.port));

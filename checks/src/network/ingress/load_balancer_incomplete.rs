@@ -1,8 +1,8 @@
 use super::{at_rest, inside};
-use swarm_facts::Host;
 use swarm_facts::balancer::{Rules, Sandbox};
-use swarm_facts::host::{Listener, Protocol};
 use swarm_facts::network::{Network, VirtualServer};
+use swarm_facts::{Gap, Host};
+use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
@@ -34,14 +34,15 @@ struct Lack {
     command: String,
 }
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (sandboxes, networks) = (host.sandboxes.get()?, host.networks.get()?);
     for (sandbox, network) in at_rest(sandboxes, networks) {
         let Some(rules) = &sandbox.rules else { continue };
         let mut lacks = Vec::new();
+        let ports = if network.ingress { published(host, ctx)? } else { Vec::new() };
         for server in network.servers.iter().filter(|it| sandbox.backends_of(it).next().is_some()) {
             lacks.extend(match network.ingress {
-                true => of_ports(server, network, rules, host.listeners.get()?),
+                true => of_ports(server, &ports, rules),
                 false => of_vip(server, sandbox, rules),
             });
         }
@@ -80,23 +81,25 @@ fn of_vip(
     address.into_iter().chain(rule).collect()
 }
 
-/// The records of a network do not have the protocol of a port; dockerd holds a socket for each one.
-fn of_ports(server: &VirtualServer, ingress: &Network, rules: &Rules, sockets: &[Listener]) -> Vec<Lack> {
-    let ports = ingress.ports.iter().filter(|port| port.service == server.service).map(|port| port.published);
-    let unmarked = ports.filter(|port| rules.marked_ports.iter().all(|(marked, _)| marked != port));
-    let held = |port| {
-        let is_held =
-            move |protocol: &Protocol| sockets.iter().any(|it| it.port == port && it.protocol == *protocol);
-        [Protocol::Tcp, Protocol::Udp].into_iter().filter(is_held).map(move |protocol| (port, protocol))
-    };
-    let lack = |(port, protocol)| Lack {
-        what: format!("the rule that marks packets for port {port}/{protocol} of {}", server.service),
+/// The ports whose protocol is known. A worker that has lost the rule of a port knows it only from the socket of the engine.
+fn published<'a>(host: &'a Host, ctx: &CheckContext<'_>) -> Result<Vec<PortInMesh<'a>>, Gap> {
+    host.listeners.get()?;
+    let mut ports = mesh_ports(host, ctx.known_services())?;
+    ports.retain(|port| port.certainty == Certainty::Known);
+    Ok(ports)
+}
+
+fn of_ports(server: &VirtualServer, ports: &[PortInMesh<'_>], rules: &Rules) -> Vec<Lack> {
+    let own = ports.iter().filter(|port| port.service == server.service);
+    let unmarked = own.filter(|port| !rules.marked_ports.contains(&(port.published, port.protocol)));
+    let lack = |port: &PortInMesh<'_>| Lack {
+        what: format!("the rule that marks packets for port {port} of {}", server.service),
         command: format!(
-            "iptables -t mangle -A PREROUTING -p {protocol} --dport {port} -j MARK --set-mark {}",
-            server.mark
+            "iptables -t mangle -A PREROUTING -p {} --dport {} -j MARK --set-mark {}",
+            port.protocol, port.published, server.mark
         ),
     };
-    unmarked.flat_map(held).map(lack).collect()
+    unmarked.map(lack).collect()
 }
 
 /// What makes the answers of the tasks return through the load balancer.

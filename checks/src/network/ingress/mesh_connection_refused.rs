@@ -2,10 +2,11 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::balancer::Sandbox;
 use swarm_facts::container::Connect;
+use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
-use swarm_facts::network::{MeshPort, Network};
 use swarm_facts::{Host, SignedDuration, TaskState};
 use swarm_model::links::gossip::service_discovery::lasted;
+use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{ListenerMismatch, deaf};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
 
@@ -39,7 +40,7 @@ const SLOW_START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 /// A refused connection from the load balancer of a node.
 struct Refusal<'a> {
     host: &'a Host,
-    port: &'a MeshPort,
+    port: PortInMesh<'a>,
     addr: IpAddr,
     evidence: Evidence,
 }
@@ -47,10 +48,13 @@ struct Refusal<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = BTreeSet::new();
     for host in &ctx.snapshot.hosts {
-        let seen = host.sandboxes.get().and_then(|sandboxes| Ok((sandboxes, host.networks.get()?)));
-        let Some((sandboxes, networks)) = out.known(host, seen) else { continue };
-        let Some(ingress) = networks.iter().find(|network| network.ingress) else { continue };
-        for (port, Connect { addr, outcome, .. }) in sandboxes.iter().flat_map(|it| refused(it, ingress)) {
+        let seen = host
+            .sandboxes
+            .get()
+            .and_then(|sandboxes| Ok((sandboxes, mesh_ports(host, ctx.known_services())?)));
+        let Some((sandboxes, mut ports)) = out.known(host, seen) else { continue };
+        ports.retain(|port| port.protocol == Protocol::Tcp && port.certainty != Certainty::Shared);
+        for (port, Connect { addr, outcome, .. }) in sandboxes.iter().flat_map(|it| refused(it, &ports)) {
             let evidence = Evidence::value(
                 sandboxes,
                 format!("from ingress_sbox to {addr}:{}: {outcome}", port.published),
@@ -60,7 +64,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
             match judge(Refusal { host, port, addr: *addr, evidence }, ctx, out) {
                 Ok(is_reported) => reported.extend(is_reported.then_some(port)),
-                Err(gap) => out.inconclusive(Subject::Service(port.service.clone()), gap),
+                Err(gap) => out.inconclusive(Subject::Service(port.service.to_owned()), gap),
             }
         }
     }
@@ -70,14 +74,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// The refusals, without those of a port that no task uses while the service serves another one.
 fn refused<'a>(
     sandbox: &'a Sandbox,
-    ingress: &'a Network,
-) -> impl Iterator<Item = (&'a MeshPort, &'a Connect)> {
+    ports: &[PortInMesh<'a>],
+) -> impl Iterator<Item = (PortInMesh<'a>, &'a Connect)> {
     let refused = sandbox
         .connects
         .iter()
         .filter(move |it| matches!(it.outcome, Outcome::Refused { .. }) && !super::is_unused(sandbox, it));
-    refused
-        .filter_map(|connect| Some((ingress.ports.iter().find(|it| it.published == connect.port)?, connect)))
+    refused.filter_map(move |connect| Some((*ports.iter().find(|it| it.published == connect.port)?, connect)))
 }
 
 /// Whether something was reported.
@@ -86,7 +89,7 @@ fn judge(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> Result<bool, swarm_facts::Gap> {
-    let Refusal { host, port: MeshPort { service, published, target }, addr, evidence } = refusal;
+    let Refusal { host, port: PortInMesh { service, published, target, .. }, addr, evidence } = refusal;
     let Some(task) = ctx
         .snapshot
         .tasks
@@ -103,7 +106,7 @@ fn judge(
     if task.desired != TaskState::Running || age < START_GRACE.as_secs() {
         return Ok(false);
     }
-    let subject = Subject::Service(service.clone());
+    let subject = Subject::Service(service.to_owned());
     let severity = if age < SLOW_START_GRACE.as_secs() { Severity::Warning } else { Severity::Error };
     let Some(examined) = ctx.snapshot.hosts.iter().find(|it| it.name == node.name) else {
         let summary = format!(
@@ -120,7 +123,7 @@ fn judge(
     let containers = examined.containers.get()?;
     let Some(container) = containers.iter().find(|it| it.task == task.id) else { return Ok(false) };
     let netns = container.netns.get()?;
-    match deaf(&netns.listeners, &[addr], *target) {
+    match deaf(&netns.listeners, &[addr], target) {
         None => {}
         Some(ListenerMismatch::Silent) => {
             let summary = format!(

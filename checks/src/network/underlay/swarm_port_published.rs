@@ -3,6 +3,7 @@ use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_model::links::swarm_ports::is_swarm_port;
+use swarm_model::networks::mesh_ports::mesh_ports;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, port_option};
 
 check! {
@@ -18,7 +19,7 @@ check! {
     /// over an overlay network without a published port.
     ///
     /// ## When it is wrong
-    /// A worker does not know the protocol of a published port, and assumes TCP.
+    /// A worker that shows neither a rule nor a socket for a published port assumes TCP.
     ///
     /// Source: moby#27237; moby `daemon/libnetwork/service_linux.go`, `programIngress`.
     "network/swarm-port-published": Error, "a service publishes a port that the swarm uses";
@@ -67,18 +68,13 @@ fn of_mesh(
     ctx: &CheckContext<'_>,
     published: &mut Vec<(String, PublishedPort, Evidence)>,
 ) -> Result<(), Gap> {
-    // The ingress network lists its ports without a protocol; TCP is the default.
-    let protocol = Some(Protocol::Tcp);
     for host in &ctx.snapshot.hosts {
         let networks = host.networks.get()?;
-        let ports = networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports);
-        for port in ports.filter(|port| is_swarm_port(port.published, protocol)) {
+        for port in
+            mesh_ports(host, &[])?.iter().filter(|port| is_swarm_port(port.published, Some(port.protocol)))
+        {
             let shown = format!("ingress: {} -> {}:{}", port.published, port.service, port.target);
-            published.push((
-                port.service.clone(),
-                port_option::in_mesh(port),
-                Evidence::value(networks, shown),
-            ));
+            published.push((port.service.to_owned(), port.specified(), Evidence::value(networks, shown)));
         }
     }
     Ok(())

@@ -24,8 +24,13 @@ impl<'a> AnswerBuilder<'a, '_> {
     /// Returns the name of the workload behind the port.
     pub(super) fn port(&mut self, number: u16) -> Option<&'a str> {
         let what = statement!("port {number} is published", "port {number} is not published");
-        for service in self.ctx.snapshot.services.items() {
-            let Some(port) = service.ports.iter().find(|port| port.published == number) else { continue };
+        let services = self.ctx.snapshot.services.items().iter();
+        let ports = services.flat_map(|service| service.ports.iter().map(move |port| (service, port)));
+        // A number that is published for several protocols stands for its TCP port.
+        let meant = ports
+            .filter(|(_, port)| port.published == number)
+            .min_by_key(|(_, port)| port.protocol != Some(Protocol::Tcp));
+        if let Some((service, port)) = meant {
             let (name, server) = (&service.name, Server::of(service, &[], self.ctx));
             let mode = if port.ingress { "on every node" } else { "only on the nodes of its tasks" };
             self.hop(Condition::Settings, name, State::Holds, what, format!("by {name}, {mode}"));

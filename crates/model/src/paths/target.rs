@@ -164,7 +164,8 @@ impl<'a> Server<'a> {
             .flat_map(|it| &it.listeners)
             .chain(self.announced);
         let open = seen.filter(|it| it.protocol == Protocol::Tcp && !it.addr.is_loopback()).map(|it| it.port);
-        let published = self.service.into_iter().flat_map(|it| &it.ports).map(|it| it.target);
+        let published = self.service.into_iter().flat_map(|it| &it.ports);
+        let published = published.filter(|it| it.protocol == Some(Protocol::Tcp)).map(|it| it.target);
         let ports = [open.collect::<Vec<u16>>(), published.collect()].into_iter().find(|it| !it.is_empty());
         let best =
             ports.and_then(|all| OF_HTTP.into_iter().find(|it| all.contains(it)).or(all.first().copied()));

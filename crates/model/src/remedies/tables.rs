@@ -255,3 +255,28 @@ pub fn filled_edit(id: &str, file: &str, values: &[(&str, Value)]) -> Remedy {
     let step = Step::manual(Target::Described("this host"), Effect::Configures, text, None);
     call.remedy(title, "Nothing changes until you deploy the file.", vec![step])
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_alternative_does_not_read_like_a_further_step() {
+        for file in &FILES {
+            for name in std::collections::BTreeSet::from_iter(file.split().into_keys()) {
+                let steps = match file.entry(name) {
+                    Entry::Remedy(table) => table.step.as_slice(),
+                    Entry::Step(step) => std::slice::from_ref(step),
+                    Entry::Edit { .. } => &[],
+                };
+                for step in steps.iter().filter(|step| step.alternative) {
+                    assert!(
+                        step.text.starts_with("or ") || step.text.starts_with("or, "),
+                        "{name}: {}",
+                        step.text
+                    );
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! What a packet from outside meets on its way to the load balancer of the routing mesh.
+//!
+//! Up to 29.7 the engine has a chain for these ports, and dockerd reserves them. Later engines publish them like the ports of a
+//! container on docker_gwbridge, with docker-proxy. The packet decides in both cases; the name of a chain only tells who owns a rule.
+
+use super::forwarding::{Forwarding, on_bridge};
+use std::net::IpAddr;
+use swarm_facts::firewall::{
+    Expr, Family, Field, Location, Outcome, Rule, Ruleset, Table, conditions, evaluate,
+    evaluate_before_routing,
+};
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::networks::gateway_bridge::working;
+use swarm_model::networks::mesh_ports::{Certainty, PROTOCOLS, PortHolder, PortInMesh, ingress_sandbox};
+
+/// Why the engine's rules do not lead a packet to the load balancer.
+pub(in crate::host) enum Obstacle<'a> {
+    /// No rule redirects the port.
+    NoRule,
+    /// The chain with this name has the rule, and the packet does not get there.
+    RuleNotReached(&'a str),
+    /// A rule redirects it to another address.
+    Diverted(Location<'a>, IpAddr),
+    /// It is redirected, and then dropped because no rule of the engine accepts it first.
+    Dropped(Location<'a>),
+}
+
+/// The way from the outside to the load balancer of one node.
+pub(in crate::host) struct MeshPath<'a> {
+    host: &'a Host,
+    firewall: &'a Sourced<Ruleset>,
+    /// The tables that can redirect. What other tables drop before routing is for `host/forward-drop`.
+    nat: Ruleset,
+    forwarding: Forwarding,
+    balancer: Option<IpAddr>,
+}
+
+impl<'a> MeshPath<'a> {
+    /// `None` where the bridge or a route to the outside does not exist.
+    pub(in crate::host) fn of(host: &'a Host) -> Result<Option<Self>, Gap> {
+        let Some(forwarding) = Forwarding::of(host)? else { return Ok(None) };
+        let firewall = host.firewall.get()?;
+        let tables = firewall.tables.iter().filter(|table| does_nat(table)).cloned().collect();
+        let nat = Ruleset { tables, ipsets: firewall.ipsets.clone() };
+        Ok(Some(Self { host, firewall, nat, forwarding, balancer: balancer_address(host)? }))
+    }
+
+    /// What stops the first packet to a port. A port whose protocol is not known has the one that is redirected.
+    pub(in crate::host) fn obstacle(&self, port: &PortInMesh<'_>) -> Result<Option<Obstacle<'_>>, Gap> {
+        if port.certainty != Certainty::Assumed {
+            return self.follow(port);
+        }
+        for protocol in PROTOCOLS {
+            let obstacle = self.follow(&PortInMesh { protocol, ..*port })?;
+            if !matches!(obstacle, Some(Obstacle::NoRule)) {
+                return Ok(obstacle);
+            }
+        }
+        Ok(Some(Obstacle::NoRule))
+    }
+
+    fn follow(&self, port: &PortInMesh<'_>) -> Result<Option<Obstacle<'_>>, Gap> {
+        let mut forwarded = self.forwarding.inward(port.protocol, port.published);
+        forwarded.destination = self.balancer.unwrap_or(forwarded.destination);
+        let interfaces = self.host.interfaces.items();
+        let Some(arrival) = Forwarding::arrival(&forwarded, port.published, interfaces) else {
+            return Ok(None);
+        };
+        let location = match evaluate_before_routing(&self.nat, &arrival) {
+            Outcome::Redirected { location, .. } => location,
+            // `host/forward-drop` names that rule.
+            Outcome::Blocked { .. } => return Ok(None),
+            Outcome::Undetermined { depends_on, .. } => {
+                let what = format!("whether port {port} is redirected depends on {depends_on}");
+                return Err(self.firewall.undecidable(what));
+            }
+            Outcome::Passes => {
+                let is_admitted = !matches!(evaluate(self.firewall, &arrival), Outcome::Blocked { .. });
+                if self.has_proxy(port)? && is_admitted {
+                    return Ok(None);
+                }
+                return Ok(Some(
+                    self.chain_with_rule(port).map_or(Obstacle::NoRule, Obstacle::RuleNotReached),
+                ));
+            }
+        };
+        if let Some(addr) = location.rule.and_then(|(_, rule)| rule.new_destination())
+            && self.balancer.is_some_and(|balancer| balancer != addr)
+        {
+            return Ok(Some(Obstacle::Diverted(location, addr)));
+        }
+        Ok(match evaluate(self.firewall, &forwarded) {
+            Outcome::Blocked { location, .. } if is_left_to_engine(&location) => {
+                Some(Obstacle::Dropped(location))
+            }
+            _ => None,
+        })
+    }
+
+    /// Whether docker-proxy has the port. It serves the packets that no rule redirects.
+    fn has_proxy(&self, port: &PortInMesh<'_>) -> Result<bool, Gap> {
+        Ok(self.host.listeners.get()?.iter().any(|it| {
+            (it.port, it.protocol) == (port.published, port.protocol)
+                && it.addr.is_ipv4()
+                && PortHolder::of(it) == PortHolder::Proxy
+        }))
+    }
+
+    fn chain_with_rule(&self, port: &PortInMesh<'_>) -> Option<&str> {
+        self.nat.tables.iter().filter(|table| table.family == Family::Ip).find_map(|table| {
+            let mut chains = table.chains.iter().filter(|chain| is_engine_chain(&chain.name));
+            let chain = chains.find(|chain| chain.rules.iter().any(|rule| redirects(table, rule, port)))?;
+            Some(chain.name.as_str())
+        })
+    }
+}
+
+/// The address of the load balancer on docker_gwbridge. It is not always the first one.
+pub(in crate::host) fn balancer_address(host: &Host) -> Result<Option<IpAddr>, Gap> {
+    let Some((_, subnet)) = working(host)? else { return Ok(None) };
+    Ok(ingress_sandbox(host).and_then(|sandbox| on_bridge(&sandbox.interfaces, subnet)))
+}
+
+/// Whether a forwarded packet ends here although the engine's rules could have accepted it before.
+pub(in crate::host) fn is_left_to_engine(location: &Location<'_>) -> bool {
+    let has_engine_chains = location.table.chains.iter().any(|chain| is_engine_chain(&chain.name));
+    has_engine_chains && (location.rule.is_none() || location.path.iter().copied().any(is_engine_chain))
+}
+
+/// Whether the engine writes the rules of this chain.
+pub(in crate::host) fn is_engine_chain(name: &str) -> bool {
+    name.starts_with("DOCKER") && name != "DOCKER-USER"
+}
+
+fn does_nat(table: &Table) -> bool {
+    table.chains.iter().any(|chain| chain.base.as_ref().is_some_and(|base| base.nat))
+}
+
+fn redirects(table: &Table, rule: &Rule, port: &PortInMesh<'_>) -> bool {
+    let (asked, _) = conditions(table, rule);
+    let asks = |field: Field, value: String| {
+        asked.iter().any(|condition| {
+            condition.field == field && !condition.negated && condition.values.contains(&value)
+        })
+    };
+    rule.exprs.iter().any(|expr| matches!(expr, Expr::Redirect { .. }))
+        && asks(Field::Protocol, port.protocol.to_string())
+        && asks(Field::DestinationPort, port.published.to_string())
+}
