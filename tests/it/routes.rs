@@ -5,8 +5,8 @@
 use crate::support::fixtures;
 use std::collections::BTreeMap;
 use swarm_facts::connection::request::Url;
-use swarm_facts::connection::routes::{Labelled, RouteTable, caddy, traefik};
-use swarm_facts::connection::{Proxy, traefik_flags};
+use swarm_facts::connection::routes::{Labelled, Obstacle, RouteTable, caddy, traefik, traefik_obstacles};
+use swarm_facts::connection::{Origin, Proxy, nginx_route, traefik_flags, upstreams};
 
 const TRAEFIK: &str = "--api.insecure --entrypoints.web.address=:80 --entrypoints.websecure.address=:443 \
     --entrypoints.websecure.http.tls --providers.file.directory=/routes";
@@ -163,5 +163,136 @@ fn a_server_lacks_ssl_only_if_it_has_a_certificate_that_it_does_not_use() {
         let text = format!("server {{\n{directives}\nlocation / {{ proxy_pass http://web; }} }}");
         let table = RouteTable::from_files(Proxy::Nginx, &[("/a.conf".into(), text)]).unwrap();
         assert_eq!(table.routes[0].plain_listen_line, line, "{directives}");
+    }
+}
+
+fn files(all: &[(&str, &str)]) -> Vec<(String, String)> {
+    all.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect()
+}
+
+#[test]
+fn a_file_that_many_servers_include_forwards_to_the_variables_of_each() {
+    let site = |name: &str, port: u16| {
+        format!(
+            "server {{ server_name {name}.example;\nset $scheme_to http;\nset $server \"{name}\";\nset $port {port};\n\
+             location / {{ include conf.d/include/proxy.conf; }} }}"
+        )
+    };
+    let files = files(&[
+        ("/etc/nginx/nginx.conf", "http { include /data/hosts/*.conf; }"),
+        ("/data/hosts/1.conf", &site("shop", 81)),
+        ("/data/hosts/2.conf", &site("blog", 2368)),
+        ("/data/hosts/3.conf.bak", &site("old", 80)),
+        ("/etc/nginx/conf.d/include/proxy.conf", "include ./pass.conf;"),
+        ("/etc/nginx/pass.conf", "proxy_pass $scheme_to://$server:$port$request_uri;"),
+    ]);
+    let table = RouteTable::from_files(Proxy::Nginx, &files).unwrap();
+    assert_eq!((table.routes.len(), &table.unread), (2, &None));
+    assert_eq!(backends(&table, "http://shop.example/"), "shop:81");
+    assert_eq!(backends(&table, "http://blog.example/"), "blog:2368");
+    assert_eq!(table.routes[0].other_files[0].path, "/etc/nginx/pass.conf");
+
+    let mut servers = upstreams(Proxy::Nginx, &files);
+    let routing = nginx_route(&files, &"http://blog.example/".parse().unwrap(), &mut servers).unwrap();
+    assert_eq!((routing.file.as_str(), routing.line), ("/data/hosts/2.conf", 3));
+    let [server] = &servers[..] else { panic!("{servers:?}") };
+    let Origin::File { at, port_line, .. } = &server.origin else { panic!("{server:?}") };
+    assert_eq!((at.path.as_str(), at.line, *port_line), ("/data/hosts/2.conf", 3, Some(4)));
+}
+
+#[test]
+fn an_included_location_keeps_its_own_line_and_takes_the_names_of_its_servers() {
+    let files = files(&[
+        (
+            "/etc/nginx/nginx.conf",
+            "server { server_name a; include api; } server { server_name b; include api; }",
+        ),
+        ("/etc/nginx/api", "location /api {\nproxy_pass http://api:8000; }"),
+    ]);
+    let table = RouteTable::from_files(Proxy::Nginx, &files).unwrap();
+    let places = table.routes.iter().map(|route| format!("{route} {}", swarm_model::paths::place_of(route)));
+    assert_eq!(Vec::from_iter(places), ["a/api line 2 of /etc/nginx/api", "b/api line 2 of /etc/nginx/api"]);
+    let servers = upstreams(Proxy::Nginx, &files);
+    assert!(
+        matches!(&servers[..], [only] if matches!(&only.origin, Origin::File { sites, .. } if *sites == ["a", "b"]))
+    );
+}
+
+#[test]
+fn includes_and_variables_that_never_end_are_cut_off() {
+    let circle = files(&[("/a", "server { set $a $a$a; proxy_pass $a; } include b;"), ("/b", "include a;")]);
+    let tenfold =
+        (0..12).map(|level| (format!("/{level}"), format!("gzip on; include {};", level + 1).repeat(10)));
+    for files in [circle, tenfold.collect()] {
+        let table = RouteTable::from_files(Proxy::Nginx, &files).unwrap();
+        assert!(table.routes.iter().all(|route| route.backends.is_empty()));
+        assert!(table.unread.unwrap().is_inconclusive());
+    }
+}
+
+/// The table of a Traefik for containers that each have one router with these options.
+fn of_containers(flags: &str, containers: &[(&str, &[(&str, &str)])]) -> RouteTable {
+    let mut all = Vec::new();
+    for (name, router) in containers {
+        let mut labels = BTreeMap::from([(
+            format!("traefik.http.services.{name}.loadbalancer.server.port"),
+            "80".to_owned(),
+        )]);
+        for (option, value) in *router {
+            labels.insert(format!("traefik.http.routers.{name}.{option}"), (*value).to_owned());
+        }
+        all.push((*name, labels));
+    }
+    let labelled =
+        all.iter().map(|(name, labels)| Labelled { name, labels, is_container: true, changed: None });
+    traefik::declared(options(flags), &[], &Vec::from_iter(labelled))
+}
+
+#[test]
+fn priority_0_counts_as_none_and_a_negative_one_comes_last() {
+    for (priority, wanted) in [("0", "api:80"), ("-1", "web:80")] {
+        let api = [("rule", "Host(`a.example`) && PathPrefix(`/api`)"), ("priority", priority)];
+        let table =
+            of_containers("--providers.docker", &[("api", &api), ("web", &[("rule", "Host(`a.example`)")])]);
+        assert_eq!(backends(&table, "http://a.example/api"), wanted, "{priority}");
+    }
+}
+
+#[test]
+fn traefik_serves_no_unhealthy_container_unless_its_api_says_so() {
+    for (flags, is_loaded, obstacle) in [
+        ("--providers.docker", None, Some(Obstacle::Unhealthy)),
+        ("--providers.docker", Some(true), None),
+        ("--providers.docker.allowEmptyServices", Some(true), Some(Obstacle::Unhealthy)),
+    ] {
+        let mut table =
+            of_containers(flags, &[("shop", &[("rule", "Host(`a`)")]), ("web", &[("rule", "Host(`b`)")])]);
+        table.routes[0].is_loaded = is_loaded;
+        traefik_obstacles::note_unhealthy(&mut table, &["shop"]);
+        assert_eq!([table.routes[0].obstacle, table.routes[1].obstacle], [obstacle, None], "{flags}");
+    }
+}
+
+#[test]
+fn a_wildcard_host_is_served_only_from_traefik_3_7_on() {
+    let wildcard = "Host(`*.a.example`)";
+    for (version, syntax, rule, wanted) in [
+        ("v3.6.9", "v3", wildcard, "dead *.a.example"),
+        ("v2", "", wildcard, "dead *.a.example"),
+        ("v3.7.0", "v3", wildcard, "served *.a.example"),
+        ("v3.7.0", "v2", wildcard, "dead *.a.example"),
+        ("v3", "v3", wildcard, "served *.a.example, unknown"),
+        ("v3.0", "v3", "Host(`a.example`) || Host(`*.a.example`)", "dead *.a.example, served a.example"),
+        ("v3.0", "v3", "Host(`*.a.example`) || HostRegexp(`.+`)", "served *.a.example"),
+    ] {
+        let mut table =
+            of_containers("--providers.docker", &[("shop", &[("rule", rule), ("rulesyntax", syntax)])]);
+        traefik_obstacles::note_wildcards(&mut table, || traefik_obstacles::version_in(version));
+        let mut states = Vec::new();
+        for route in &table.routes {
+            states.push(format!("{} {route}", if route.obstacle.is_some() { "dead" } else { "served" }));
+        }
+        states.extend(table.unread.map(|_| "unknown".to_owned()));
+        assert_eq!(states.join(", "), wanted, "{version} {rule}");
     }
 }

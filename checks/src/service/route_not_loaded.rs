@@ -1,3 +1,4 @@
+mod obstacles;
 mod without_tls;
 
 use super::serving::without_time;
@@ -17,6 +18,8 @@ check! {
     /// A proxy drops a route that it cannot use, keeps running, and answers 404. The check compares what is declared with what
     /// Traefik's API lists, if `api.insecure` is on, and with the configuration that Caddy has saved. Without the API it reads Traefik's
     /// log. It also finds a route at port 443 without TLS, and a file that nginx has not read since it changed, which is a warning.
+    /// Traefik logs no error for two more causes: it drops the routes of an unhealthy container, and before version 3.7 a wildcard
+    /// in `Host` matches no request.
     /// A route file that is malformed or too large leaves the check incomplete.
     ///
     /// ## How to fix it
@@ -70,6 +73,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 None => {}
             }
         }
+        obstacles::report_all(&missing, table, proxy, ctx, out);
+        missing.retain(|route| route.obstacle.is_none());
         let (in_files, others): (Vec<&Route>, Vec<&Route>) =
             missing.into_iter().partition(|route| route.file.is_some() && route.errors.is_empty());
         report_files(&in_files, table, proxy, ctx, out);
@@ -99,7 +104,7 @@ fn is_due<'a>(route: &'a Route, proxy: &ClientService<'a>, ctx: &CheckContext<'a
     if service.replicas == Some(0) {
         return None;
     }
-    if route.owner.is_none() || !route.errors.is_empty() {
+    if route.owner.is_none() || !route.errors.is_empty() || route.obstacle.is_some() {
         return Some(age >= LOAD_GRACE);
     }
     let oldest = Server::of(service, &[], ctx).instances.iter().filter_map(|task| task.age).max()?;

@@ -4,6 +4,7 @@ use super::traefik_remedy::remedy;
 use super::traefik_tasks::{closed_port, on_worker};
 use swarm_catalogue::quote::quote_word;
 use swarm_facts::Sourced;
+use swarm_facts::connection::with_joined_values;
 use swarm_facts::host::{Listener, Owner, Protocol};
 use swarm_facts::service::Service;
 use swarm_model::apps::traefik::{
@@ -194,8 +195,9 @@ fn report_option(
     let corrected = |word: &String| {
         if is_option(word) { format!("--{option}=unix://{SOCKET}") } else { quote_word(word) }
     };
-    let line = proxy.args.iter().map(corrected).collect::<Vec<_>>().join(" ");
-    let change = match proxy.args.iter().any(|word| is_option(word)) {
+    let args = with_joined_values(&proxy.args);
+    let line = args.iter().map(corrected).collect::<Vec<_>>().join(" ");
+    let change = match args.iter().any(|word| is_option(word)) {
         true => ServiceValue::Arguments.option(proxy, &line),
         false => Some(format!(
             "--env-add TRAEFIK_{}=unix://{SOCKET}",

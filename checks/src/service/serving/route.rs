@@ -6,7 +6,8 @@ use strsim::levenshtein;
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::request::{Routed, Routing, Url};
 use swarm_facts::connection::router::Router;
-use swarm_facts::connection::routes::Route;
+use swarm_facts::connection::routes::{Obstacle, Route};
+use swarm_facts::connection::traefik_rule;
 use swarm_facts::service::Service;
 use swarm_model::paths::{ClientService, Server, place_of, workload_of};
 use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
@@ -78,8 +79,14 @@ fn in_table<'a>(
             route.is_loaded != Some(false),
         )
     };
-    let Some(route) = routes.iter().filter(|route| route.names_host(url)).max_by_key(|route| fit(route))
-    else {
+    let names_host = |route: &&Route| {
+        if is_traefik {
+            route.hosts.iter().any(|host| traefik_rule::is_host_of(host, url))
+        } else {
+            route.names_host(url)
+        }
+    };
+    let Some(route) = routes.iter().filter(names_host).max_by_key(|route| fit(route)) else {
         let is_open = |route: &Route| {
             route.hosts.is_empty()
                 && route.is_loaded != Some(false)
@@ -126,7 +133,16 @@ fn in_table<'a>(
         }
         (_, _, false, _) if url.tls => ("has no TLS".to_owned(), "add the key tls".to_owned()),
         (_, _, false, _) => ("serves only https".to_owned(), "add a router without TLS".to_owned()),
-        (.., false) => ("is not loaded".to_owned(), "correct it".to_owned()),
+        (.., false) => {
+            let (flaw, advice) = match route.obstacle {
+                Some(Obstacle::Unhealthy) => {
+                    ("leads to an unhealthy container", "make the health check pass; nothing has to change")
+                }
+                Some(Obstacle::WildcardHost) => ("has a wildcard, which needs Traefik 3.7", "name each host"),
+                None => ("is not loaded", "correct it"),
+            };
+            (flaw.to_owned(), advice.to_owned())
+        }
         _ => return None,
     };
     correct(route, format!(" because the route {route} in {} {flaw}", place_of(route)), advice)

@@ -78,13 +78,33 @@ impl Directory {
         overlays.map(|network| network.name.as_str()).collect()
     }
 
-    /// The services and the containers of this node, with their labels.
-    pub(super) fn labelled(&self) -> Vec<Labelled<'_>> {
+    /// The services, with their labels.
+    pub(super) fn labelled_services(&self) -> Vec<Labelled<'_>> {
         let mut labelled = Vec::new();
         for Service { name, labels, updated, .. } in &self.services {
             labelled.push(Labelled { name, labels, is_container: false, changed: *updated });
         }
-        for container in self.containers.iter().filter(|container| !container.is_starting()) {
+        labelled
+    }
+
+    /// The names of the plain containers of this node that are unhealthy.
+    pub(super) fn unhealthy(&self) -> Vec<&str> {
+        let plain = self.containers.iter().filter(|container| container.service().is_none());
+        plain.filter(|container| container.is_unhealthy()).map(Listed::name).collect()
+    }
+
+    /// The services and the containers of this node, with their labels.
+    pub(super) fn labelled(&self) -> Vec<Labelled<'_>> {
+        let mut labelled = self.labelled_services();
+        // Swarm is about to replace an unhealthy task.
+        let is_passing = |container: &Listed| {
+            container.is_starting() || container.is_unhealthy() && container.service().is_some()
+        };
+        let mut containers: Vec<&Listed> =
+            self.containers.iter().filter(|container| !is_passing(container)).collect();
+        // A route that replicas share belongs to the last of them, which has to be a healthy one if there is any.
+        containers.sort_by_key(|container| !container.is_unhealthy());
+        for container in containers {
             let Some(labels) = &container.labels else { continue };
             labelled.push(Labelled {
                 name: container.workload(),

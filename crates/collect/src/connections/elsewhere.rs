@@ -209,18 +209,17 @@ async fn client(
     }
     client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_error), &texts)
         .or_else(|| last_error.and_then(|_| connection::echoed_setting(&output, &texts)));
-    let proxy = Configuration::of_service(service, &texts, directory);
+    let mut proxy = Configuration::of_service(service, &texts, &directory.labelled_services());
     proxy.add_upstreams(&mut client.dependencies);
     if proxy.files.is_empty() {
         client.dependencies.extend(of_files(&texts));
     }
-    client.traefik = proxy.static_file;
-    if let (Some(mut table), TaskState::Running) = (proxy.table, &task.state) {
+    client.traefik = proxy.static_file.take();
+    if let (Some(mut table), TaskState::Running) = (proxy.table.take(), &task.state) {
         note_rejections(&mut table, &output, session.taken);
         client.routing = Some(table);
     }
-    let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
-    connection::access::note_log_filter(&mut client.requests, read);
+    connection::access::note_log_filter(&mut client.requests, |path| proxy.text(path));
     client.loopback = loopback_line(&texts, &local).filter(|_| !local.is_empty());
     files::add_sources(&mut client, &binds, |path| Some(path.into()));
     add_failures(&mut client.dependencies, failures(&output, session.taken), |host| {
@@ -234,6 +233,7 @@ async fn client(
         };
         called.flat_map(of_tasks).collect()
     });
+    proxy.remove_unused(&mut client.dependencies);
     // What only looks like a host may be a secret.
     client.dependencies.retain(|it| {
         it.failure.is_some()

@@ -4,9 +4,7 @@ use super::inspected::{Inspected, Mount};
 use crate::netns::Process;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use swarm_facts::connection::{
-    AnonymousVolume, Client, Origin, is_settings_file, traefik_files, traefik_options,
-};
+use swarm_facts::connection::{AnonymousVolume, Client, Origin, is_settings_file};
 
 /// The most files of a container that are read, and the most names in a folder.
 const MAX_FILES: usize = 128;
@@ -39,18 +37,6 @@ pub(super) fn anonymous_volume(process: &Process, inspected: &Inspected) -> Opti
             inside: above.map(|it| it.destination.clone()),
         })
     })
-}
-
-/// The static configuration of a Traefik in a file. `read` gives the text at a path.
-pub(super) fn traefik(
-    image: &str,
-    args: &[String],
-    variable: impl Fn(&str) -> Option<String>,
-    read: impl Fn(&str) -> Option<String>,
-) -> Option<(String, Vec<String>)> {
-    let paths =
-        (swarm_facts::service::base_name(image) == "traefik").then(|| traefik_files(args, variable))?;
-    paths.into_iter().find_map(|path| read(&path).map(|text| (path.clone(), traefik_options(&path, &text))))
 }
 
 /// The names of its secrets that are one line and a line break.

@@ -42,6 +42,28 @@ pub(super) struct State {
     pub(super) oom_killed: bool,
     pub(super) restarting: bool,
     pub(super) error: String,
+    health: Option<Health>,
+}
+
+impl State {
+    /// What the last health check wrote, if the container is unhealthy.
+    pub(super) fn failed_health_check(&self) -> Option<&str> {
+        let health = self.health.as_ref().filter(|health| health.status == "unhealthy")?;
+        Some(&health.log.as_ref()?.last()?.output)
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Health {
+    status: String,
+    log: Option<Vec<HealthRun>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct HealthRun {
+    output: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -50,6 +72,7 @@ pub(super) struct Config {
     pub(super) image: String,
     pub(super) env: Option<Vec<String>>,
     pub(super) working_dir: String,
+    pub(super) labels: Option<BTreeMap<String, String>>,
 }
 
 impl Config {

@@ -55,6 +55,10 @@ impl Listed {
         self.state == "restarting" || self.status.ends_with("(health: starting)")
     }
 
+    pub(super) fn is_unhealthy(&self) -> bool {
+        self.status.ends_with("(unhealthy)")
+    }
+
     /// The TCP ports that other hosts reach it at, each with the port inside.
     pub(super) fn public_ports(&self) -> BTreeMap<u16, u16> {
         self.tcp_ports(|port| !port.addr.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()))

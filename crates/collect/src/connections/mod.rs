@@ -156,6 +156,11 @@ async fn examine(
     if client.service.is_empty() && (is_on_overlay || is_entrance) {
         client.image = Some(inspected.config.image.clone());
     }
+    if client.service.is_empty()
+        && let Some(written) = inspected.state.failed_health_check()
+    {
+        client.health = output::last_line(&session.secrets.mask(client.container.as_str(), written));
+    }
     let env = inspected.config.env.iter().flatten().filter_map(|variable| variable.split_once('='));
     client.dependencies = asked(session, &client).collect();
     client.dependencies.extend(of_settings(env, inspected.args.iter().flatten()));
@@ -193,17 +198,15 @@ async fn examine(
         };
         let deleted = process.local_mounts().into_iter().filter(|(_, is_deleted)| *is_deleted);
         client.replaced_mounts = deleted.map(|(point, _)| point).collect();
-        swarm_facts::connection::access::note_log_filter(&mut client.requests, |path| {
-            files::text(&process, path)
-        });
         client.anonymous_volume = files::anonymous_volume(&process, &inspected);
         let hosts = swarm_facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
         let listeners = inside::listeners(&process);
-        let proxy =
+        let mut proxy =
             Configuration::read(&process, &inspected, listeners.as_deref().unwrap_or_default(), &directory);
         proxy.add_upstreams(&mut client.dependencies);
-        client.traefik = proxy.static_file;
-        if let Some(mut table) = proxy.table
+        swarm_facts::connection::access::note_log_filter(&mut client.requests, |path| proxy.text(path));
+        client.traefik = proxy.static_file.take();
+        if let Some(mut table) = proxy.table.take()
             && (!client.service.is_empty() || client.image.is_some())
         {
             proxy::note_rejections(&mut table, &output, taken);
@@ -217,7 +220,8 @@ async fn examine(
             client.outer_address = inside::outer_address();
         }
         // The files that are read after this only add detail to an error that the output shows.
-        client.unread_inside = process.failure().or_else(|| listeners.as_ref().err().cloned());
+        client.unread_inside =
+            process.failure().or_else(|| listeners.as_ref().err().cloned()).or(proxy.doubt.take());
         if client.unread_inside.is_some() && process.has_ended() {
             return Err(ended());
         }
@@ -245,6 +249,7 @@ async fn examine(
         add_failures(&mut client.dependencies, failed(), |host| {
             inside::addresses(host, &hosts, &directory, &attachments)
         });
+        proxy.remove_unused(&mut client.dependencies);
         inside::probe(&process, &mut client, &hosts, &directory)
             .map_err(|why| if process.has_ended() { ended() } else { why })?;
         let local = loopback_ports(&client.listeners);

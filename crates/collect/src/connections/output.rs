@@ -46,6 +46,13 @@ pub(super) fn ended(output: &str, now: Timestamp) -> Option<Timestamp> {
     Line::all(output).next_back().filter(|line| !line.is_within(MAX_PAUSE_IN_START, now))?.at
 }
 
+/// The start of the last line that has any text. A health check may print a whole page.
+pub(super) fn last_line(output: &str) -> Option<String> {
+    const MAX_CHARS: usize = 200;
+    let line = output.lines().map(str::trim).rfind(|line| !line.is_empty())?;
+    Some(line.chars().take(MAX_CHARS).collect())
+}
+
 /// The recent lines about failed connections, the newest first.
 pub(super) fn failures(output: &str, now: Timestamp) -> impl Iterator<Item = Line<'_>> {
     Line::all(output).rev().filter(move |line| line.is_within(MAX_FAILURE_AGE, now) && line.is_failure())

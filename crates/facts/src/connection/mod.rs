@@ -26,11 +26,13 @@ pub use files::{FileLine, is_settings_file, loopback_line, of_files};
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
 pub use port_probe::PortProbe;
-pub use proxy::{PROXY_FILES, Proxy, includes, upstreams};
+pub use proxy::{PROXY_FILES, Proxy, included_path, includes, matches_include, upstreams};
 pub use quoted::{echoed_setting, quoted, quoted_setting};
 pub use settings::of_settings;
 pub use stopped::StoppedContainer;
-pub use traefik::{traefik_files, traefik_flags, traefik_options, traefik_routes};
+pub use traefik::{
+    traefik_arguments, traefik_files, traefik_flags, traefik_options, traefik_routes, with_joined_values,
+};
 
 use crate::container::{Attachment, Connect};
 use crate::host::{Listener, Protocol};
@@ -86,6 +88,9 @@ pub struct Client {
     /// When it started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started: Option<Timestamp>,
+    /// The last line from the health check of such a container, while that is unhealthy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health: Option<String>,
     /// Its routes, if it is a proxy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routing: Option<routes::RouteTable>,

@@ -1,79 +1,23 @@
 //! The block of an nginx configuration that takes a request. It only explains an answer that was seen.
 
-use super::proxy::statements;
+mod backend;
+mod configuration;
+
+use super::Dependency;
 use super::request::{Routed, Routing, Url};
-use super::{Dependency, Origin, Proxy};
-use std::ops::RangeInclusive;
+pub(super) use backend::{Target, route_line, upstreams};
+pub(super) use configuration::{Configuration, FORWARDING};
 
-/// A directive, with the lines of its block.
-pub(super) struct Directive<'a> {
-    pub(super) file: &'a str,
-    pub(super) lines: RangeInclusive<u32>,
-    pub(super) words: Vec<&'a str>,
-    parent: Option<usize>,
-}
-
-pub(super) struct Configuration<'a>(pub(super) Vec<Directive<'a>>);
-
-impl<'a> Configuration<'a> {
-    pub(super) fn read(files: &'a [(String, String)]) -> Self {
-        let mut all: Vec<Directive<'_>> = Vec::new();
-        for (file, text) in files {
-            let mut open: Vec<usize> = Vec::new();
-            for (line, words) in statements(Proxy::Nginx, text) {
-                let Some(last) = words.last().copied() else { continue };
-                if last.ends_with('}') {
-                    open.pop()
-                        .into_iter()
-                        .for_each(|block| all[block].lines = *all[block].lines.start()..=line);
-                    continue;
-                }
-                // A brace on a line of its own opens the directive before it.
-                if words != ["{"] {
-                    let words = words
-                        .into_iter()
-                        .map(|word| word.trim_end_matches('{'))
-                        .filter(|word| !word.is_empty());
-                    all.push(Directive {
-                        file,
-                        lines: line..=line,
-                        words: words.collect(),
-                        parent: open.last().copied(),
-                    });
-                }
-                open.extend(all.len().checked_sub(1).filter(|_| last.ends_with('{')));
-            }
-        }
-        Self(all)
-    }
-
-    /// The directives of a block whose name ends so, each with its position and its arguments.
-    pub(super) fn inside(&self, block: usize, name: &'a str) -> impl Iterator<Item = (usize, &[&'a str])> {
-        let below = self
-            .0
-            .iter()
-            .enumerate()
-            .skip(block + 1)
-            .take_while(move |(_, directive)| directive.parent >= Some(block));
-        below.filter(move |(_, directive)| directive.parent == Some(block)).filter_map(
-            move |(at, directive)| {
-                let (first, arguments) = directive.words.split_first()?;
-                first.ends_with(name).then_some((at, arguments))
-            },
-        )
-    }
-
-    /// A directive and the blocks around it, the innermost first.
-    pub(super) fn enclosing(&self, at: usize) -> impl Iterator<Item = usize> {
-        std::iter::successors(Some(at), |at| self.0[*at].parent)
-    }
-
+impl Configuration<'_> {
     /// What happens to the request, and the directive that shows it.
     fn route(&self, url: &Url) -> Option<(Routed, usize)> {
+        if self.is_cut_off {
+            return None;
+        }
         let listens =
             |server: usize, flag: &str| self.inside(server, "listen").any(|(_, words)| words.contains(&flag));
         let mut servers: Vec<usize> =
-            (0..self.0.len()).filter(|at| self.0[*at].words == ["server"]).collect();
+            (0..self.directives.len()).filter(|at| self.directives[*at].words == ["server"]).collect();
         servers.retain(|server| listens(*server, "ssl") || !url.tls);
         let port = url.port.to_string();
         let has_port = |server: &usize| {
@@ -136,7 +80,7 @@ impl<'a> Configuration<'a> {
                 _ => {}
             }
         }
-        // An included file may have more locations.
+        // An included file that was not read may have more locations.
         if is_indirect(server) || self.inside(server, "include").next().is_some() {
             return None;
         }
@@ -152,7 +96,8 @@ impl<'a> Configuration<'a> {
         if is_indirect(location) || self.inside(location, "location").next().is_some() {
             return None;
         }
-        match self.inside(location, "_pass").next() {
+        let mut passes = FORWARDING.into_iter().chain(["scgi_pass", "memcached_pass"]);
+        match passes.find_map(|name| self.inside(location, name).next()) {
             Some((pass, _)) => Some((Routed::Forwarded, pass)),
             None => self.inside(location, "include").next().is_none().then_some((Routed::Local, location)),
         }
@@ -168,18 +113,18 @@ pub fn nginx_route(
 ) -> Option<Routing> {
     let configuration = Configuration::read(files);
     let (routed, at) = configuration.route(url)?;
-    let directive = &configuration.0[at];
     if routed == Routed::Forwarded {
-        let group = directive.words.get(1).and_then(|server| server.rsplit("://").next()?.split('/').next());
-        let group =
-            configuration.0.iter().find(|other| other.words == ["upstream", group.unwrap_or_default()]);
-        let block = group.or(configuration.0.get(directive.parent?))?;
-        let is_inside = |upstream: &Dependency| matches!(&upstream.origin, Origin::File { at, port_line, .. } if at.path == block.file && block.lines.contains(&port_line.unwrap_or(at.line)));
-        if upstreams.iter().any(is_inside) {
-            upstreams.retain(is_inside);
+        let group = Target::of(at, &configuration).and_then(|target| target.group(&configuration));
+        let own = backend::servers_of(group.unwrap_or(at), &configuration);
+        let is_own = |upstream: &Dependency| {
+            own.iter().any(|server| server.host == upstream.host && server.port == upstream.port)
+        };
+        if upstreams.iter().any(is_own) {
+            upstreams.retain(is_own);
         }
     }
-    Some(Routing { routed, file: directive.file.to_owned(), line: *directive.lines.start() })
+    let place = route_line(at, &configuration);
+    Some(Routing { routed, file: place.path, line: place.line })
 }
 
 /// What nginx does with a request, and the directives that apply to it: all but those of other servers and locations.
@@ -193,7 +138,7 @@ pub(super) fn directives_on_route<'a>(
     }
     let configuration = Configuration::read(files);
     let (routed, deciding) = configuration.route(url)?;
-    let all = &configuration.0;
+    let all = &configuration.directives;
     let enclosing = |at: usize| configuration.enclosing(at);
     let is_of_other_route = |block: usize| {
         matches!(all[block].words[..], ["server"] | ["location", ..])
@@ -206,6 +151,7 @@ pub(super) fn directives_on_route<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::connection::Proxy;
 
     #[test]
     fn a_request_gets_the_backends_of_its_own_site_and_location() {

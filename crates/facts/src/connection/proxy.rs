@@ -1,10 +1,11 @@
 //! The upstream servers in the configuration of a proxy.
 
-use super::address::{Address, is_host};
+use super::address::Address;
+use super::nginx;
 use super::{Dependency, FileLine, Origin};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// A proxy whose configuration is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -81,46 +82,44 @@ pub fn includes(proxy: Proxy, text: &str) -> Vec<&str> {
     statements(proxy, text).filter_map(included).collect()
 }
 
-/// `$api` and 8000 for `http://$api:8000/v1`, which is how nginx is made to resolve a name again and again.
-fn variable_with_port(server: &str) -> Option<(&str, u16)> {
-    let (variable, rest) = server.rsplit("://").next()?.split_once(':')?;
-    Some((variable, rest.split(['/', '$']).next()?.parse().ok()?))
+/// The path or pattern in an include, made absolute with the folder of a file.
+pub fn included_path(beside: &str, pattern: &str) -> String {
+    let folder = beside.rsplit_once('/').map_or("", |(folder, _)| folder);
+    let start = if pattern.starts_with('/') { "" } else { folder };
+    let mut names = Vec::new();
+    for name in start.split('/').chain(pattern.split('/')) {
+        match name {
+            "" | "." => {}
+            ".." => names.truncate(names.len().saturating_sub(1)),
+            _ => names.push(name),
+        }
+    }
+    format!("/{}", names.join("/"))
 }
 
-/// The upstream servers in the files of one proxy, each given with its path.
+/// A test for the paths that a pattern includes. As in a shell, a wildcard matches no slash and no hidden file.
+pub fn matches_include(pattern: &str) -> impl Fn(&str) -> bool + use<> {
+    const AS_IN_SHELL: glob::MatchOptions = glob::MatchOptions {
+        case_sensitive: true,
+        require_literal_separator: true,
+        require_literal_leading_dot: true,
+    };
+    let pattern = glob::Pattern::new(pattern).ok();
+    move |path| pattern.as_ref().is_some_and(|pattern| pattern.matches_with(path, AS_IN_SHELL))
+}
+
+/// The upstream servers in the files of one proxy, each given with its path. The main file comes first.
 pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
-    // The name of a group of servers is no host.
-    let all = files.iter().flat_map(|(_, text)| statements(proxy, text));
-    let groups: Vec<&str> = all
-        .filter_map(|(_, words)| Some(words.get(1)?.trim_end_matches('{')).filter(|_| words[0] == "upstream"))
-        .collect();
+    if proxy == Proxy::Nginx {
+        return nginx::upstreams(&nginx::Configuration::read(files));
+    }
     let mut found = Vec::new();
     for (path, text) in files {
         let mut sites: Vec<String> = Vec::new();
         let before = found.len();
-        // The variables of nginx that hold only a host, each with its line.
-        let mut hosts = BTreeMap::new();
         for (line, words) in statements(proxy, text) {
             let servers: &[&str] = match (proxy, words.as_slice()) {
-                (Proxy::Nginx, ["server" | "server{" | "upstream", .., "{"] | ["server{"]) => {
-                    sites.clear();
-                    &[]
-                }
-                (Proxy::Nginx, ["server_name", names @ ..]) => {
-                    sites =
-                        names.iter().filter(|name| **name != "_").map(|name| (*name).to_owned()).collect();
-                    &[]
-                }
                 (_, [.., "down" | "backup" | "disabled"]) => &[],
-                (
-                    Proxy::Nginx,
-                    ["proxy_pass" | "fastcgi_pass" | "uwsgi_pass" | "grpc_pass" | "server", server, ..],
-                ) => std::slice::from_ref(server),
-                (Proxy::Nginx, ["set", _, value]) if value.contains(':') => std::slice::from_ref(value),
-                (Proxy::Nginx, ["set", variable, host]) => {
-                    hosts.insert(*variable, (*host, line));
-                    &[]
-                }
                 (Proxy::Caddy, ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..]) => servers,
                 (Proxy::Caddy, [names @ .., "{"])
                     if names.first().is_some_and(|name| name.contains(['.', ':'])) =>
@@ -143,18 +142,10 @@ pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
                 }
                 _ => &[],
             };
-            for (variable, port) in servers.iter().filter_map(|server| variable_with_port(server)) {
-                if let Some((host, set_in)) = hosts.get(variable).filter(|(host, _)| is_host(host)) {
-                    let at = FileLine::new(path, *set_in, host);
-                    let origin =
-                        Origin::File { proxy: Some(proxy), at, port_line: Some(line), sites: sites.clone() };
-                    found.push(Dependency::new(host, Some(port), origin));
-                }
-            }
-            // `http://api:80$request_uri`.
+            // `http://api:80$PATH`.
             let fixed =
                 servers.iter().filter(|it| !it.starts_with('@')).filter_map(|it| it.split('$').next());
-            for address in fixed.filter_map(Address::parse).filter(|it| !groups.contains(&it.host)) {
+            for address in fixed.filter_map(Address::parse) {
                 let at = FileLine::new(path, line, address.written);
                 let origin = Origin::File { proxy: Some(proxy), at, port_line: None, sites: sites.clone() };
                 let usual = (proxy != Proxy::Haproxy).then_some(80);

@@ -29,9 +29,7 @@ impl<'a> Router<'a> {
     /// The router with the highest priority among those whose rule matches. `None` also where a rule before it cannot be decided.
     pub fn taking(url: &Url, services: &'a [Service]) -> Option<Self> {
         let possible = Self::all(services).filter(|router| router.matches(url) != Some(false));
-        let priority = |router: &Self| {
-            router.option("priority").and_then(|set| set.parse().ok()).unwrap_or(router.rule.len())
-        };
+        let priority = |router: &Self| traefik_rule::priority(router.rule, router.option("priority"));
         let first = possible.max_by_key(|router| (router.has_tls() == url.tls, priority(router)))?;
         first.matches(url).map(|_| first)
     }
@@ -63,11 +61,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn priority_0_is_the_length_of_the_rule_and_a_negative_one_comes_last() {
+        let service = |name: &str, rule: &str, priority: &str| {
+            let labels = [("rule", rule), ("priority", priority)]
+                .map(|(option, value)| (format!("traefik.http.routers.{name}.{option}"), value.to_owned()));
+            Service { name: name.into(), labels: labels.into(), ..Service::default() }
+        };
+        let url = "http://a.example/api".parse().unwrap();
+        for (priority, wanted) in [("0", "api"), ("-1", "web")] {
+            let api = service("api", "Host(`a.example`) && PathPrefix(`/api`)", priority);
+            let services = [api, service("web", "Host(`a.example`)", "5")];
+            assert_eq!(Router::taking(&url, &services).unwrap().service.name, wanted, "{priority}");
+        }
+    }
+
+    #[test]
     fn a_rule_is_decided_only_where_the_url_decides_it() {
         let (service, url) = (Service::default(), "http://a.example/api/x?y".parse().unwrap());
         for (rule, wanted) in [
             ("Host(`a.example`) && !PathPrefix(`/api`)", Some(false)),
             ("Host(`b`) && Path(`/`) || (Host(`b`, `*.example`) && Path(\"/api/x\"))", Some(true)),
+            ("Host(`*.a.example`) || Host(`.example`)", Some(false)),
             ("HostRegexp(`.+`) && PathPrefix(`/api`)", None),
             ("Header(`a`, `b`) && Host(`b`)", Some(false)),
             ("Host('a.example')", None),

@@ -1,16 +1,55 @@
 //! Traefik's static configuration in a file, as the options of its command line. With such a file it ignores those.
 
 use crate::parse::yaml_paths;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The options whose value is kept, after `providers.docker.` or `providers.swarm.`.
-const WITH_VALUE: [&str; 4] = ["endpoint", "exposedbydefault", "network", "swarmmode"];
+const WITH_VALUE: [&str; 5] = ["allowemptyservices", "endpoint", "exposedbydefault", "network", "swarmmode"];
+
+/// A command line with `--name=value` for each `--name value`. Traefik takes both, but a switch takes only the first.
+pub fn with_joined_values<'a>(words: impl IntoIterator<Item = &'a String>) -> Vec<String> {
+    let mut words = words.into_iter().peekable();
+    let mut joined = Vec::new();
+    while let Some(word) = words.next() {
+        let lacks_value = flag(word).is_some_and(|flag| !flag.contains('='));
+        match words.next_if(|next| lacks_value && !next.starts_with('-') && !is_truth_value(next)) {
+            Some(value) => joined.push(format!("{word}={value}")),
+            None => joined.push(word.clone()),
+        }
+    }
+    joined
+}
+
+/// The options on a command line, each with its name in lower case and its value.
+///
+/// Traefik reads `--switch false` as a switch that is on, and a word that ends the options.
+pub fn traefik_arguments<'a>(words: impl IntoIterator<Item = &'a String>) -> Vec<(String, String)> {
+    let mut options = Vec::new();
+    for word in with_joined_values(words) {
+        if is_truth_value(&word) && !options.is_empty() {
+            break;
+        }
+        if let Some(flag) = flag(&word) {
+            let (name, value) = flag.split_once('=').unwrap_or((flag, "true"));
+            options.push((name.to_ascii_lowercase(), value.to_owned()));
+        }
+    }
+    options
+}
+
+/// A flag without its one or two dashes. Shorter ones than `api` belong to a wrapper, as in `sh -c`.
+fn flag(word: &str) -> Option<&str> {
+    let flag = word.strip_prefix("--").or(word.strip_prefix('-'))?;
+    (flag.len() >= "api".len()).then_some(flag)
+}
+
+fn is_truth_value(word: &str) -> bool {
+    word.eq_ignore_ascii_case("true") || word.eq_ignore_ascii_case("false")
+}
 
 /// The paths at which a Traefik with these arguments and variables looks for its file, the first that exists counting.
 pub fn traefik_files(args: &[String], variable: impl Fn(&str) -> Option<String>) -> Vec<String> {
-    let named = args.iter().filter_map(|arg| arg.split_once('='));
-    let named = named
-        .filter(|(option, _)| option.eq_ignore_ascii_case("--configfile"))
-        .map(|(_, path)| path.to_owned());
+    let named = traefik_arguments(args).into_iter().rfind(|(name, _)| name == "configfile");
     // The runtime sets HOME where the container does not, and the image runs as root in `/`.
     let home = variable("HOME").unwrap_or_else(|| "/root".to_owned());
     let xdg = variable("XDG_CONFIG_HOME").unwrap_or_default();
@@ -19,7 +58,7 @@ pub fn traefik_files(args: &[String], variable: impl Fn(&str) -> Option<String>)
     let usual = folders
         .iter()
         .flat_map(|folder| ["toml", "yaml", "yml"].map(|end| format!("{folder}/traefik.{end}")));
-    named.chain(usual).collect()
+    named.map(|(_, path)| path).into_iter().chain(usual).collect()
 }
 
 /// The providers and entry points of a file. All other settings, which may be secrets, are left out.
@@ -34,22 +73,17 @@ pub fn traefik_options(path: &str, text: &str) -> Vec<String> {
 
 /// The same options of a Traefik without such a file. It reads its variables only if it has no flags.
 pub fn traefik_flags(args: &[String], variables: &[String]) -> Vec<String> {
-    let mut settings = Vec::new();
-    for (at, arg) in args.iter().enumerate() {
-        let Some(flag) = arg.strip_prefix("--") else { continue };
-        let next = args.get(at + 1).filter(|next| !next.starts_with('-')).map_or("true", String::as_str);
-        let (name, value) = flag.split_once('=').unwrap_or((flag, next));
-        settings.push((name.to_owned(), value));
-    }
+    // Of an option that is given twice, the last counts.
+    let mut settings = BTreeMap::from_iter(traefik_arguments(args));
     if settings.is_empty() {
         let own = variables.iter().filter_map(|variable| variable.strip_prefix("TRAEFIK_")?.split_once('='));
-        settings.extend(own.map(|(name, value)| (name.replace('_', "."), value)));
+        settings.extend(own.map(|(name, value)| (name.replace('_', "."), value.to_owned())));
     }
-    let mut options = std::collections::BTreeSet::new();
+    let mut options = BTreeSet::new();
     for (name, value) in settings {
         // An option turns on each section above it.
         options.extend(name.match_indices('.').filter_map(|(end, _)| harmless_option(&name[..end], "")));
-        options.extend(harmless_option(&name, value));
+        options.extend(harmless_option(&name, &value));
     }
     options.into_iter().collect()
 }
@@ -62,6 +96,7 @@ fn harmless_option(name: &str, value: &str) -> Option<String> {
         }
         ["providers", "file", "directory" | "filename"]
         | ["entrypoints", _, "address"]
+        | ["core", "defaultrulesyntax"]
         | ["api", "insecure"] => Some(format!("--{name}={value}")),
         _ if value == "false" => None,
         ["providers" | "entrypoints" | "core", _]
@@ -94,6 +129,28 @@ fn toml_paths(path: &str, value: &toml::Value, all: &mut Vec<(String, String)>) 
 
 #[cfg(test)]
 mod tests {
+    fn words(line: &str) -> Vec<String> {
+        line.split(' ').map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn a_value_may_follow_its_flag_after_a_blank() {
+        for line in
+            ["--configFile /conf/a.yml", "traefik --api -configfile /conf/a.yml", "--configFile=/conf/a.yml"]
+        {
+            assert_eq!(super::traefik_files(&words(line), |_| None)[0], "/conf/a.yml", "{line}");
+        }
+        let line = "--providers.file.directory /old --providers.file.directory /routes";
+        let options = super::traefik_flags(&words(line), &[]);
+        assert_eq!(options, ["--providers.file", "--providers.file.directory=/routes"]);
+    }
+
+    #[test]
+    fn a_value_after_a_switch_ends_the_options() {
+        let options = super::traefik_arguments(&words("--providers.swarm.exposedByDefault false --api"));
+        assert_eq!(options, [("providers.swarm.exposedbydefault".to_owned(), "true".to_owned())]);
+    }
+
     #[test]
     fn the_folders_of_the_user_come_between_etc_and_the_working_directory() {
         let mut files =

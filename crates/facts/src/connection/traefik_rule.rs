@@ -34,6 +34,28 @@ pub(super) fn matches(rule: &str, url: &Url) -> Option<bool> {
     (evaluator.tokens.is_empty() && truth != Truth::Unknown).then_some(truth == Truth::Yes)
 }
 
+/// The priority of a router whose option `priority` has this value. Without one, or with 0, it is the length of the rule.
+pub(super) fn priority(rule: &str, option: Option<&str>) -> i64 {
+    match option.and_then(|value| value.trim().parse().ok()) {
+        None | Some(0) => i64::try_from(rule.len()).unwrap_or(i64::MAX),
+        Some(priority) => priority,
+    }
+}
+
+/// Whether a value of `Host` stands for many hosts.
+pub(super) fn is_wildcard(host: &str) -> bool {
+    host == "*" || host.starts_with("*.")
+}
+
+/// Whether a value of `Host` matches the URL. A wildcard stands for one label of the name.
+pub fn is_host_of(host: &str, url: &Url) -> bool {
+    let (host, asked) = (host.trim_end_matches('.'), url.host.trim_end_matches('.'));
+    match host.strip_prefix("*.") {
+        Some(domain) => asked.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
+        None => host == "*" || host.eq_ignore_ascii_case(asked),
+    }
+}
+
 /// The values of all matchers with this name. An empty matcher counts as one empty value.
 pub fn values<'a>(rule: &'a str, name: &str) -> Vec<&'a str> {
     let mut values = Vec::new();
@@ -110,7 +132,7 @@ impl<'a> Matcher<'a> {
             return Truth::Unknown;
         }
         let is_match = match self.name {
-            "Host" => url.is_for(value),
+            "Host" => is_host_of(value, url),
             "Path" => url.path_alone() == value,
             "PathPrefix" => url.path_alone().starts_with(value),
             "Method" => value.eq_ignore_ascii_case("GET"),

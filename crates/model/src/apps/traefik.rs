@@ -3,6 +3,7 @@
 use super::workload::base_name;
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::app::version;
+use swarm_facts::connection::traefik_arguments;
 use swarm_facts::connection::traefik_rule::for_version_3;
 
 /// A Traefik that reads the services of the swarm.
@@ -113,17 +114,15 @@ pub fn settings<'a>(
     if base_name(image) != "traefik" || only_stores_settings(words.iter().copied()) {
         return None;
     }
+    let flags = traefik_arguments(words);
     // Traefik reads its variables only where it has no flag.
-    let has_flags = words.iter().any(|word| word.starts_with("--"));
-    let variables = env.filter(|_| !has_flags).filter_map(|(key, value)| {
-        Some(format!("{}={value}", key.strip_prefix("TRAEFIK_")?.replace('_', ".")))
+    if !flags.is_empty() {
+        return Some(flags);
+    }
+    let variables = env.filter_map(|(key, value)| {
+        Some((key.strip_prefix("TRAEFIK_")?.replace('_', ".").to_ascii_lowercase(), value.to_owned()))
     });
-    let all = words.iter().map(|word| word.trim_start_matches('-').to_owned()).chain(variables);
-    let pairs = all.map(|setting| match setting.split_once('=') {
-        Some((name, value)) => (name.to_ascii_lowercase(), value.to_owned()),
-        None => (setting.to_ascii_lowercase(), "true".to_owned()),
-    });
-    Some(pairs.collect())
+    Some(variables.collect())
 }
 
 /// An option with which a Traefik does not start, or finds no service.
@@ -475,6 +474,9 @@ mod tests {
         );
         assert!(of(&["--docker", "--docker.swarmmode"]).is_some_and(|it| it.swarm));
         assert!(of(&["--providers.docker=true"]).is_some_and(|it| !it.swarm));
+        let with_blanks =
+            of(&["--providers.swarm.endpoint", "unix:///a.sock", "--providers.swarm.network", "edge"]);
+        assert!(with_blanks.is_some_and(|it| !it.remote && it.network.as_deref() == Some("edge")));
         assert_eq!(of(&["--providers.file.directory=/etc"]), None);
     }
 

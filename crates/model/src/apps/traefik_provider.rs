@@ -3,6 +3,7 @@
 use crate::service_value::ServiceValue;
 use swarm_catalogue::quote::quote_word;
 use swarm_facts::app::version;
+use swarm_facts::connection::with_joined_values;
 use swarm_facts::service::Service;
 
 /// The options of `docker service update` that give it the swarm provider of its version, with the settings of its present
@@ -19,8 +20,9 @@ pub fn with_swarm_provider(proxy: &Service) -> Option<String> {
             .find_map(|it| arg.strip_prefix(it));
         rest.map(str::to_owned)
     };
-    proxy.args.iter().find_map(|arg| below(arg))?;
-    let moved = proxy.args.iter().filter_map(|arg| match below(arg) {
+    let args = with_joined_values(&proxy.args);
+    args.iter().find_map(|arg| below(arg))?;
+    let moved = args.iter().filter_map(|arg| match below(arg) {
         Some(rest) if !rest.starts_with('.') || rest.to_ascii_lowercase().starts_with(".swarmmode") => None,
         Some(rest) => Some(format!("{wanted}{rest}")),
         None => Some(arg.clone()),
@@ -53,6 +55,10 @@ mod tests {
         assert_eq!(
             of("traefik:v2.11", "--providers.swarm.network=a").unwrap(),
             "--args '--providers.docker.network=a --providers.docker.swarmMode=true'"
+        );
+        assert_eq!(
+            of("traefik:v3.1", "--providers.docker.network a").unwrap(),
+            "--args '--providers.swarm.network=a --providers.swarm=true'"
         );
         assert_eq!(of("traefik:v3.1", "--configFile=/a.yml"), None);
     }

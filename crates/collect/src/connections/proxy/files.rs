@@ -1,86 +1,161 @@
 //! Reads the files of a proxy, up to a limit.
 
 use super::Files;
+use super::program::Program;
 use crate::netns::Process;
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use swarm_facts::GapReason;
-use swarm_facts::connection::{Proxy, includes};
+use swarm_facts::connection::{Proxy, included_path, includes, matches_include};
 
 const MAX_FILES: usize = 1_024;
 const MAX_TOTAL_BYTES: usize = 4 << 20;
+/// The most folders below that of Traefik's file provider.
 const MAX_FOLDERS: usize = 64;
+/// The most paths that are tried, and the most folders that are listed for wildcards.
+const MAX_LOOKUPS: usize = 4_096;
 
-pub(super) struct Reader<'p> {
-    process: &'p Process,
-    seen: BTreeSet<PathBuf>,
+/// Where the files are: in a container, or among the configs of a service.
+pub(super) trait Storage {
+    fn names_in(&self, folder: &str) -> Vec<String>;
+    fn content(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason>;
+}
+
+impl Storage for Process {
+    fn names_in(&self, folder: &str) -> Vec<String> {
+        self.list(Path::new(&format!("{folder}/")), 4 * MAX_FILES)
+    }
+
+    fn content(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
+        self.file(path.trim_start_matches('/'))
+    }
+}
+
+impl Storage for Files {
+    fn names_in(&self, folder: &str) -> Vec<String> {
+        let below = self.iter().filter_map(|(path, _)| path.strip_prefix(folder)?.strip_prefix('/'));
+        let names: BTreeSet<&str> = below.filter_map(|rest| rest.split('/').next()).collect();
+        names.into_iter().map(str::to_owned).collect()
+    }
+
+    fn content(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
+        Ok(self.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone().into_bytes()))
+    }
+}
+
+pub(super) struct Reader<'s> {
+    storage: &'s dyn Storage,
+    /// The paths that were tried.
+    seen: BTreeSet<String>,
+    /// The patterns of includes that were followed.
+    followed: BTreeSet<String>,
+    files: usize,
     bytes: usize,
+    lookups: usize,
     /// Why a file was left out.
     pub(super) unread: Option<GapReason>,
 }
 
-impl<'p> Reader<'p> {
-    pub(super) fn new(process: &'p Process) -> Self {
-        Self { process, seen: BTreeSet::new(), bytes: 0, unread: None }
+impl<'s> Reader<'s> {
+    pub(super) fn new(storage: &'s dyn Storage) -> Self {
+        let (seen, followed) = Default::default();
+        Self { storage, seen, followed, files: 0, bytes: 0, lookups: 0, unread: None }
     }
 
-    /// A file, and all that it includes.
-    pub(super) fn with_includes(&mut self, proxy: Proxy, main: &str) -> Files {
-        let folder = Path::new(main).parent().unwrap_or(Path::new("/"));
-        let (mut files, mut waiting) = (Vec::new(), vec![PathBuf::from(main)]);
-        while let Some(path) = waiting.pop() {
-            let Some((path, text)) = self.read(path) else { continue };
-            for pattern in BTreeSet::from_iter(includes(proxy, &text)).into_iter().take(MAX_FILES) {
-                waiting.extend(self.matching(&folder.join(pattern)));
-            }
-            files.push((path, text));
-        }
-        files
-    }
-
-    /// The files that match a pattern. One with a wildcard also applies to the folders below its own.
-    pub(super) fn below(&mut self, pattern: &str) -> Files {
+    /// The main files of a program, followed by all that they include.
+    pub(super) fn of_program(&mut self, program: &Program) -> Files {
         let mut files = Vec::new();
-        let mut waiting = vec![Path::new("/").join(pattern)];
-        for _ in 0..MAX_FOLDERS {
-            let Some(next) = waiting.pop() else { break };
-            for path in self.matching(&next) {
-                files.extend(self.read(path));
+        for paths in program.main_files() {
+            let mut found = paths.iter().map(|path| self.read_all(path));
+            files.extend(found.find(|main| !main.is_empty()).unwrap_or_default());
+        }
+        self.with_includes(program.proxy, files)
+    }
+
+    /// These files, followed by all that they include.
+    pub(super) fn with_includes(&mut self, proxy: Proxy, mut files: Files) -> Files {
+        let mut next = 0;
+        while let Some((path, text)) = files.get(next) {
+            // A relative path begins beside the main file of nginx, and beside the importing file of Caddy.
+            let beside = if proxy == Proxy::Nginx { &files[0].0 } else { path };
+            let patterns: Vec<String> =
+                includes(proxy, text).into_iter().map(|pattern| included_path(beside, pattern)).collect();
+            for pattern in patterns {
+                if self.followed.insert(pattern.clone()) {
+                    files.extend(self.read_all(&pattern));
+                }
             }
-            if let (true, Some(folder), Some(name)) = (pattern.contains('*'), next.parent(), next.file_name())
-            {
-                let inner =
-                    self.process.list(folder, MAX_FILES).into_iter().filter(|inner| !inner.contains('.'));
-                waiting.extend(inner.map(|inner| folder.join(inner).join(name)));
+            next += 1;
+        }
+        files
+    }
+
+    /// The route files of Traefik. A pattern with a wildcard also applies to the folders below its own.
+    pub(super) fn below(&mut self, pattern: &str) -> Files {
+        let pattern = included_path("/", pattern);
+        let Some((folder, name)) = pattern.rsplit_once('/').filter(|(_, name)| name.contains('*')) else {
+            return Vec::from_iter(self.read(&pattern));
+        };
+        let Ok(wanted) = glob::Pattern::new(name) else { return Vec::new() };
+        let (mut files, mut waiting) = (Vec::new(), vec![folder.to_owned()]);
+        for _ in 0..MAX_FOLDERS {
+            let Some(folder) = waiting.pop() else { break };
+            for name in self.storage.names_in(&folder) {
+                let path = format!("{folder}/{name}");
+                if wanted.matches(&name) {
+                    files.extend(self.read(&path));
+                } else if !name.contains('.') {
+                    waiting.push(path);
+                }
             }
         }
         files
     }
 
-    /// The paths that one with wildcards in its last part stands for.
-    fn matching(&self, pattern: &Path) -> Vec<PathBuf> {
-        let name = pattern.file_name().and_then(|name| glob::Pattern::new(name.to_str()?).ok());
-        let Some((folder, name)) = pattern.parent().zip(name) else { return Vec::new() };
-        let names = self.process.list(folder, 4 * MAX_FILES).into_iter().filter(|own| name.matches(own));
-        names.map(|name| folder.join(name)).collect()
+    /// The files that a path with wildcards stands for.
+    fn read_all(&mut self, pattern: &str) -> Files {
+        let mut paths = vec![String::new()];
+        for part in pattern.split('/').skip(1) {
+            if !part.contains(['*', '?', '[']) {
+                paths = paths.into_iter().map(|folder| format!("{folder}/{part}")).collect();
+                continue;
+            }
+            let is_included = matches_include(part);
+            for folder in std::mem::take(&mut paths) {
+                if paths.len() > MAX_LOOKUPS || !self.may_look_up() {
+                    break;
+                }
+                let names = self.storage.names_in(&folder).into_iter().filter(|name| is_included(name));
+                paths.extend(names.map(|name| format!("{folder}/{name}")));
+            }
+        }
+        paths.iter().filter_map(|path| self.read(path)).collect()
     }
 
-    fn read(&mut self, path: PathBuf) -> Option<(String, String)> {
-        if self.seen.len() >= MAX_FILES || self.bytes > MAX_TOTAL_BYTES {
+    /// Counts one access, and returns whether the limits allow it.
+    fn may_look_up(&mut self) -> bool {
+        self.lookups += 1;
+        let is_allowed =
+            self.lookups <= MAX_LOOKUPS && self.files < MAX_FILES && self.bytes <= MAX_TOTAL_BYTES;
+        if !is_allowed {
             let what =
                 format!("the proxy has more than the {MAX_FILES} files or 4 MiB that swarm-doctor reads");
             self.unread = Some(GapReason::Undecidable { what });
+        }
+        is_allowed
+    }
+
+    fn read(&mut self, path: &str) -> Option<(String, String)> {
+        if self.seen.contains(path) || !self.may_look_up() {
             return None;
         }
-        let shown = path.display().to_string();
-        if !self.seen.insert(path) {
-            return None;
-        }
-        match self.process.file(shown.trim_start_matches('/')) {
+        self.seen.insert(path.to_owned());
+        match self.storage.content(path) {
             Ok(content) => {
                 let text = String::from_utf8_lossy(&content?).into_owned();
+                self.files += 1;
                 self.bytes += text.len();
-                Some((shown, text))
+                Some((path.to_owned(), text))
             }
             // A pattern may match a folder.
             Err(GapReason::Malformed { .. }) => None,
@@ -89,5 +164,44 @@ impl<'p> Reader<'p> {
                 None
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn paths_read(proxy: Proxy, stored: &[(&str, &str)]) -> Vec<String> {
+        let stored: Files =
+            stored.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect();
+        Reader::new(&stored).of_program(&Program::assumed(proxy)).into_iter().map(|(path, _)| path).collect()
+    }
+
+    #[test]
+    fn only_the_files_that_nginx_includes_are_read() {
+        let stored = [
+            ("/etc/nginx/nginx.conf", "include conf.d/*.conf; include /srv/*/site[.]conf;"),
+            ("/etc/nginx/conf.d/a.conf", "include ./snippets/../proxy; include nginx.conf;"),
+            ("/etc/nginx/proxy", ""),
+            ("/srv/shop/site.conf", ""),
+            ("/etc/nginx/conf.d/old.conf.bak", ""),
+            ("/etc/nginx/conf.d/.hidden.conf", ""),
+            ("/etc/nginx/conf.d/old/b.conf", ""),
+            ("/etc/nginx/sites-available/old", ""),
+        ];
+        assert_eq!(
+            paths_read(Proxy::Nginx, &stored),
+            ["/etc/nginx/nginx.conf", "/etc/nginx/conf.d/a.conf", "/srv/shop/site.conf", "/etc/nginx/proxy"]
+        );
+    }
+
+    #[test]
+    fn caddy_imports_from_the_folder_of_the_importing_file() {
+        let stored = [
+            ("/etc/caddy/Caddyfile", "import sites/a"),
+            ("/etc/caddy/sites/a", "import b"),
+            ("/etc/caddy/sites/b", ""),
+        ];
+        assert_eq!(paths_read(Proxy::Caddy, &stored), stored.map(|(path, _)| path));
     }
 }

@@ -1,22 +1,22 @@
 //! What a proxy has loaded. Traefik and Caddy say so; for nginx, the age of its workers tells when it read its files.
 
+use super::processes::Processes;
 use crate::connections::inspected::Inspected;
 use crate::netns::Process;
 use crate::tls;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::fs;
 use std::time::Duration;
-use swarm_facts::connection::routes::{RouteTable, caddy, traefik};
+use swarm_facts::connection::routes::{RouteTable, caddy, traefik, traefik_obstacles};
 use swarm_facts::connection::{Proxy, sockets};
 use swarm_facts::host::Listener;
+use swarm_facts::service::base_name;
 use swarm_facts::{GapReason, SignedDuration, Timestamp};
 use tracing::debug;
 
 const API_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_ANSWER_BYTES: usize = 4 << 20;
 const CADDY_API_PORT: u16 = 2019;
-const MAX_PROCESSES: usize = 256;
 /// The start of a process is known only this exactly.
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_secs(1);
 
@@ -24,6 +24,7 @@ const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_secs(1);
 pub(super) fn compare(
     table: &mut RouteTable,
     process: &Process,
+    processes: &Processes,
     inspected: &Inspected,
     listeners: &[Listener],
 ) {
@@ -32,19 +33,21 @@ pub(super) fn compare(
             .any(|socket| socket.port == *port && (socket.addr.is_unspecified() || socket.addr.is_loopback()))
     };
     let mut modified = BTreeMap::new();
+    let mut changed = |path: &String| *modified.entry(path.clone()).or_insert_with(|| process.modified(path));
     for route in &mut table.routes {
         if let Some(file) = &route.file {
-            route.changed =
-                *modified.entry(file.path.clone()).or_insert_with(|| process.modified(&file.path));
+            route.changed = changed(&file.path);
         }
     }
     match table.proxy {
         Proxy::Traefik => {
-            match traefik::api_port(&table.options).filter(is_open).map(|port| ask(port, "/api/rawdata")) {
+            let api_port = traefik::api_port(&table.options).filter(is_open);
+            match api_port.map(|port| ask(port, "/api/rawdata")) {
                 Some(Ok(Some(answer))) => traefik::compare(table, &answer),
                 Some(Err(why)) => table.unread = Some(why),
                 Some(Ok(None)) | None => {}
             }
+            traefik_obstacles::note_wildcards(table, || traefik_version(api_port, inspected));
         }
         Proxy::Caddy => {
             // Caddy logs each request to its API, so the copy that it saves comes first.
@@ -54,12 +57,20 @@ pub(super) fn compare(
             }
         }
         Proxy::Nginx => {
-            table.loaded_at = newest_worker(process.pid());
+            table.loaded_at = processes.newest_nginx_worker();
+            let is_loaded = |changed: Option<Timestamp>| {
+                let times = changed.zip(table.loaded_at).filter(|(changed, _)| *changed <= Timestamp::now());
+                times.map(|(changed, loaded)| changed.duration_since(loaded) < CLOCK_TOLERANCE)
+            };
             for route in &mut table.routes {
-                let times =
-                    route.changed.zip(table.loaded_at).filter(|(changed, _)| *changed <= Timestamp::now());
-                route.is_loaded =
-                    times.map(|(changed, loaded)| changed.duration_since(loaded) < CLOCK_TOLERANCE);
+                // A route is not loaded if any of its files is not, and that file is the one to name.
+                let newer =
+                    route.other_files.iter().find(|file| is_loaded(changed(&file.path)) == Some(false));
+                if let Some(file) = newer {
+                    route.changed = changed(&file.path);
+                    route.file = Some(file.clone());
+                }
+                route.is_loaded = is_loaded(route.changed);
             }
         }
         Proxy::Haproxy | Proxy::Prometheus => {}
@@ -111,28 +122,18 @@ fn saved_by_caddy(process: &Process, inspected: &Inspected) -> Option<Value> {
     serde_json::from_slice(&process.file(path.trim_start_matches('/')).ok()??).ok()
 }
 
-/// When the youngest worker of nginx below this process started. Each reload replaces the workers.
-fn newest_worker(first: u32) -> Option<Timestamp> {
-    /// Linux reports the start of a process in hundredths of a second since the boot.
-    const TICKS_PER_SECOND: f64 = 100.0;
-    const START_AFTER_NAME: usize = 19;
-    let (mut waiting, mut newest) = (vec![first], None);
-    for _ in 0..MAX_PROCESSES {
-        let Some(pid) = waiting.pop() else { break };
-        let read = |name: &str| fs::read_to_string(format!("/proc/{pid}/{name}")).unwrap_or_default();
-        waiting.extend(
-            read(&format!("task/{pid}/children"))
-                .split_whitespace()
-                .filter_map(|pid| pid.parse::<u32>().ok()),
-        );
-        if read("cmdline").starts_with("nginx: worker") {
-            let stat = read("stat");
-            let start =
-                stat.rsplit(')').next().and_then(|rest| rest.split_whitespace().nth(START_AFTER_NAME));
-            newest = newest.max(start.and_then(|ticks| ticks.parse::<u64>().ok()));
-        }
-    }
-    let uptime: f64 = fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
-    let age = Duration::try_from_secs_f64(uptime - newest? as f64 / TICKS_PER_SECOND).ok()?;
-    Timestamp::now().checked_sub(age).ok()
+/// The version of a Traefik by its API, by the labels of its official image, or by its tag.
+fn traefik_version(api_port: Option<u16>, inspected: &Inspected) -> Option<(u32, u32)> {
+    let of_api = || traefik_obstacles::version_in(ask(api_port?, "/api/version").ok()??["Version"].as_str()?);
+    let label =
+        |name: &str| inspected.config.labels.as_ref()?.get(&format!("org.opencontainers.image.{name}"));
+    // An image that is built on the official one may have its own version there.
+    let of_label =
+        || if label("title")? == "Traefik" { traefik_obstacles::version_in(label("version")?) } else { None };
+    of_api().or_else(of_label).or_else(|| traefik_version_in_tag(&inspected.config.image))
+}
+
+pub(super) fn traefik_version_in_tag(image: &str) -> Option<(u32, u32)> {
+    let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
+    if base_name(image) == "traefik" { traefik_obstacles::version_in(tag) } else { None }
 }

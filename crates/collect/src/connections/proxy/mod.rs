@@ -2,25 +2,36 @@
 
 mod files;
 mod loaded;
+mod processes;
+mod program;
 mod rejections;
 
 use super::directory::Directory;
 use super::inspected::Inspected;
 use crate::netns::Process;
 use files::Reader;
+use processes::Processes;
+use program::Program;
 use std::collections::BTreeSet;
+use std::path::Path;
 use swarm_facts::GapReason;
-use swarm_facts::connection::routes::{RouteTable, caddy, traefik};
+use swarm_facts::connection::routes::{Labelled, RouteTable, caddy, traefik, traefik_obstacles};
 use swarm_facts::connection::{
-    Dependency, Origin, PROXY_FILES, Proxy, sockets, traefik_flags, traefik_routes, upstreams,
+    Dependency, Origin, PROXY_FILES, Proxy, traefik_files, traefik_flags, traefik_options, traefik_routes,
+    upstreams,
 };
-use swarm_facts::host::{Listener, Owner};
+use swarm_facts::host::Listener;
 use swarm_facts::service::Service;
 
 pub(super) use rejections::note_rejections;
 
 /// The most routes of a proxy that are kept.
 const MAX_ROUTES: usize = 2_000;
+
+/// What the main file of the usual images of nginx includes.
+const USUAL_INCLUDES: &str = "include conf.d/*.conf; include http.d/*.conf; include sites-enabled/*;";
+/// The official image of nginx fills these in at its start, and includes the result.
+const TEMPLATES: &str = "include /etc/nginx/templates/*.conf.template;";
 
 /// Paths, each with the text of its file.
 pub(super) type Files = Vec<(String, String)>;
@@ -32,94 +43,126 @@ pub(super) struct Configuration {
     /// The file with the static configuration of a Traefik, and its options.
     pub(super) static_file: Option<(String, Vec<String>)>,
     pub(super) table: Option<RouteTable>,
+    /// Why it is not known whether the program of some files runs.
+    pub(super) doubt: Option<GapReason>,
 }
 
 impl Configuration {
-    /// Reads a container on this node. The thread has to be in its network namespace already.
+    /// Reads the files of the programs that run in a container on this node. The thread has to be in its network namespace already.
     pub(super) fn read(
         process: &Process,
         inspected: &Inspected,
         listeners: &[Listener],
         directory: &Directory,
     ) -> Self {
-        let (args, config) = (inspected.args.as_deref().unwrap_or_default(), &inspected.config);
-        let running = running_proxy(listeners, &config.image);
+        let processes = Processes::below(process.pid(), Path::new("/proc"));
+        let programs = Program::among(&processes);
         let mut reader = Reader::new(process);
         let mut configuration = Self::default();
-        // The command may name another file than the usual one.
-        let named = args.iter().skip_while(|arg| !["-c", "-f", "--config"].contains(&arg.as_str())).nth(1);
-        let named = running
-            .zip(named.map(String::as_str).filter(|path| path.starts_with('/') && !path.contains(' ')));
-        for (proxy, main) in named.into_iter().chain(PROXY_FILES) {
-            if proxy != Proxy::Traefik && configuration.files_of(proxy).is_empty() {
-                configuration.add(proxy, reader.with_includes(proxy, main));
-            }
+        for program in &programs {
+            configuration.add(program.proxy, reader.of_program(program));
+        }
+        let has_proxy_files = || PROXY_FILES.iter().any(|(_, path)| process.modified(path).is_some());
+        if programs.is_empty() && !processes.is_complete && has_proxy_files() {
+            let what =
+                "the container has the files of a proxy, and not all of its processes could be read".into();
+            configuration.doubt = Some(GapReason::Undecidable { what });
         }
 
-        let Some(proxy) = running else { return configuration };
-        let table = if proxy == Proxy::Traefik {
+        let Some(program) = programs.iter().find(|program| program.proxy != Proxy::Prometheus) else {
+            return configuration;
+        };
+        let table = if program.proxy == Proxy::Traefik {
+            let variables = inspected.config.env.as_deref().unwrap_or_default();
             let read = |path: &str| super::files::text(process, path);
-            configuration.static_file =
-                super::files::traefik("traefik", args, |name| config.variable(name), read);
-            let options = configuration.traefik_options(args, config.env.as_deref().unwrap_or_default());
-            configuration.add(
-                proxy,
-                traefik_routes(&options).map(|pattern| reader.below(&pattern)).unwrap_or_default(),
-            );
-            Some(traefik::declared(options, configuration.files_of(proxy), &directory.labelled()))
+            Some(configuration.read_traefik(program, variables, read, &mut reader, &directory.labelled()))
         } else {
-            RouteTable::from_files(proxy, configuration.files_of(proxy))
+            RouteTable::from_files(program.proxy, configuration.files_of(program.proxy))
         };
         let Some(mut table) = table else { return configuration };
-        if proxy == Proxy::Caddy && args.iter().any(|arg| arg == "docker-proxy") {
-            // It reads the Caddyfile of its image only if it is told to.
-            table.routes.clear();
+        if program.proxy == Proxy::Caddy && program.has_word("docker-proxy") {
             caddy::add_labels(&mut table, &directory.labelled());
         }
         table.unread = reader.unread.or(table.unread);
-        loaded::compare(&mut table, process, inspected, listeners);
+        loaded::compare(&mut table, process, &processes, inspected, listeners);
+        if program.proxy == Proxy::Traefik {
+            traefik_obstacles::note_unhealthy(&mut table, &directory.unhealthy());
+        }
         configuration.table = Some(bounded(table));
         configuration
     }
 
     /// What the configs and the arguments of a service on another node show.
-    pub(super) fn of_service(service: &Service, texts: &Files, directory: &Directory) -> Self {
+    pub(super) fn of_service(service: &Service, texts: &Files, labelled: &[Labelled<'_>]) -> Self {
         let mut configuration = Self::default();
-        let running = Proxy::in_image(&service.image);
-        if running == Some(Proxy::Traefik) {
-            let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
-            configuration.static_file = super::files::traefik(
-                &service.image,
-                &service.args,
-                |name| service.env.get(name).cloned(),
-                read,
-            );
+        let started = Program::of_service(service);
+        let is_started = started.is_some();
+        let of_files = || texts.iter().find_map(|(path, _)| Proxy::of_path(path));
+        let assumed = || program::in_image(&service.image).or_else(of_files).map(Program::assumed);
+        let Some(program) = started.or_else(assumed) else { return configuration };
+
+        let mut reader = Reader::new(texts);
+        let mut table = if program.proxy == Proxy::Traefik {
             let variables: Vec<String> =
                 service.env.iter().map(|(name, value)| format!("{name}={value}")).collect();
-            let options = configuration.traefik_options(&service.args, &variables);
-            if let Some(pattern) =
-                traefik_routes(&options).and_then(|pattern| glob::Pattern::new(&pattern).ok())
-            {
-                configuration.add(
-                    Proxy::Traefik,
-                    texts.iter().filter(|(path, _)| pattern.matches(path)).cloned().collect(),
-                );
-            }
-            let mut labelled = directory.labelled();
-            labelled.retain(|workload| !workload.is_container);
-            configuration.table =
-                Some(traefik::declared(options, configuration.files_of(Proxy::Traefik), &labelled));
-        } else if let Some(proxy) = texts.iter().find_map(|(path, _)| Proxy::of_path(path)) {
-            configuration.add(proxy, texts.clone());
-            // A template has variables in place of its addresses.
-            let is_read = |(path, _): &&(String, String)| {
-                Proxy::of_path(path).is_some() && !path.ends_with(".template")
+            let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
+            let mut table = configuration.read_traefik(&program, &variables, read, &mut reader, labelled);
+            traefik_obstacles::note_wildcards(&mut table, || loaded::traefik_version_in_tag(&service.image));
+            Some(table)
+        } else {
+            let mut files = if program.proxy == Proxy::Nginx {
+                nginx_configs(&program, &mut reader)
+            } else {
+                reader.of_program(&program)
             };
-            configuration.table =
-                RouteTable::from_files(proxy, &texts.iter().filter(is_read).cloned().collect::<Files>());
+            if files.is_empty() {
+                return configuration;
+            }
+            configuration.add(program.proxy, files.clone());
+            // A template has variables in place of its addresses.
+            files.retain(|(path, _)| !path.ends_with(".template"));
+            RouteTable::from_files(program.proxy, &files)
+        };
+        if !is_started {
+            let what = format!(
+                "{} runs on another node, and neither its image nor its command shows whether a proxy reads its files",
+                service.name
+            );
+            configuration.doubt = Some(GapReason::Undecidable { what });
         }
-        configuration.table = configuration.table.map(bounded);
+        if let (Some(table), Some(doubt)) = (&mut table, &configuration.doubt) {
+            table.routes.clear();
+            table.unread = Some(doubt.clone());
+        }
+        configuration.table = table.map(bounded);
         configuration
+    }
+
+    /// Reads the static configuration of a Traefik, and the route files that it names. `read` gives the text at a path.
+    fn read_traefik(
+        &mut self,
+        program: &Program,
+        variables: &[String],
+        read: impl Fn(&str) -> Option<String>,
+        reader: &mut Reader<'_>,
+        labelled: &[Labelled<'_>],
+    ) -> RouteTable {
+        let variable = |name: &str| {
+            variables.iter().find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+        };
+        self.static_file = traefik_files(&program.words, variable).into_iter().find_map(|path| {
+            let options = traefik_options(&path, &read(&path)?);
+            Some((path, options))
+        });
+        let options = match &self.static_file {
+            Some((_, options)) => options.clone(),
+            None => traefik_flags(&program.words, variables),
+        };
+        self.add(
+            Proxy::Traefik,
+            traefik_routes(&options).map(|pattern| reader.below(&pattern)).unwrap_or_default(),
+        );
+        traefik::declared(options, self.files_of(Proxy::Traefik), labelled)
     }
 
     fn add(&mut self, proxy: Proxy, files: Files) {
@@ -132,10 +175,25 @@ impl Configuration {
         self.files.iter().find(|(own, _)| *own == proxy).map_or(&[], |(_, files)| files)
     }
 
-    fn traefik_options(&self, args: &[String], variables: &[String]) -> Vec<String> {
-        self.static_file
-            .as_ref()
-            .map_or_else(|| traefik_flags(args, variables), |(_, options)| options.clone())
+    /// The text of a file that a program reads.
+    pub(super) fn text(&self, path: &str) -> Option<String> {
+        let mut files = self.files.iter().flat_map(|(_, files)| files);
+        files.find(|(own, _)| own == path).map(|(_, text)| text.clone())
+    }
+
+    /// Removes the servers that only a file of a proxy names which nothing is known to read. A logged failure shows that one is used.
+    pub(super) fn remove_unused(&self, dependencies: &mut Vec<Dependency>) {
+        let read: BTreeSet<&String> =
+            self.files.iter().flat_map(|(_, files)| files).map(|(path, _)| path).collect();
+        dependencies.retain(|dependency| match &dependency.origin {
+            _ if dependency.failure.is_some() => true,
+            Origin::File { proxy: Some(_), .. } => self.doubt.is_none(),
+            Origin::File { at, .. } => {
+                let is_of_proxy = Proxy::of_path(&at.path).is_some() || at.path.starts_with("/etc/traefik/");
+                !is_of_proxy || read.contains(&at.path)
+            }
+            _ => true,
+        });
     }
 
     /// Adds the servers in its files, and the other backends of its routes.
@@ -157,14 +215,20 @@ impl Configuration {
     }
 }
 
-/// The proxy that listens in a container. An image may have the files of one that its command does not start.
-fn running_proxy(listeners: &[Listener], image: &str) -> Option<Proxy> {
-    sockets(listeners)
-        .find_map(|socket| match &socket.owner {
-            Owner::Process { name, .. } => Proxy::in_image(name),
-            _ => Proxy::in_image(image),
-        })
-        .or(Proxy::in_image(image).filter(|proxy| *proxy == Proxy::Traefik))
+/// The configs of a service that nginx reads. The files of its image are not seen, so a made-up main file comes first, which
+/// includes what that of the image does.
+fn nginx_configs(program: &Program, reader: &mut Reader<'_>) -> Files {
+    let mut files = reader.of_program(program);
+    let (folder, includes) = match files.first() {
+        Some((main, _)) => {
+            (main.rsplit_once('/').map_or("", |(folder, _)| folder), format!("include {main};"))
+        }
+        None => ("/etc/nginx", USUAL_INCLUDES.to_owned()),
+    };
+    let made_up = (format!("{folder}/"), format!("{includes} {TEMPLATES}"));
+    files.insert(0, made_up);
+    let files = reader.with_includes(Proxy::Nginx, files);
+    if files.len() > 1 { files } else { Vec::new() }
 }
 
 fn bounded(mut table: RouteTable) -> RouteTable {
@@ -175,4 +239,45 @@ fn bounded(mut table: RouteTable) -> RouteTable {
         table.routes.truncate(MAX_ROUTES);
     }
     table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SITE: &str = "server { location / { proxy_pass http://shop:81; } }";
+    const OLD_SITE: &str = "server { location / { proxy_pass http://gone:81; } }";
+
+    /// The servers that count for a service on another node, and its routes.
+    fn elsewhere(image: &str, configs: &[(&str, &str)]) -> (Vec<String>, RouteTable) {
+        let service = Service { name: "front".into(), image: image.into(), ..Service::default() };
+        let texts = configs.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect();
+        let configuration = Configuration::of_service(&service, &texts, &[]);
+        let mut servers = Vec::new();
+        configuration.add_upstreams(&mut servers);
+        configuration.remove_unused(&mut servers);
+        (servers.iter().map(ToString::to_string).collect(), configuration.table.unwrap())
+    }
+
+    #[test]
+    fn a_config_counts_only_if_nginx_includes_it() {
+        let in_image = [("/etc/nginx/conf.d/a.conf", SITE), ("/etc/nginx/conf.d/old.conf.bak", OLD_SITE)];
+        let with_main = [
+            ("/etc/nginx/conf.d/old.conf", OLD_SITE),
+            ("/etc/nginx/nginx.conf", "http { include shop; }"),
+            ("/etc/nginx/shop", SITE),
+        ];
+        for configs in [&in_image[..], &with_main] {
+            let (servers, table) = elsewhere("nginx:1.27", configs);
+            assert_eq!(servers, ["shop:81"]);
+            assert_eq!((table.routes.len(), table.unread), (1, None));
+        }
+    }
+
+    #[test]
+    fn the_routes_of_a_program_that_may_not_run_are_unknown() {
+        let (servers, table) = elsewhere("shop/front", &[("/etc/nginx/nginx.conf", OLD_SITE)]);
+        assert!(servers.is_empty() && table.routes.is_empty(), "{servers:?}");
+        assert!(table.unread.unwrap().is_inconclusive());
+    }
 }

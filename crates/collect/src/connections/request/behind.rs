@@ -68,7 +68,7 @@ impl FrontProxy {
             .take(crate::connections::elsewhere::MAX_CONFIGS)
             .map(|file| crate::swarm_config::config(session, file));
         let texts = join_all(texts).await.into_iter().flatten().collect();
-        let configuration = Configuration::of_service(service, &texts, &directory);
+        let configuration = Configuration::of_service(service, &texts, &directory.labelled_services());
         let mut upstreams = Vec::new();
         configuration.add_upstreams(&mut upstreams);
         Some(Self { configuration, container: None, upstreams, directory })

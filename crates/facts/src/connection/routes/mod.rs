@@ -4,6 +4,7 @@ pub mod caddy;
 mod haproxy;
 mod nginx;
 pub mod traefik;
+pub mod traefik_obstacles;
 
 use super::address::Address;
 use super::request::Url;
@@ -65,6 +66,9 @@ pub struct Route {
     pub is_loaded: Option<bool>,
     /// The proxy's reasons for not serving it.
     pub errors: Vec<String>,
+    /// Why the proxy does not serve it, where it gives no reason itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<Obstacle>,
     /// Whether a login, a list of addresses or a rate limit may answer in place of the backend.
     pub is_guarded: bool,
     /// Whether a request may wake a sleeping service or order a certificate.
@@ -77,9 +81,29 @@ pub struct Route {
     /// The rule of a router of Traefik. It may ask for a token in a header, so it is not stored.
     #[serde(skip)]
     pub rule: Option<String>,
-    /// The priority that was set for that rule.
+    /// The priority that was set for that rule, unless it is negative. `rank` has the one that counts.
     #[serde(skip)]
     pub priority: Option<usize>,
+    /// Of the rules that match a request, Traefik takes the one with the highest rank.
+    #[serde(skip)]
+    pub rank: i64,
+    /// Whether that rule has the syntax of Traefik 2, whichever version reads it.
+    #[serde(skip)]
+    pub has_old_syntax: bool,
+    /// A line in each other file of nginx that has a part of the route.
+    #[serde(skip)]
+    pub other_files: Vec<FileLine>,
+}
+
+/// What keeps Traefik from serving a route without an error in its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(rename = "RouteObstacle")]
+pub enum Obstacle {
+    /// The container with its labels is unhealthy.
+    Unhealthy,
+    /// Its hosts are wildcards, which the version of Traefik or the syntax of the rule takes literally.
+    WildcardHost,
 }
 
 /// A server to which a route leads.
@@ -108,7 +132,7 @@ impl RouteTable {
         Self { proxy, routes, options: Vec::new(), loaded_at: None, errors: Vec::new(), unread: None }
     }
 
-    /// The routes in the files of nginx, Caddy or HAProxy, each given with its path.
+    /// The routes in the files of nginx, Caddy or HAProxy, each given with its path. The main file comes first.
     pub fn from_files(proxy: Proxy, files: &[(String, String)]) -> Option<Self> {
         match proxy {
             Proxy::Nginx => Some(nginx::table(files)),
@@ -121,8 +145,8 @@ impl RouteTable {
     /// The most specific routes that match a URL whose port is the one inside the container.
     pub fn taking(&self, url: &Url) -> Vec<&Route> {
         let rank = |route: &Route| match &route.rule {
-            Some(rule) => (route.is_loaded != Some(false), route.priority.unwrap_or(rule.len())),
-            None => (!route.hosts.is_empty(), route.path.len()),
+            Some(_) => (route.is_loaded != Some(false), route.rank, 0),
+            None => (!route.hosts.is_empty(), 0, route.path.len()),
         };
         let mut matching: Vec<&Route> = self.routes.iter().filter(|route| route.matches(url)).collect();
         let best = matching.iter().map(|route| rank(route)).max();

@@ -107,6 +107,7 @@ impl<'a> Objects<'a> {
         for (name, router) in self.routers.iter().filter(|(name, _)| !name.ends_with("@internal")) {
             let provider = name.rsplit('@').next().unwrap_or_default();
             let Some(rule) = router.values("rule").next() else { continue };
+            let syntax = router.values("rulesyntax").next().or(option(options, "core.defaultrulesyntax"));
             let mut route = Route {
                 name: name.clone(),
                 hosts: traefik_rule::values(rule, "Host").into_iter().map(str::to_owned).collect(),
@@ -120,6 +121,8 @@ impl<'a> Objects<'a> {
                 is_on_demand: router.owner.is_some_and(|owner| owner.labels.contains_key("sablier.enable")),
                 rule: Some(rule.to_owned()),
                 priority: router.values("priority").find_map(|priority| priority.parse().ok()),
+                rank: traefik_rule::priority(rule, router.values("priority").next()),
+                has_old_syntax: syntax == Some("v2"),
                 ..Route::default()
             };
             let mut redirects_to_https = false;
@@ -275,7 +278,7 @@ fn path_in(rule: &str) -> String {
     }
 }
 
-fn option<'a>(options: &'a [String], name: &str) -> Option<&'a str> {
+pub(super) fn option<'a>(options: &'a [String], name: &str) -> Option<&'a str> {
     options.iter().find_map(|option| match option.strip_prefix("--")?.strip_prefix(name)? {
         "" => Some("true"),
         rest => rest.strip_prefix('='),
