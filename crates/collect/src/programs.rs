@@ -251,9 +251,9 @@ mod tests {
 
     #[test]
     fn gets_its_input_and_its_arguments_and_no_more() {
-        let (_folder, program) = written("cat; echo \" $1 ${HOME-unset} $(id -un)\"; exit 2");
-        let user =
-            if Uid::effective().is_root() { "nobody".to_owned() } else { std::env::var("USER").unwrap() };
+        let (_folder, program) = written("cat; echo \" $1 ${HOME-unset} $(id -u)\"; exit 2");
+        let own = Uid::effective();
+        let user = if own.is_root() { User::from_name("nobody").unwrap().unwrap().uid } else { own };
         assert_eq!(answered(&program, b"{}"), Ok((2, format!("{{}} $HOME ; x unset {user}\n"))));
         // More input than a pipe holds, which the program does not read.
         let (_folder, program) = written("echo done");
