@@ -1,11 +1,11 @@
-//! Properties of the model on all fixtures: `why` agrees with `run`, and a tick needs an observation.
+//! Properties of the model on the fixtures: `why` agrees with `run`, and a tick needs an observation.
 //!
 //! Each fixture is judged whole, again with one kind of fact hidden, and again with a request whose answer the seed picks.
 //! `SWARM_DOCTOR_SEED` sets another seed.
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, folder_bundle, hide, scenarios};
+use crate::support::{fixtures, folder_bundle, hide, swept_scenarios};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_diagnosis::judge::Diagnosis;
@@ -214,7 +214,7 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
             wrong.dedup();
             failures.extend(wrong.iter().map(|what| format!("{name}: {what}")));
         };
-    for scenario in scenarios() {
+    for scenario in swept_scenarios() {
         // The fault most likely rests on a fact that its check needs.
         let check = swarm_checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
         let name = format!("{}/{}", scenario.check, scenario.kind);

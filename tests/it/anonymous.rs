@@ -1,6 +1,6 @@
 //! The report of an anonymised bundle equals the report of the bundle, with pseudonyms.
 
-use crate::support::{healthy, scenarios};
+use crate::support::{healthy, swept_scenarios};
 use std::collections::BTreeMap;
 use swarm_doctor::bundle::Pseudonyms;
 use swarm_doctor::examine::diagnose;
@@ -23,7 +23,7 @@ fn said(diagnosis: &Diagnosis, pseudonym: &dyn Fn(&str) -> String) -> BTreeMap<S
 }
 
 fn bundles() -> impl Iterator<Item = (String, Diagnosis, Bundle)> {
-    let scenarios = scenarios().iter().map(|scenario| {
+    let scenarios = swept_scenarios().into_iter().map(|scenario| {
         (scenario.folder.display().to_string(), scenario.diagnosis().clone(), scenario.bundle.clone())
     });
     scenarios.chain(healthy().into_iter().map(|(name, bundle)| (name, diagnose(&bundle), bundle)))

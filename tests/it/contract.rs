@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{Scenario, as_json, fixtures, healthy, hide, report, scenarios};
+use crate::support::{Scenario, as_json, fixtures, healthy, hide, report, scenarios, swept_scenarios};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_checks::built_in;
@@ -44,7 +44,7 @@ fn the_id_is_the_path_of_the_check_its_fixtures_and_its_page() {
 
 #[test]
 fn no_check_is_silent_when_it_is_blind() {
-    for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
+    for scenario in swept_scenarios().into_iter().filter(|scenario| scenario.kind.starts_with("fires")) {
         let check = check_named(&scenario.check);
         for need in check.meta.needs.iter() {
             let (out, _) = judge(check, &Snapshot::from_bundle(&hide(&scenario.bundle, *need)));
@@ -130,6 +130,13 @@ fn every_check_has_a_scenario_that_fires_and_one_that_only_looks_so() {
 }
 
 #[test]
+fn the_slow_sweeps_take_a_scenario_that_fires_for_every_check() {
+    let fired = swept_scenarios().into_iter().filter(|scenario| scenario.kind.starts_with("fires"));
+    let checks: BTreeSet<&str> = fired.map(|scenario| scenario.check.as_str()).collect();
+    assert_eq!(checks.len(), built_in().count());
+}
+
+#[test]
 fn every_check_is_explained() {
     for check in built_in() {
         for heading in ["## Why it matters", "## How to fix it", "## When it is wrong"] {
@@ -142,7 +149,7 @@ fn every_check_is_explained() {
 
 #[test]
 fn the_order_of_the_input_does_not_show_in_the_report() {
-    for scenario in scenarios() {
+    for scenario in swept_scenarios() {
         let mut turned = scenario.bundle.clone();
         turned.manifest.entries.reverse();
         for (name, content) in &mut turned.artifacts {
@@ -195,7 +202,7 @@ fn no_worker_is_given_a_command_for_managers() {
 /// A gate may ask one check alone: then no more is collected than it and its causes need, and it says the same.
 #[test]
 fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
-    for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
+    for scenario in swept_scenarios().into_iter().filter(|scenario| scenario.kind.starts_with("fires")) {
         let selection =
             Selection::of(std::slice::from_ref(&scenario.check), "a test", &Catalogue::default()).unwrap();
         let alone = Policy::from(selection);

@@ -9,7 +9,7 @@
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]
 
-use crate::support::{Scenario, scenarios};
+use crate::support::{Scenario, scenarios, swept_scenarios};
 use serde_json::Value;
 use swarm_doctor::judge::judge;
 use swarm_doctor::policy::Policy;
@@ -22,7 +22,7 @@ use swarm_model::{Finding, ServiceChange, Severity, Step};
 #[test]
 fn no_remedy_makes_another_check_fire() {
     let (mut applied, mut wrong) = (0, Vec::new());
-    for scenario in scenarios() {
+    for scenario in swept_scenarios() {
         let manifest = &scenario.bundle.manifest;
         for (variant, snapshot, found) in variants(scenario) {
             for finding in &found {

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, folder_bundle, healthy, scenarios};
+use crate::support::{fixtures, folder_bundle, healthy, scenarios, swept_scenarios};
 use serde_json::{Value, json};
 use swarm_doctor::bundle::{Pseudonyms, read_from, withheld, write_to};
 use swarm_doctor::examine::{diagnose, together};
@@ -49,7 +49,8 @@ fn lines_with(bundle: &Bundle, words: &[&str]) -> Vec<String> {
 
 #[test]
 fn every_fixture_keeps_its_results() {
-    let scenarios = scenarios().iter().map(|it| (it.folder.display().to_string(), it.bundle.clone()));
+    let scenarios =
+        swept_scenarios().into_iter().map(|it| (it.folder.display().to_string(), it.bundle.clone()));
     let mut lost = Vec::new();
     for (at, bundle) in scenarios.chain(healthy()) {
         let notes = withheld(&bundle).manifest.entries.split_off(bundle.manifest.entries.len());
@@ -155,6 +156,7 @@ fn withholding_costs_no_live_remedy_its_commands() {
             .collect()
     };
     let (mut lost, mut rewritten) = (Vec::new(), 0);
+    // Few scenarios have a remedy with a withheld value, so this takes all.
     for scenario in scenarios() {
         let at = scenario.folder.display().to_string();
         if at.contains("/near-miss")

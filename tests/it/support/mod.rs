@@ -86,6 +86,15 @@ pub(crate) fn scenarios() -> &'static [Scenario] {
     &ALL
 }
 
+/// The scenarios of a slow sweep: the first one of each check, which fires. With `SWARM_DOCTOR_ALL_SCENARIOS` set, all of them.
+pub(crate) fn swept_scenarios() -> Vec<&'static Scenario> {
+    let mut swept: Vec<&Scenario> = scenarios().iter().collect();
+    if std::env::var_os("SWARM_DOCTOR_ALL_SCENARIOS").is_none() {
+        swept.dedup_by(|next, first| next.check == first.check);
+    }
+    swept
+}
+
 fn read_scenarios() -> Vec<Scenario> {
     let mut scenarios = Vec::new();
     for check in swarm_checks::built_in() {
