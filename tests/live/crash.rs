@@ -77,17 +77,24 @@ fn each_kill(node: &Node, inject: &dyn Fn(), verify: &dyn Fn(&str)) -> (u64, u64
     (boundaries, moments)
 }
 
-#[test]
-#[ignore = "live: cargo xtask live NAME"]
-fn a_killed_fix_leaves_old_or_new_content_and_the_next_fix_completes_it() {
-    needs_a_lab!();
+/// One manager with the doctor; without strace, the test is skipped.
+fn lab_with_strace() -> Option<Lab> {
     let lab = Lab::builder().managers(1).up().unwrap();
     let node = lab.node("node1");
     install(node);
     if node.exec(&["strace", "-V"]).is_ok_and(|output| !output.success()) {
         swarm_lab::skip("no strace");
-        return;
+        return None;
     }
+    Some(lab)
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_killed_fix_leaves_old_or_new_content_and_the_next_fix_completes_it() {
+    needs_a_lab!();
+    let Some(lab) = lab_with_strace() else { return };
+    let node = lab.node("node1");
     let file = "/etc/docker/daemon.json";
     let inject = || node.write_file(file, OLD).unwrap();
     let verify = |name: &str| {
@@ -98,7 +105,14 @@ fn a_killed_fix_leaves_old_or_new_content_and_the_next_fix_completes_it() {
     let (boundaries, moments) = each_kill(node, &inject, &verify);
     println!("daemon.json: {boundaries} kills at a boundary, {moments} at any moment");
     assert!(boundaries > 10);
+}
 
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_killed_creation_of_the_ingress_network_is_completed_by_the_next_fix() {
+    needs_a_lab!();
+    let Some(lab) = lab_with_strace() else { return };
+    let node = lab.node("node1");
     let ingress = || node.docker(&["network", "ls", "-q", "--filter", "name=ingress"]).unwrap();
     let inject = || {
         drop(node.shell("docker network rm ingress <<END\ny\nEND\nuntil ! docker network ls | grep -qw ingress; do sleep 0.1; done", &[]))
