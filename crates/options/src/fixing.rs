@@ -3,7 +3,6 @@
 use super::output::Output;
 use super::run::Run;
 use super::source::Source;
-use super::{Fleet, Gate};
 use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 use swarm_model::{Risk, Step};
@@ -17,6 +16,13 @@ pub enum Level {
     Disruptive,
     /// Membership, quorum or state can be lost.
     Destructive,
+}
+
+impl Default for Receipts {
+    /// The standard directory, whatever the environment says.
+    fn default() -> Self {
+        Self { state_dir: Self::DEFAULT.into() }
+    }
 }
 
 impl Receipts {
@@ -86,27 +92,12 @@ impl From<Fix> for Run {
     /// A fix examines what every run examines.
     fn from(fix: Fix) -> Self {
         let Fix { level, source, output, fixing, stack_file, .. } = fix;
-        Self {
-            source,
-            fleet: Fleet::default(),
-            bundle: Vec::new(),
-            save: None,
-            sites: false,
-            output,
-            gate: Gate::default(),
-            wait: None,
-            watch: None,
-            notify: super::Notify::default(),
-            stats: false,
-            fix: Some(level),
-            fixing,
-            stack_file,
-        }
+        Self { source, output, fix: Some(level), fixing, stack_file, ..Self::default() }
     }
 }
 
 /// How remedies are applied.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Fix options")]
 pub struct Fixing {
     /// Apply without asking; above safe, name the level

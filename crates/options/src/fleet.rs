@@ -6,6 +6,9 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// The default of `--parallel`.
+const PARALLEL: NonZeroUsize = NonZeroUsize::new(32).unwrap();
+
 /// Which nodes are examined besides this one, and how they are reached.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "All nodes options")]
@@ -32,7 +35,7 @@ pub struct Fleet {
     )]
     pub node_timeout: Duration,
     /// How many nodes are examined at the same time over ssh
-    #[arg(long, value_name = "NUMBER", default_value = "32", hide_short_help = true, requires = "all_nodes")]
+    #[arg(long, value_name = "NUMBER", default_value_t = PARALLEL, hide_short_help = true, requires = "all_nodes")]
     pub parallel: NonZeroUsize,
     /// Arguments of ssh, such as 'admin@{addr}'
     ///
@@ -69,7 +72,7 @@ impl Default for Fleet {
             via: Via::Auto,
             nodes: Vec::new(),
             node_timeout: Duration::from_secs(20),
-            parallel: NonZeroUsize::MIN,
+            parallel: PARALLEL,
             ssh: None,
             hosts: None,
             image: None,

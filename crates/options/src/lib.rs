@@ -1,4 +1,6 @@
 //! The options of the commands as types, and nothing that acts on them.
+//!
+//! `Default` gives what an empty command line gives, without reading the environment.
 
 mod backup;
 mod change;
@@ -12,6 +14,8 @@ mod relay;
 mod run;
 mod show;
 mod source;
+#[cfg(test)]
+mod tests;
 mod timeline;
 mod values;
 mod why;

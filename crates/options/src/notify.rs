@@ -5,7 +5,7 @@ use clap::Args;
 use std::time::Duration;
 
 /// Where to send a message when a root cause appears or is gone.
-#[derive(Clone, Debug, Default, Args)]
+#[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Repeat options")]
 pub struct Notify {
     /// Send changes to ntfy, Slack, Discord or a webhook
@@ -19,4 +19,11 @@ pub struct Notify {
     /// Send a test message first, and stop if it is not accepted
     #[arg(long, hide_short_help = true)]
     pub notify_test: bool,
+}
+
+impl Default for Notify {
+    /// No notifications.
+    fn default() -> Self {
+        Self { urls: Vec::new(), notify_after: Duration::from_secs(60), notify_test: false }
+    }
 }

@@ -43,6 +43,13 @@ pub struct Output {
     pub color: When,
 }
 
+impl Default for Output {
+    /// A report for people.
+    fn default() -> Self {
+        Self { format: Format::Human, reports: Vec::new(), verbose: false, quiet: false, color: When::Auto }
+    }
+}
+
 impl Output {
     /// Whether a line on standard error may show the progress.
     pub fn wants_progress(&self) -> bool {
@@ -114,4 +121,11 @@ pub struct TableOutput {
     /// When to use colour
     #[arg(long, value_name = "WHEN", default_value = "auto", env = "SWARM_DOCTOR_COLOR", hide_env = true)]
     pub color: When,
+}
+
+impl Default for TableOutput {
+    /// A table for people.
+    fn default() -> Self {
+        Self { format: Layout::Table, color: When::Auto }
+    }
 }

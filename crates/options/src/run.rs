@@ -24,7 +24,7 @@ pub struct Chosen {
 }
 
 /// Options of `run`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct Run {
     /// Where facts are collected from.
     #[command(flatten)]
@@ -206,7 +206,7 @@ pub struct Stack {
 }
 
 /// Arguments of `matrix`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct Matrix {
     /// Where facts are collected from.
     #[command(flatten)]

@@ -97,6 +97,30 @@ pub struct Source {
     pub focus: Option<String>,
 }
 
+impl Default for Source {
+    /// This host, as without options.
+    fn default() -> Self {
+        Self {
+            host: None,
+            context: None,
+            root: "/".into(),
+            since: Duration::from_secs(24 * 60 * 60),
+            timeout: Duration::from_secs(2),
+            check_timeout: None,
+            listen: None,
+            apps: Vec::new(),
+            connections: Vec::new(),
+            request: None,
+            request_at: None,
+            listed_urls: Vec::new(),
+            request_sites: false,
+            masked_urls: Vec::new(),
+            swarm_only: false,
+            focus: None,
+        }
+    }
+}
+
 /// A service and the program that it runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct App {
