@@ -67,11 +67,12 @@ fn copy(from: &Path, to: &str, node: &Node) {
 
 pub(super) fn waiting_notifications_are_sent(node: &Node) {
     const RECEIVE: &str = r#"
+        rm -f /root/busybox /root/received
         docker run --rm --network none -v /root:/out lab/busybox:1 cp /bin/busybox /out
         (sleep 30 | /root/busybox nc -l -p 9788) > /root/received 2>&1 &
         SWARM_DOCTOR_NOTIFY=$1 swarm-doctor serve --state-dir /root/notify >/dev/null 2>&1 &
-        trap "kill $!" EXIT
-        timeout 30 sh -c 'until grep -q ended /root/received; do sleep 0.2; done'"#;
+        trap "kill $!; wait $! || true" EXIT
+        timeout 30 sh -c 'until grep -qs ended /root/received; do sleep 0.2; done'"#;
     let folders: Vec<_> =
         sets().iter().map(|set| set.join("notify")).filter(|folder| folder.exists()).collect();
     assert!(!folders.is_empty());

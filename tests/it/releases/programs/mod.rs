@@ -1,4 +1,5 @@
 //! For each release, a program that reads the fields and calls the methods that it can reach from the entry points.
+//! From 76cf48d3 on, it also builds the types that the entry points take, and matches enums without a wildcard.
 //! The test is that it compiles.
 
 #![expect(dead_code, reason = "the programs are only compiled")]
@@ -11,6 +12,7 @@ macro_rules! uses {
 }
 
 mod of_68e9b5a5;
+mod of_76cf48d3;
 mod of_f96f04d3;
 
 /// What the entry points take and return.
