@@ -30,3 +30,16 @@ jobs:
           path: |
             target/outcomes.json
             target/faults
+  # The sweeps over all scenarios, the static binary, the heavy report readers and many nodes.
+  slow-tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    container:
+      image: rust:1-bookworm
+      options: --privileged --cgroupns host --volume /var/tmp
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: .ci/run --all --only offline,slow

@@ -11,9 +11,14 @@ concurrency:
   cancel-in-progress: true
 jobs:
   test:
+    name: ${{ matrix.stage }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    # The live tests start Debian's engine in namespaces, and store its data in /var/tmp.
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [lints, live, offline, guest]
+    # The tests make namespaces. The live tests start Debian's engine in them, and store its data in /var/tmp.
     container:
       image: rust:1-bookworm
       options: --privileged --cgroupns host --volume /var/tmp
@@ -21,7 +26,16 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: .ci/run
+      - uses: ./.github/actions/prepare
+        with:
+          cache-key: ${{ matrix.stage }}
+      - name: Restore the engines and images of the lab
+        if: matrix.stage == 'live' || matrix.stage == 'guest'
+        uses: actions/cache@v4
+        with:
+          path: /var/cache/swarm-lab
+          key: lab-${{ matrix.stage }}-${{ hashFiles('tests/lab/src/**') }}
+      - run: .ci/run --only ${{ matrix.stage }}
   minimum-rust:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
@@ -30,4 +44,5 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
       - run: cargo +1.88.0 build --locked

@@ -37,14 +37,7 @@ use swarm_package::Architecture;
 #[command(bin_name = "cargo xtask")]
 enum Xtask {
     /// Install missing packages with apt, then run all checks and tests
-    Test {
-        /// Also run slow format tests: a browser, validators
-        #[arg(long, conflicts_with = "quick")]
-        all: bool,
-        /// Only what needs neither root nor an engine: format, lints, pages, tests except live ones
-        #[arg(long)]
-        quick: bool,
-    },
+    Test(test::Test),
     /// Run tests on real engines, which `cargo test` leaves out; needs root
     Live {
         /// Part of the name of a test, such as secrets [default: all]
@@ -129,7 +122,7 @@ enum Xtask {
 
 fn main() -> ExitCode {
     let done = match Xtask::parse() {
-        Xtask::Test { all, quick } => test::test(all, quick).map(|()| ExitCode::SUCCESS),
+        Xtask::Test(test) => test.run().map(|()| ExitCode::SUCCESS),
         Xtask::Live { name } => live::live(&name.unwrap_or_default()).map(|()| ExitCode::SUCCESS),
         Xtask::Install => test::install(false).map(|()| ExitCode::SUCCESS),
         Xtask::Dist { arch } => dist::dist(arch).map(|_| ExitCode::SUCCESS),
@@ -156,19 +149,24 @@ fn main() -> ExitCode {
     })
 }
 
-/// Cargo in the root of the checkout. It does not inherit what `cargo run` sets: build scripts would see a change and run again.
+/// Cargo in the root of the checkout.
 fn cargo() -> std::process::Command {
-    let mut cargo = std::process::Command::new("cargo");
+    command("cargo")
+}
+
+/// A program in the root of the checkout. It does not inherit what `cargo run` sets: build scripts would see a change and run again.
+fn command(program: &str) -> std::process::Command {
+    let mut command = std::process::Command::new(program);
     for (name, _) in std::env::vars_os() {
         if name
             .to_str()
             .is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"))
         {
-            cargo.env_remove(name);
+            command.env_remove(name);
         }
     }
-    cargo.current_dir(root());
-    cargo
+    command.current_dir(root());
+    command
 }
 
 /// The root of the checkout.

@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::Write;
 use std::path::PathBuf;
 
 const DECLARED: &str = "tests/declared-skips.txt";
@@ -15,6 +16,13 @@ pub(crate) fn file() -> PathBuf {
 /// Forgets the skips of an earlier run.
 pub(crate) fn clear() -> Result<()> {
     Ok(fs::write(file(), "")?)
+}
+
+/// Notes that a part of the run is skipped, as `swarm_lab::skip` does for a test.
+pub(crate) fn note(name: &str, reason: &str) -> Result<()> {
+    let line = format!("{name}\t{}\n", reason.replace('\n', " "));
+    print!("skipped: {line}");
+    Ok(fs::OpenOptions::new().append(true).open(file())?.write_all(line.as_bytes())?)
 }
 
 /// Prints the skips. With `CI` set, one that is not declared is an error.

@@ -1,75 +1,177 @@
-//! `cargo xtask test`: installs missing packages, then runs all checks and tests.
+//! `cargo xtask test`: installs missing packages, then runs the stages of checks and tests.
 
-use crate::{consumers, deny, dist, features, skips, steady};
-use anyhow::{anyhow, bail, ensure};
-use std::process::Command;
+mod install;
+mod offline;
+mod times;
+
+pub(crate) use install::install;
+
+use crate::{consumers, deny, features, generate, skips, steady};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use clap::{Args, ValueEnum};
+use offline::Offline;
 use std::thread;
-use std::time::{Duration, Instant};
+use times::Times;
 
-const LINTS: &[&str] = &["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
-/// The tests that go through every fixture. They compute for minutes and have no time limits, so they run beside the live tests,
-/// in one process that judges each fixture once.
-const SWEEPS: [&str; 6] =
-    ["agreement::", "anonymous::", "contract::", "remedies::", "side_effects::", "withheld::"];
-const LIVE_TESTS: &str = "live tests";
+/// The exit code of `cargo xtask faults --guest` when the guest was starved of CPU time.
+const STARVED: i32 = 3;
+const LOWEST_PRIORITY: i32 = 19;
 
-/// Runs the steps until the first failure; with `all` also the slow ones, with `quick` only those that need neither root nor
-/// an engine.
-pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
-    features::ensure_shared()?;
-    if !quick {
-        install(all)?;
-        consumers::fetch(all);
-        consumers::python()?;
-        deny::check()?;
+/// The options of `cargo xtask test`.
+#[derive(Args)]
+pub(crate) struct Test {
+    /// Also run the stage `slow`, and let the sweeps take all scenarios
+    #[arg(long, conflicts_with = "quick")]
+    all: bool,
+    /// Only what needs neither root nor an engine: format, lints, pages, tests except live ones
+    #[arg(long)]
+    quick: bool,
+    /// Run only these stages
+    #[arg(long, value_name = "STAGE", value_delimiter = ',', conflicts_with = "quick")]
+    only: Vec<Stage>,
+}
+
+/// A part of the run that can be selected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Stage {
+    /// Format, generated pages, licenses, ruff and clippy
+    Lints,
+    /// Tests on real engines
+    Live,
+    /// Tests without an engine
+    Offline,
+    /// The optimised static binary, heavy report readers and many nodes
+    Slow,
+    /// The routing mesh, in a guest with IPVS
+    Guest,
+}
+
+impl Test {
+    /// Runs the selected stages until one fails.
+    pub(crate) fn run(&self) -> Result<()> {
+        let times = Times::default();
+        let result = self.run_stages(&times);
+        times.print();
+        result
     }
-    let mut steps: Vec<(&str, &[&str])> = vec![
-        ("format", &["fmt", "--all", "--check"]),
-        ("lints", LINTS),
-        ("pages", &["xtask", "generate", "--check"]),
-    ];
-    let mut offline = vec!["test", "--workspace", "--no-fail-fast", "--"];
-    if !quick {
-        offline.extend(SWEEPS.iter().flat_map(|name| ["--skip", name]));
-    }
-    steps.push(("unit and fixture tests", &offline));
-    let live = [steady::PROGRAMS_WITH_LABS, &["--ignored", "live::"]].concat();
-    if !quick {
-        steps.push((LIVE_TESTS, &live));
-    }
-    if all {
-        steps.push(("optimised static binary", &["xtask", "dist"]));
-        steps.push((
-            "slow format tests",
-            &["test", "--test", "it", "formats::", "--", "--ignored", "--nocapture"],
-        ));
-        steps.push((
-            "many nodes as one swarm",
-            &["test", "--test", "it", "scale::", "--", "--ignored", "--nocapture"],
-        ));
-    }
-    skips::clear()?;
-    let mut unsteady = Vec::new();
-    for (name, arguments) in steps {
-        println!("== {name}: cargo {}", arguments.join(" "));
-        let began = Instant::now();
-        let builds = (name == LIVE_TESTS).then(|| thread::spawn(move || in_spare_time(all)));
-        let first = steady::run(arguments);
-        if let Some(builds) = builds {
-            builds.join().map_err(|_| anyhow!("the thread of the builds panicked"))??;
+
+    fn selects(&self, stage: Stage) -> bool {
+        if !self.only.is_empty() {
+            return self.only.contains(&stage);
         }
-        // A second try has the machine to itself, and the reason of a failure stands at the end of the output.
-        let passed = if name == LIVE_TESTS { steady::passes(first?, &mut unsteady)? } else { first?.passed };
-        ensure!(passed, "{name} failed");
-        println!("== {name}: {:.0} s", began.elapsed().as_secs_f64());
+        match stage {
+            Stage::Lints | Stage::Offline => true,
+            Stage::Live | Stage::Guest => !self.quick,
+            Stage::Slow => self.all,
+        }
     }
-    println!("== passed only on their second try: {}", unsteady.len());
-    unsteady.iter().for_each(|test| println!("   {test}"));
-    skips::report()?;
-    if quick {
+
+    fn run_stages(&self, times: &Times) -> Result<()> {
+        if !self.quick {
+            times.measure("installation", || prepare(self.all || self.selects(Stage::Slow)))?;
+        }
+        skips::clear()?;
+        if self.selects(Stage::Lints) {
+            times.measure("format, pages and dependencies", || self.short_lints())?;
+        }
+        let offline = Offline { all_scenarios: self.all };
+        if self.selects(Stage::Live) {
+            live_tests_beside(times, || self.compute(&offline, times))?;
+        } else {
+            self.compute(&offline, times)?;
+        }
+        if self.selects(Stage::Offline) {
+            times.measure("other offline tests", || offline.other_tests())?;
+        }
+        if self.selects(Stage::Slow) {
+            slow_tests(times)?;
+        }
+        // The guest comes last and has the machine to itself.
+        if self.selects(Stage::Guest) {
+            times.measure("guest", guest)?;
+        }
+        skips::report()?;
+        if self.selects(Stage::Live) || self.selects(Stage::Guest) {
+            ensure_no_lab_is_left()?;
+        }
+        Ok(())
+    }
+
+    fn short_lints(&self) -> Result<()> {
+        cargo(&["fmt", "--all", "--check"])?;
+        generate::generate(true)?;
+        features::ensure_shared()?;
+        if self.quick {
+            return Ok(());
+        }
+        deny::check()
+    }
+
+    /// The work that takes minutes of CPU time and has no time limits, so that a busy host cannot make it fail.
+    fn compute(&self, offline: &Offline, times: &Times) -> Result<()> {
+        if self.selects(Stage::Lints) {
+            let clippy = ["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
+            times.measure("clippy", || cargo(&clippy))?;
+        }
+        if self.selects(Stage::Offline) {
+            times.measure("build of the offline tests", || cargo(&["test", "--workspace", "--no-run"]))?;
+            times.measure("scenarios", || offline.scenarios())?;
+            times.measure("sweeps", || offline.sweeps())?;
+        }
+        Ok(())
+    }
+}
+
+/// Installs the programs that tests start; with `heavy` also a browser and validators.
+fn prepare(heavy: bool) -> Result<()> {
+    install(heavy)?;
+    consumers::fetch(heavy);
+    consumers::python()
+}
+
+/// Runs the live tests, and other work at a low priority while they wait for their engines.
+fn live_tests_beside(times: &Times, work: impl FnOnce() -> Result<()> + Send) -> Result<()> {
+    let tests = times.measure("build of the live tests", steady::build)?;
+    let (failed, beside) = thread::scope(|scope| {
+        let beside = scope.spawn(|| {
+            // The priority is that of this thread, and of the programs that it starts.
+            rustix::process::setpriority_process(None, LOWEST_PRIORITY)?;
+            work()
+        });
+        (times.measure("live tests", || steady::first_try(&tests)), beside.join())
+    });
+    // A second try has the machine to itself.
+    let live = failed.and_then(|failed| times.measure("second tries", || steady::second_try(&failed)));
+    let beside = beside.map_err(|_| anyhow!("the thread beside the live tests panicked"))?;
+    live.and(beside)
+}
+
+fn slow_tests(times: &Times) -> Result<()> {
+    let ignored =
+        |module| cargo(&["test", "--workspace", "--test", "it", module, "--", "--ignored", "--nocapture"]);
+    times.measure("optimised static binary", || cargo(&["xtask", "dist"]))?;
+    times.measure("slow format tests", || ignored("formats::"))?;
+    times.measure("many nodes as one swarm", || ignored("scale::"))
+}
+
+/// A healthy swarm with the routing mesh, and faults of the mesh.
+fn guest() -> Result<()> {
+    let missing = swarm_lab::missing();
+    if !missing.is_empty() {
+        return skips::note("guest", &missing.join(", "));
+    }
+    let status = crate::cargo().args(["xtask", "faults", "--guest", "--ci", "mesh"]).status();
+    let status = status.context("failed to start cargo")?;
+    if status.code() == Some(STARVED) {
+        println!("== guest: neither passed nor failed, because the guest was starved of CPU time");
         return Ok(());
     }
-    // A lab that remains after its tests is a leak: it is taken down, and this step fails.
+    ensure!(status.success(), "the bench ended with {status}");
+    Ok(())
+}
+
+/// A lab that remains after its tests is a leak: it is taken down, and the run fails.
+fn ensure_no_lab_is_left() -> Result<()> {
     let left = swarm_lab::sweep()?;
     if !left.is_empty() {
         bail!("tests left labs behind: {}", left.join(", "));
@@ -77,88 +179,38 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The static binary and the sweeps, in the time in which the live tests wait for their engines.
-fn in_spare_time(all: bool) -> anyhow::Result<()> {
-    // `cargo test` needs the lock of the target directory until its first test starts.
-    thread::sleep(Duration::from_secs(10));
-    // The priority is that of this thread, and of the programs that it starts.
-    rustix::process::setpriority_process(None, 19)?;
-    if !all {
-        dist::on_an_empty_root(&dist::build(
-            "dev",
-            swarm_package::Architecture::named(std::env::consts::ARCH)?,
-        )?)?;
-        println!("== static binary, not optimised: passed");
-    }
-    let sweeps = ["test", "--workspace", "--lib", "--test", "it", "--no-fail-fast", "--"];
-    ensure!(
-        crate::cargo().args(sweeps).args(SWEEPS).status()?.success(),
-        "the sweeps over all fixtures failed"
-    );
-    println!("== sweeps: passed");
+/// Runs cargo, which has to succeed.
+fn cargo(arguments: &[&str]) -> Result<()> {
+    let status = crate::cargo().args(arguments).env(swarm_lab::SKIPS, skips::file()).status();
+    let status = status.context("failed to start cargo")?;
+    ensure!(status.success(), "cargo {} ended with {status}", arguments.join(" "));
     Ok(())
 }
 
-/// Installs packages for the live tests and the format tests with apt. Without root, these tests are skipped with a reason.
-pub(crate) fn install(all: bool) -> anyhow::Result<()> {
-    let mut missing = swarm_lab::missing();
-    missing.extend(swarm_lab::missing_for_servers());
-    let readers = consumers::missing(all);
-    missing.extend(readers.iter().map(|package| format!("no {package}")));
-    if missing.is_empty() {
-        return Ok(());
-    }
-    println!("missing here: {}", missing.join("; "));
-    if !rustix::process::geteuid().is_root() {
-        println!("only root can install it and run engines; live tests will be skipped");
-        return Ok(());
-    }
-    let apt = |arguments: &[&str]| {
-        // Debian's docker.io would start an engine on this host; `policy-rc.d` with exit code 101 prevents it.
-        Command::new("apt-get")
-            .args(["-q", "-y"])
-            .args(arguments)
-            .env("DEBIAN_FRONTEND", "noninteractive")
-            .status()
-    };
-    let policy = Policy::forbid_services()?;
-    let done = apt(&["update"]).and_then(|_| {
-        let mut install = vec!["install", "--no-install-recommends"];
-        install.extend_from_slice(&swarm_lab::APT_PACKAGES);
-        install.extend_from_slice(&readers);
-        apt(&install)
-    });
-    drop(policy);
-    match done {
-        Ok(status) if status.success() => Ok(()),
-        Ok(status) => bail!("apt-get ended with {status}"),
-        Err(error) => {
-            println!("there is no apt-get here ({error}); live tests that need more are skipped");
-            Ok(())
-        }
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::Stage::{self, Guest, Lints, Live, Offline, Slow};
+    use crate::Xtask;
+    use clap::{Parser, ValueEnum};
 
-/// A temporary `policy-rc.d`, unless the host already has one; removed on drop.
-struct Policy(Option<&'static str>);
-
-impl Policy {
-    fn forbid_services() -> anyhow::Result<Self> {
-        use std::os::unix::fs::PermissionsExt;
-        const PATH: &str = "/usr/sbin/policy-rc.d";
-        if std::fs::exists(PATH)? {
-            return Ok(Self(None));
-        }
-        std::fs::write(PATH, "#!/bin/sh\nexit 101\n")?;
-        std::fs::set_permissions(PATH, std::fs::Permissions::from_mode(0o755))?;
-        Ok(Self(Some(PATH)))
+    fn selected(line: &str) -> Vec<Stage> {
+        let Xtask::Test(test) = Xtask::parse_from(line.split(' ')) else { panic!("{line}") };
+        Stage::value_variants().iter().copied().filter(|stage| test.selects(*stage)).collect()
     }
-}
 
-impl Drop for Policy {
-    fn drop(&mut self) {
-        if let Some(path) = self.0 {
-            drop(std::fs::remove_file(path));
-        }
+    #[test]
+    fn the_options_select_the_stages() {
+        assert_eq!(selected("xtask test"), [Lints, Live, Offline, Guest]);
+        assert_eq!(selected("xtask test --all"), Stage::value_variants());
+        assert_eq!(selected("xtask test --quick"), [Lints, Offline]);
+        assert_eq!(selected("xtask test --all --only slow,offline"), [Offline, Slow]);
+    }
+
+    #[test]
+    fn the_workflow_has_a_job_for_each_stage_of_a_plain_run() {
+        let name = |stage: &Stage| stage.to_possible_value().unwrap().get_name().to_owned();
+        let names: Vec<String> = selected("xtask test").iter().map(name).collect();
+        let matrix = format!("stage: [{}]", names.join(", "));
+        assert!(include_str!("../../.github/workflows/ci.yml").contains(&matrix), "{matrix}");
     }
 }
