@@ -1,11 +1,13 @@
 //! `cargo xtask faults`: the fault bench.
 
+use crate::guest;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use swarm_bench::{Bench, Fault, Outcome, Swarm, Verdict};
+use swarm_lab::{CpuMeter, Guest};
 
 #[derive(Args)]
 #[command(args_override_self = true)]
@@ -60,9 +62,12 @@ pub(crate) struct Faults {
     /// The folder of the fault files [default: tests/live/faults]
     #[arg(long, value_name = "DIR")]
     folder: Option<PathBuf>,
-    /// Run in an emulated guest, whose kernel has IPVS
-    #[arg(long, conflicts_with_all = ["list", "baseline"])]
+    /// Run in a guest, whose kernel has IPVS: VIPs and the routing mesh work
+    #[arg(long, conflicts_with = "list")]
     guest: bool,
+    /// Run in QEMU, whose kernel has nftables as well as IPVS; it is four times slower than the guest
+    #[arg(long, conflicts_with_all = ["list", "guest", "baseline", "keep", "site", "swarms", "healthy_site", "idle_site"])]
+    qemu: bool,
     #[command(flatten)]
     generated: crate::generated::Generated,
 }
@@ -84,16 +89,46 @@ impl Faults {
             }
             None => build()?,
         };
-        if self.guest {
+        if self.qemu {
             let results = [("--json", self.json.as_deref()), ("--record", self.record.as_deref())];
-            return crate::vm::bench::run(
-                &doctor,
-                &self.folder(),
-                &self.engines,
-                &self.generated.site_layouts(),
-                results,
-            );
+            return crate::vm::bench::run(&doctor, &self.folder(), &self.engines, results);
         }
+        if self.guest && !swarm_lab::in_guest() {
+            return self.run_in_guest(&faults, &doctor);
+        }
+        let meter = CpuMeter::start();
+        let code = self.run_here(faults, doctor);
+        let Err(starved) = meter.check() else { return code };
+        if let Err(error) = code {
+            eprintln!("{error:#}");
+        }
+        println!("{starved}, so this run is neither a pass nor a miss");
+        Ok(ExitCode::from(guest::STARVED))
+    }
+
+    fn run_in_guest(&self, faults: &[Fault], doctor: &Path) -> Result<ExitCode> {
+        let mut systemd = self.systemd || self.generated.needs_servers();
+        let runs_written_faults = !self.generated.is_wanted()
+            && self.healthy.is_none()
+            && self.churn.is_none()
+            && self.scale.is_empty();
+        if runs_written_faults {
+            faults.iter().try_for_each(Fault::fetch_images)?;
+            systemd |= faults.iter().any(|fault| fault.systemd);
+        }
+        let kept = self.generated.kept_lab();
+        let mut guest = match kept.and_then(Guest::open) {
+            Some(guest) => guest,
+            None => Guest::boot(kept, &self.engines, systemd, &self.generated.images())?,
+        };
+        if kept.is_some() {
+            guest.keep()?;
+        }
+        // The guest has one CPU.
+        guest::repeat_in(&guest, &["--jobs", "1", "--doctor", &doctor.to_string_lossy()]).map(ExitCode::from)
+    }
+
+    fn run_here(self, faults: Vec<Fault>, doctor: PathBuf) -> Result<ExitCode> {
         let missing = swarm_lab::missing();
         ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));
         let failures = crate::target_directory().join("faults");
@@ -184,11 +219,10 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
             number(|it| matches!(it.verdict, Verdict::Person(_)))
         );
     }
-    if failed == 0 {
-        return Ok(ExitCode::SUCCESS);
+    if failed > 0 {
+        println!("logs and bundles of the failed labs: {}", bench.failures.display());
     }
-    println!("logs and bundles of the failed labs: {}", bench.failures.display());
-    Ok(ExitCode::FAILURE)
+    Ok(guest::exit_code(failed > 0, number(|it| matches!(it.verdict, Verdict::Starved(_)))))
 }
 
 fn healthy(bench: &Bench, runs: usize) -> Result<ExitCode> {

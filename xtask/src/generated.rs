@@ -8,7 +8,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 use swarm_bench::Bench;
 use swarm_bench::generated::site::{self, Layout, Selection};
-use swarm_bench::generated::{Generate, Grade, Layer, Trial};
+use swarm_bench::generated::{Generate, Grade, Layer, Trial, swarms};
+use swarm_lab::Images;
 use swarm_model::Condition;
 use swarm_model::conditions::Layer as Model;
 
@@ -34,9 +35,12 @@ pub(crate) struct Generated {
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments", "reboots"])]
     repairs: bool,
     /// Change a site with a proxy, an API and databases instead, and compare `run`, `why URL` and `why --wait` with curl
-    #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "drains"])]
+    #[arg(long, requires = "generate", group = "numbered", conflicts_with_all = ["pairs", "hold", "drains"])]
     site: bool,
-    /// Run the doctor for this time on that site, with deployments and without faults
+    /// Deploy healthy stacks with VIPs and the routing mesh instead; no error is allowed
+    #[arg(long, requires = "generate", group = "numbered", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "deployments", "reboots", "repairs"])]
+    swarms: bool,
+    /// Run the doctor for this time on the site, with deployments and without faults
     #[arg(long, value_name = "MINUTES", conflicts_with = "generate")]
     healthy_site: Option<u64>,
     /// Run the doctor this often on that site while it is idle, and list what its containers log meanwhile
@@ -48,11 +52,11 @@ pub(crate) struct Generated {
     /// Give the site these faults in turn, in place of random ones; `none` is a healthy site
     #[arg(long = "fault", value_name = "NAME", value_delimiter = ',', requires = "site")]
     site_faults: Vec<String>,
-    /// Only the trials of the site with these numbers
-    #[arg(long = "trial", value_name = "NUMBER", value_delimiter = ',', requires = "site")]
+    /// Only the sites or swarms with these numbers
+    #[arg(long = "trial", value_name = "NUMBER", value_delimiter = ',', requires = "numbered")]
     trials: Vec<u64>,
     /// Leave the last site deployed, with its fault, in a lab of this name; reuses that lab if it is up
-    #[arg(long, value_name = "LAB", conflicts_with = "guest")]
+    #[arg(long, value_name = "LAB")]
     keep: Option<String>,
     /// Break two parts at a time
     #[arg(long, requires = "generate")]
@@ -66,17 +70,36 @@ pub(crate) struct Generated {
 }
 
 impl Generated {
-    /// The layouts of the site that will be deployed, if any.
-    pub(crate) fn site_layouts(&self) -> Vec<Layout> {
-        if !self.site && self.healthy_site.is_none() && self.idle_site.is_none() {
-            return Vec::new();
+    pub(crate) fn is_wanted(&self) -> bool {
+        self.generate.is_some() || self.deploys_sites()
+    }
+
+    fn deploys_sites(&self) -> bool {
+        self.site || self.healthy_site.is_some() || self.idle_site.is_some()
+    }
+
+    pub(crate) fn needs_servers(&self) -> bool {
+        self.reboots || self.repairs
+    }
+
+    pub(crate) fn kept_lab(&self) -> Option<&str> {
+        self.keep.as_deref()
+    }
+
+    /// The images that a guest should have for these trials.
+    pub(crate) fn images(&self) -> Images {
+        if self.deploys_sites() {
+            site::images()
+        } else if self.swarms {
+            swarms::images()
+        } else {
+            Images::default()
         }
-        if self.layouts.is_empty() { Layout::ALL.to_vec() } else { self.layouts.clone() }
     }
 
     /// Runs the trials, if any are asked for.
     pub(crate) fn run(self, bench: &Bench, json: Option<&Path>) -> Result<Option<ExitCode>> {
-        let layouts = self.site_layouts();
+        let layouts = if self.layouts.is_empty() { Layout::ALL.to_vec() } else { self.layouts };
         let print = |line: &str| println!("{line}");
         if let Some(minutes) = self.healthy_site {
             let alarms =
@@ -103,10 +126,13 @@ impl Generated {
             println!("{} of {count} answers were wrong", wrong.len());
             return Ok(Some(if wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
         }
+        let numbers: Vec<u64> = if self.trials.is_empty() { (0..count).collect() } else { self.trials };
+        if self.swarms {
+            return crate::swarms::run(bench, self.seed, &numbers, json).map(Some);
+        }
         let (faults, hold) = (1 + usize::from(self.pairs), Duration::from_secs(self.hold));
         let generate = Generate { count, seed: self.seed, faults, hold, baseline: self.baseline, layers_of };
         if self.site {
-            let numbers = if self.trials.is_empty() { (0..count).collect() } else { self.trials };
             let selection = Selection { numbers, layouts, faults: self.site_faults, kept_lab: self.keep };
             return crate::sites::run(&generate, &selection, bench, json).map(Some);
         }

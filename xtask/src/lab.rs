@@ -9,9 +9,9 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand, ValueEnum};
-use swarm_lab::{Engine, Lab, Node, SUITES};
+use swarm_lab::{CpuMeter, Engine, Guest, Images, Lab, Node, SUITES};
 
-use crate::vm;
+use crate::{guest, vm};
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -45,7 +45,7 @@ pub(crate) enum Command {
         #[arg(long)]
         all: bool,
     },
-    /// Run the doctor in an emulated guest, on a kernel with and without IPVS
+    /// Run the doctor in QEMU, on a kernel with nftables, with and without IPVS
     Vm(vm::Vm),
     /// List engines, and download those named
     Engines {
@@ -87,6 +87,9 @@ pub(crate) struct Up {
     /// Boots servers: systemd, journald, networkd, sshd, and the user admin with sudo
     #[arg(long)]
     systemd: bool,
+    /// Runs the lab in a guest, whose kernel has IPVS: VIPs and the routing mesh work
+    #[arg(long)]
+    guest: bool,
     /// Starts a registry for images at registry.test:5000
     #[arg(long)]
     registry: bool,
@@ -106,7 +109,13 @@ pub(crate) struct Up {
 
 impl Command {
     pub(crate) fn run(self) -> Result<ExitCode> {
+        if let Self::Exec { name, .. } | Self::Power { name, .. } = &self
+            && let Some(guest) = Guest::open(&name.name)
+        {
+            return guest::repeat_in(&guest, &[]).map(ExitCode::from);
+        }
         match self {
+            Self::Up(up) if up.guest && !swarm_lab::in_guest() => return up.run_in_guest(),
             Self::Up(up) => up.run()?,
             Self::Exec { name, node, command } => return exec(&name.name, &node, &command),
             Self::Power { name, node, action } => power(&name.name, &node, action)?,
@@ -120,6 +129,18 @@ impl Command {
 }
 
 impl Up {
+    fn run_in_guest(self) -> Result<ExitCode> {
+        if let Some(version) = &self.nifi {
+            swarm_lab::fetch_nifi(version)?;
+        }
+        let mut guest = Guest::boot(Some(&self.name.name), &self.engines, self.systemd, &Images::default())?;
+        let code = guest::repeat_in(&guest, &[])?;
+        if code == 0 {
+            guest.keep()?;
+        }
+        Ok(ExitCode::from(code))
+    }
+
     fn run(self) -> Result<()> {
         let missing = swarm_lab::missing();
         let packages = swarm_lab::APT_PACKAGES.join(" ");
@@ -128,7 +149,7 @@ impl Up {
             "no lab can run here: {}; Debian's packages are: {packages}",
             missing.join(", ")
         );
-        let start = Instant::now();
+        let (start, meter) = (Instant::now(), CpuMeter::start());
         let engines: Vec<&str> = self.engines.iter().map(String::as_str).collect();
         let lab = Lab::builder()
             .managers(self.managers)
@@ -138,7 +159,11 @@ impl Up {
             .name(&self.name.name)
             .systemd(self.systemd)
             .keep()
-            .up()?;
+            .up();
+        if let Err(starved) = meter.check() {
+            eprintln!("{starved}");
+        }
+        let lab = lab?;
         if self.registry {
             lab.start_registry()?;
         }
@@ -195,6 +220,13 @@ fn exec(lab: &str, node: &str, words: &[String]) -> Result<ExitCode> {
 
 fn status() -> Result<()> {
     for name in swarm_lab::names()? {
+        if let Some(guest) = Guest::open(&name) {
+            println!("{name} is a guest, with:");
+            if let Err(error) = guest::repeat_in(&guest, &[]) {
+                println!("{error:#}");
+            }
+            continue;
+        }
         match Lab::open(&name) {
             Ok(lab) => show(&lab),
             Err(error) => println!("{name}: {error:#}"),

@@ -1,13 +1,16 @@
 //! `cargo xtask faults --generate COUNT --site`: the result of each trial, and the tables.
 
+use crate::guest;
 use anyhow::Result;
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::time::Instant;
 use swarm_bench::Bench;
 use swarm_bench::generated::Generate;
 use swarm_bench::generated::site::{Answer, Answers, Kind, Layout, Outcome, Selection, Trial};
+use swarm_lab::Starved;
 
 /// Trials of one sort, and what is counted among them.
 struct Group {
@@ -85,12 +88,16 @@ pub(crate) fn run(
 ) -> Result<ExitCode> {
     let began = Instant::now();
     let (sender, done) = mpsc::channel();
+    let starved = AtomicUsize::new(0);
     generate.run_sites(selection, bench, |trial| match trial {
         Ok(trial) => {
             eprintln!("[{} s] {}", began.elapsed().as_secs(), describe(&trial));
             drop(sender.send(trial));
         }
-        Err(error) => eprintln!("{error:#}"),
+        Err(error) => {
+            starved.fetch_add(usize::from(error.is::<Starved>()), Ordering::Relaxed);
+            eprintln!("{error:#}");
+        }
     });
     let mut trials: Vec<Trial> = done.try_iter().collect();
     trials.sort_by_key(|trial| trial.number);
@@ -103,7 +110,8 @@ pub(crate) fn run(
     if bench.as_printed {
         println!("the printed remedy repaired {}", trials.iter().filter(|trial| trial.is_repaired).count());
     }
-    Ok(if agrees && trials.len() == selection.numbers.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let starved = starved.into_inner();
+    Ok(guest::exit_code(!agrees || trials.len() + starved < selection.numbers.len(), starved))
 }
 
 /// Returns whether the doctor gave no forbidden answer.

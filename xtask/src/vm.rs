@@ -1,4 +1,4 @@
-//! `cargo xtask lab vm`: runs the doctor in a guest, on a kernel with IPVS and on one without.
+//! `cargo xtask lab vm`: runs the doctor in QEMU, on a kernel with nftables, with IPVS and without.
 
 pub(crate) mod bench;
 mod report;
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use swarm_lab::Guest;
+use swarm_lab::Qemu;
 
 use report::Report;
 
@@ -32,7 +32,7 @@ pub(crate) struct Vm {
 
 impl Vm {
     pub(crate) fn run(self) -> Result<()> {
-        let guest = Guest::find()?;
+        let guest = Qemu::find()?;
         let doctor = crate::faults::build()?;
         let variants = [("with IPVS", true, !self.without_ipvs), ("without IPVS", false, !self.with_ipvs)];
         let mut passed = true;
@@ -54,13 +54,13 @@ impl Vm {
     }
 
     /// Boots one guest and compares each report with the expectation; returns the number of reports.
-    fn boot(&self, guest: &Guest, doctor: &Path, ipvs: bool) -> Result<usize> {
+    fn boot(&self, guest: &Qemu, doctor: &Path, ipvs: bool) -> Result<usize> {
         let folder = tempfile::tempdir()?;
         let payload = folder.path().join("payload");
         fs::create_dir(&payload)?;
         fs::copy(doctor, payload.join("swarm-doctor"))?;
         fs::copy(env::current_exe()?, payload.join("xtask"))?;
-        fs::write(payload.join("run"), include_str!("../../tests/lab/src/guest/scenarios.sh"))?;
+        fs::write(payload.join("run"), include_str!("../../tests/lab/src/qemu/scenarios.sh"))?;
         let words: &[&str] = if ipvs { &[] } else { &["without=ip_vs"] };
         let began = Instant::now();
         let (mut wrong, mut seen) = (Vec::new(), Vec::new());

@@ -235,6 +235,19 @@ pub struct Fix {
 }
 
 impl Fault {
+    /// Downloads what its steps import, for a guest that cannot.
+    pub fn fetch_images(&self) -> Result<()> {
+        for step in &self.make {
+            if let Some(packages) = &step.packages {
+                swarm_lab::fetch_packages(packages)?;
+            }
+            if let Some(version) = &step.nifi {
+                swarm_lab::fetch_nifi(&self.values.substitute(version))?;
+            }
+        }
+        Ok(())
+    }
+
     /// The faults of one file, one for each combination of varied values.
     fn of_file(path: &Path, name: &str) -> Result<Vec<Self>> {
         let text = fs::read_to_string(path)?;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use serde::Serialize;
-use swarm_lab::{Engine, Node};
+use swarm_lab::{CpuMeter, Engine, Node, Starved};
 
 use crate::fault::{Expect, Fault};
 use crate::fix::Fixed;
@@ -74,6 +74,13 @@ pub struct Outcome {
     pub seconds: f64,
 }
 
+impl Outcome {
+    fn discard(&mut self, starved: Starved) {
+        self.verdict = Verdict::Starved(starved.to_string());
+        (self.first_miss, self.right_after, self.fixed) = (None, None, None);
+    }
+}
+
 /// The verdict on one expectation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", content = "why", rename_all = "kebab-case")]
@@ -102,6 +109,8 @@ pub enum Verdict {
     Broken(String),
     /// The fault does not exist with these engines, or on this kernel.
     Skipped,
+    /// The guest got too little CPU time, so the trial is neither a pass nor a miss.
+    Starved(String),
 }
 
 impl Verdict {
@@ -110,7 +119,13 @@ impl Verdict {
     pub fn fails(&self) -> bool {
         !matches!(
             self,
-            Self::Named | Self::Late | Self::Healed | Self::Person(_) | Self::Owed(_) | Self::Skipped
+            Self::Named
+                | Self::Late
+                | Self::Healed
+                | Self::Person(_)
+                | Self::Owed(_)
+                | Self::Skipped
+                | Self::Starved(_)
         )
     }
 }
@@ -135,7 +150,11 @@ impl Bench {
         let work = || {
             let mut scene = None;
             while let Some((number, fault)) = next(&waiting, scene.as_ref()) {
-                let outcomes = self.one(&fault, &mut scene);
+                let meter = CpuMeter::start();
+                let mut outcomes = self.one(&fault, &mut scene);
+                if let Err(starved) = meter.check() {
+                    outcomes.iter_mut().for_each(|outcome| outcome.discard(starved));
+                }
                 outcomes.iter().for_each(&progress);
                 done.lock().unwrap_or_else(PoisonError::into_inner).push((number, outcomes));
             }
@@ -266,10 +285,7 @@ impl Bench {
     }
 
     fn supports(&self, fault: &Fault) -> Result<bool> {
-        let used: Vec<Engine> = match self.engines.as_slice() {
-            [] => vec![Engine::standard().context("there is no engine here")?],
-            engines => engines.iter().map(|engine| Engine::find(engine)).collect::<Result<_>>()?,
-        };
+        let used = Engine::find_all(&self.engines)?;
         if (fault.esp && !swarm_lab::encrypts()?) || (fault.ipvs && !swarm_lab::balances()) {
             return Ok(false);
         }

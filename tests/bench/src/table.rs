@@ -40,6 +40,7 @@ fn verdict(verdict: &Verdict) -> String {
         Verdict::NotHealed(why) => format!("NOT HEALED: {why}"),
         Verdict::NotResolved(why) => format!("NOT RESOLVED: {why}"),
         Verdict::Broken(why) => format!("BROKEN: {why}"),
+        Verdict::Starved(why) => why.clone(),
         Verdict::Skipped => "not on this engine or kernel".to_owned(),
     }
 }

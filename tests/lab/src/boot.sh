@@ -13,6 +13,18 @@ for top in usr etc; do
     mount -t overlay -o "lowerdir=$engine/$top,upperdir=$dir/$top.upper,workdir=$dir/$top.work" overlay "$root/$top"
 done
 
+if [ -d /run/guest ]; then
+    modules=/usr/lib/modules/$(uname -r)
+    mkdir -p "$root$modules"
+    mount --bind "$modules" "$root$modules"
+    # The guest's kernel has only the older iptables.
+    for program in iptables iptables-save iptables-restore ip6tables ip6tables-save ip6tables-restore; do
+        ln -sf xtables-legacy-multi "$root/usr/sbin/$program"
+    done
+    # As on a server, the engine turns forwarding on, and then sets the policy of FORWARD to DROP.
+    echo 0 >/proc/sys/net/ipv4/ip_forward
+fi
+
 mount -t proc proc "$root/proc"
 # A sysfs mounted in this network namespace shows the node's own interfaces.
 mount -t sysfs sysfs "$root/sys"

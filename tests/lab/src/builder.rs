@@ -7,6 +7,7 @@ use std::thread;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::engine::Engine;
+use crate::guest::stock;
 use crate::lab::Lab;
 use crate::node::{Node, Role};
 use crate::{image, registry, swarm, switch};
@@ -86,11 +87,7 @@ impl Builder {
         ensure!(self.managers > 0 || self.workers == 0, "workers need a manager");
         ensure!(!(swarm && self.without_engine), "a swarm needs engines");
         registry::sweep().context("failed to sweep up labs whose owner is gone")?;
-        let mut engines =
-            self.engines.iter().map(|version| Engine::find(version)).collect::<Result<Vec<_>>>()?;
-        if engines.is_empty() {
-            engines.push(Engine::standard()?);
-        }
+        let mut engines = Engine::find_all(&self.engines)?;
         if self.systemd {
             ensure!(!self.without_engine, "a server starts its engine at boot");
             engines = engines.iter().map(Engine::on_server).collect::<Result<_>>()?;
@@ -111,7 +108,7 @@ impl Builder {
             node.power_on()?;
             let Some(image) = &image else { return Ok(()) };
             if node.is_server() { node.wait_for_boot() } else { node.start_engine(&[]) }?;
-            image::import(node, image)
+            if stock::has_images_for(node.engine()) { Ok(()) } else { image::import(node, image) }
         })?;
         if swarm {
             swarm::form(&lab)?;

@@ -5,13 +5,17 @@ use std::fs::{self, OpenOptions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use rustix::fs::{FlockOperation, flock};
+
+/// The directory of the cache.
+pub(crate) fn directory() -> PathBuf {
+    env::var_os("SWARM_LAB_CACHE").map_or_else(|| "/var/cache/swarm-lab".into(), PathBuf::from)
+}
 
 /// The path of an item, whether or not it exists.
 pub(crate) fn place(name: &str) -> PathBuf {
-    let dir = env::var_os("SWARM_LAB_CACHE").map_or_else(|| "/var/cache/swarm-lab".into(), PathBuf::from);
-    dir.join(name)
+    directory().join(name)
 }
 
 /// The file or directory of this name. If it is missing, `make` creates it at a temporary path and it is renamed, so that it
@@ -21,6 +25,7 @@ pub(crate) fn item(name: &str, make: impl FnOnce(&Path) -> Result<()>) -> Result
     if place.exists() {
         return Ok(place);
     }
+    ensure!(!crate::in_guest(), "the guest has no network, and the host has not fetched {name} for it");
     let dir = place.parent().context("the cache has no directory")?;
     let step = || format!("failed to prepare {}", dir.display());
     fs::create_dir_all(dir).with_context(step)?;

@@ -20,7 +20,7 @@ pub fn from_conda(name: &str) -> Result<PathBuf> {
 }
 
 /// The root file system of an image with such a program, as a tar file in the cache.
-pub(crate) fn image_root(name: &str) -> Result<PathBuf> {
+fn image_root(name: &str) -> Result<PathBuf> {
     cache::item(&format!("{name}.tar"), |new| {
         let root = new.with_extension("root");
         image::unpack("bookworm", "libc6 dash", &root)?;

@@ -7,6 +7,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use serde_json::Value;
 
 use crate::node::Node;
 use crate::time_limit::seconds;
@@ -109,6 +110,23 @@ impl Node {
             })
             .and_then(|()| socket.read_exact(&mut answer));
         asked.is_ok() && &answer == b"HTTP/1.1 200"
+    }
+
+    /// Sends a request to the engine's API, a POST if it has a body. It is far cheaper than a start of `docker`.
+    pub fn engine_api(&self, path: &str, body: Option<&Value>) -> Result<Value> {
+        let pid1 = self.pid1().with_context(|| format!("{}: is switched off", self.name()))?;
+        let mut socket = UnixStream::connect(format!("/proc/{pid1}/root/run/docker.sock"))?;
+        socket.set_read_timeout(Some(seconds(120)))?;
+        let (method, body) = body.map_or(("GET", String::new()), |body| ("POST", body.to_string()));
+        // With HTTP/1.0 the answer is not in chunks, and ends with the connection.
+        let head = format!("{method} {path} HTTP/1.0\r\nHost: docker\r\nContent-Type: application/json");
+        socket.write_all(format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes())?;
+        let mut answer = String::new();
+        socket.read_to_string(&mut answer)?;
+        let (_, json) = answer.split_once("\r\n\r\n").with_context(|| format!("no answer to {path}"))?;
+        let reply: Value = serde_json::from_str(json).with_context(|| format!("{path} gave {answer}"))?;
+        ensure!(reply["message"].is_null(), "the engine refused {path}: {}", reply["message"]);
+        Ok(reply)
     }
 
     fn signal_engine(&self, signal: &str) -> Result<()> {

@@ -63,6 +63,14 @@ impl Engine {
         Ok(engine)
     }
 
+    /// The engines of these names; the standard one if there is no name.
+    pub fn find_all(wanted: &[String]) -> Result<Vec<Self>> {
+        if wanted.is_empty() {
+            return Ok(vec![Self::standard()?]);
+        }
+        wanted.iter().map(|name| Self::find(name)).collect()
+    }
+
     /// The same engine, installed on a server of its Debian suite.
     pub(crate) fn on_server(&self) -> Result<Self> {
         let base = || Self::in_root(&server::root(&self.suite()?)?).context("the server is incomplete");

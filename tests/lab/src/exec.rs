@@ -11,10 +11,10 @@ use anyhow::{Context, Result, bail};
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open, test_kill_process_group};
 
-use crate::namespaces;
 use crate::node::Node;
 use crate::process::{Process, exits_within};
 use crate::time_limit::seconds;
+use crate::{namespaces, server};
 
 /// A program to run in all namespaces of a node. By default it runs as root with a clean environment.
 #[derive(Debug)]
@@ -123,7 +123,7 @@ impl Exec {
         let mut command =
             namespaces::enter(self.pid1, &["--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd"]);
         if self.is_server {
-            command.args(["--cgroup", "--time"]);
+            command.arg("--cgroup").args(server::has_own_uptime().then_some("--time"));
         }
         if let Some((uid, gid)) = self.user {
             command.args([format!("--setuid={uid}"), format!("--setgid={gid}")]);

@@ -39,7 +39,7 @@ impl Node {
     /// # Errors
     /// If a package cannot be fetched, or the engine does not answer.
     pub fn import_packages(&self, packages: &str, image: &str) -> Result<()> {
-        self.import_root(&of_packages(packages)?, image)
+        self.import_root(&fetch_packages(packages)?, image)
     }
 
     /// Imports a root file system as an image.
@@ -54,7 +54,7 @@ impl Node {
 }
 
 /// The root file system of an image with these packages, as a tar file in the cache.
-pub(crate) fn of_packages(packages: &str) -> Result<PathBuf> {
+pub fn fetch_packages(packages: &str) -> Result<PathBuf> {
     let packages = format!("{packages} dash coreutils procps");
     let tar = cache::item(&format!("{}.tar", debian::name_of("image", &packages)), |new| {
         let root = new.with_extension("root");

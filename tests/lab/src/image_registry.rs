@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::builder::each;
+use crate::guest::stock;
 use crate::lab::Lab;
 use crate::program::run;
 use crate::time_limit::seconds;
@@ -37,6 +38,7 @@ impl Lab {
         let dir = self.dir().join("registry");
         fs::create_dir(&dir).context("failed to create the folder of the registry")?;
         fs::write(dir.join("config.yml"), CONFIG)?;
+        stock::copy_registry(&dir)?;
         run(Command::new("openssl")
             .args("req -x509 -newkey rsa:2048 -nodes -days 365 -keyout tls.key -out tls.crt".split(' '))
             .args(["-subj", &format!("/CN={HOSTNAME}"), "-addext", &format!("subjectAltName=DNS:{HOSTNAME}")])

@@ -80,6 +80,7 @@ impl Lab {
     pub fn wait(&self, what: &str, limit: Duration, mut ready: impl FnMut() -> Result<bool>) -> Result<()> {
         let deadline = Instant::now() + crate::slowed(limit);
         loop {
+            let asked = Instant::now();
             let error = match ready() {
                 Ok(true) => return Ok(()),
                 Ok(false) => None,
@@ -89,7 +90,9 @@ impl Lab {
                 let why = error.map(|error| format!(": {error:#}")).unwrap_or_default();
                 bail!("lab {}: no {what} within {limit:?}{why}", self.name());
             }
-            sleep(Duration::from_millis(100));
+            // The guest has one CPU, and asking must not take it from what is waited for.
+            let rest = if crate::in_guest() { 4 * asked.elapsed() } else { Duration::ZERO };
+            sleep(rest.clamp(Duration::from_millis(100), Duration::from_secs(4)));
         }
     }
 

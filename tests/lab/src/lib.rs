@@ -3,7 +3,7 @@
 //! Every node is a set of network, mount, UTS, IPC and pid namespaces with its own `dockerd`, `rsyslogd`
 //! and root file system. A bridge in a separate network namespace connects the nodes, without a default route: no packet
 //! leaves the lab, the host's network does not change, and several labs run at the same time with the same addresses.
-//! With [`Builder::systemd`] the nodes are servers that boot systemd.
+//! With [`Builder::systemd`] the nodes are servers that boot systemd. On a kernel without IPVS, a [`Guest`] can hold the labs.
 //!
 //! ```no_run
 //! # fn main() -> anyhow::Result<()> {
@@ -36,6 +36,7 @@ mod nifi;
 mod node;
 mod process;
 mod program;
+mod qemu;
 mod registry;
 mod requirements;
 mod root;
@@ -53,11 +54,13 @@ pub use builder::Builder;
 pub use conda::from_conda;
 pub use engine::{Engine, SUITES};
 pub use exec::{Exec, Output};
-pub use guest::{GUEST_APT_PACKAGES, Guest};
-pub use image::IMAGE;
+pub use guest::{CpuMeter, GUEST_APT_PACKAGES, Guest, Images, Starved, in_guest, missing_for_guest};
+pub use image::{IMAGE, fetch_packages};
 pub use image_registry::REGISTRY;
 pub use lab::Lab;
+pub use nifi::fetch_nifi;
 pub use node::{Node, Role};
+pub use qemu::Qemu;
 pub use registry::{names, sweep};
 pub use requirements::{APT_PACKAGES, balances, encrypts, missing, missing_for_servers};
 pub use skip::{SKIPS, skip};

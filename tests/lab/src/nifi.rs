@@ -80,14 +80,18 @@ impl Node {
     /// # Errors
     /// If the lab has no such version, `mvn` or `unzip` is missing, or an artifact cannot be fetched.
     pub fn import_nifi(&self, version: &str) -> Result<()> {
-        let known = || RELEASES.map(|release| release.version).join(" and ");
-        let release = RELEASES.iter().find(|release| release.version == version);
-        let release = release.with_context(|| format!("the lab has NiFi {}, not {version}", known()))?;
-        let tar = release.tar().with_context(|| format!("failed to assemble NiFi {version}"))?;
-        self.import_root(&tar, "lab/nifi-root")?;
+        self.import_root(&fetch_nifi(version)?, "lab/nifi-root")?;
         FILES.iter().try_for_each(|(path, text)| self.write_file(path, *text))?;
         self.shell(IMAGES, &[version]).map(drop)
     }
+}
+
+/// The root file system of this version of NiFi, as a tar file in the cache.
+pub fn fetch_nifi(version: &str) -> Result<PathBuf> {
+    let known = || RELEASES.map(|release| release.version).join(" and ");
+    let release = RELEASES.iter().find(|release| release.version == version);
+    let release = release.with_context(|| format!("the lab has NiFi {}, not {version}", known()))?;
+    release.tar().with_context(|| format!("failed to assemble NiFi {version}"))
 }
 
 impl Release {

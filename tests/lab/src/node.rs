@@ -2,15 +2,19 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::{Mutex, PoisonError};
+use std::thread;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use nix::sched::{CloneFlags, setns};
 use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::exec::{Exec, Output};
 use crate::namespaces;
 use crate::process::Process;
+use crate::program::run;
 use crate::registry;
 use crate::root;
 use crate::{cgroup, server, switch};
@@ -132,7 +136,9 @@ impl Node {
             vec![self.name.clone(), self.engine.root().to_owned(), self.dir.display().to_string()];
         if self.is_server() {
             let lab = self.dir.parent().context("a node is in no lab")?;
-            spaces.extend(server::fresh_uptime()?);
+            if server::has_own_uptime() {
+                spaces.extend(server::fresh_uptime()?);
+            }
             arguments.extend([
                 cgroup::for_server(lab, &self.name)?.display().to_string(),
                 server::INIT.to_owned(),
@@ -203,18 +209,30 @@ impl Node {
     pub fn install(&self, program: &Path) -> Result<()> {
         let step = || format!("{}: failed to install {}", self.name, program.display());
         let name = program.file_name().and_then(|name| name.to_str()).with_context(step)?;
-        let script = r#"cat > "$1.new" && chmod 755 "$1.new" && mv "$1.new" "$1""#;
-        self.feed(script, &format!("/usr/local/bin/{name}"), fs::read(program).with_context(step)?)
+        let installed = format!("/proc/{}/root/usr/local/bin/{name}", self.pid1().with_context(step)?);
+        // Another process writes it: a file that this one had open could be busy in a child that another thread starts.
+        let mut copy = Command::new("cp");
+        run(copy.args(["--remove-destination", "--preserve=mode"]).arg(program).arg(installed))
+            .map(drop)
             .with_context(step)
+    }
+
+    /// Runs `work` in a thread whose sockets belong to the network of the node.
+    pub fn in_network<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+        let pid1 = self.pid1().with_context(|| format!("{}: is switched off", self.name))?;
+        let network = fs::File::open(format!("/proc/{pid1}/ns/net"))?;
+        let inside = || {
+            setns(&network, CloneFlags::CLONE_NEWNET)?;
+            work()
+        };
+        thread::scope(|scope| scope.spawn(inside).join())
+            .map_err(|_| anyhow!("{}: a thread panicked", self.name))?
     }
 
     /// Writes a file in the node, and creates its parent directories.
     pub fn write_file(&self, path: &str, contents: impl Into<Vec<u8>>) -> Result<()> {
-        self.feed(r#"mkdir -p "$(dirname "$1")" && cat > "$1""#, path, contents.into())
-    }
-
-    fn feed(&self, script: &str, path: &str, bytes: Vec<u8>) -> Result<()> {
-        let output = self.command(&["sh", "-euc", script, "sh", path])?.stdin(bytes).run()?;
+        let script = r#"mkdir -p "$(dirname "$1")" && cat > "$1""#;
+        let output = self.command(&["sh", "-euc", script, "sh", path])?.stdin(contents).run()?;
         ensure!(output.success(), "{}: failed to write {path}: {}", self.name, output.stderr.trim());
         Ok(())
     }

@@ -15,12 +15,14 @@ use crate::node::Node;
 use crate::process::Process;
 
 /// The record of a lab, without its nodes.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Record {
     /// The lab ends with this process; `None` for a lab that is kept.
     pub(crate) owner: Option<Process>,
     pub(crate) switch: Option<Process>,
     pub(crate) image_registry: Option<Process>,
+    /// The kernel of the guest, if the nodes are in one.
+    pub(crate) guest: Option<Process>,
 }
 
 const RECORD: &str = "lab.json";
@@ -70,10 +72,7 @@ pub(crate) fn claim(name: Option<&str>) -> Result<PathBuf> {
         }
         made => made.with_context(|| format!("failed to create {}", dir.display()))?,
     }
-    write(
-        &dir.join(RECORD),
-        &Record { owner: Process::with_pid(process::id()), switch: None, image_registry: None },
-    )?;
+    write(&dir.join(RECORD), &Record { owner: Process::with_pid(process::id()), ..Record::default() })?;
     Ok(dir)
 }
 
@@ -112,7 +111,7 @@ fn take_down(dir: &Path) -> Result<()> {
         processes.extend(Node::record(&node).ok().and_then(|record| record.pid1));
     }
     if let Ok(record) = record(dir) {
-        processes.extend(record.switch.into_iter().chain(record.image_registry));
+        processes.extend([record.switch, record.image_registry, record.guest].into_iter().flatten());
     }
     cgroup::thaw(dir);
     let dying = processes.iter().map(Process::kill).collect::<Result<Vec<_>>>().with_context(step)?;
@@ -151,6 +150,11 @@ pub(crate) fn set_switch(dir: &Path, switch: Process) -> Result<()> {
 /// Records the process that serves images.
 pub(crate) fn set_image_registry(dir: &Path, process: Process) -> Result<()> {
     write(&dir.join(RECORD), &Record { image_registry: Some(process), ..record(dir)? })
+}
+
+/// Records the kernel of a guest.
+pub(crate) fn set_guest(dir: &Path, process: Process) -> Result<()> {
+    write(&dir.join(RECORD), &Record { guest: Some(process), ..record(dir)? })
 }
 
 /// Removes the owner, so that the lab stays up.

@@ -101,7 +101,7 @@ pub fn missing_for_servers() -> Option<String> {
     (!is_installed("mmdebstrap")).then(|| "no mmdebstrap".to_owned())
 }
 
-fn is_installed(program: &str) -> bool {
+pub(crate) fn is_installed(program: &str) -> bool {
     env::split_paths(&env::var_os("PATH").unwrap_or_default()).any(|dir| dir.join(program).is_file())
 }
 

@@ -9,12 +9,14 @@ use rustix::fs::{XattrFlags, setxattr};
 
 use crate::cgroup;
 use crate::engine::Engine;
+use crate::guest::stock;
 use crate::{server, switch};
 
 /// The scripts that faults call in a node.
-const PROGRAMS: [(&str, &str); 2] = [
+const PROGRAMS: [(&str, &str); 3] = [
     ("lab-firewalld", include_str!("programs/lab-firewalld")),
     ("lab-mesh", include_str!("programs/lab-mesh")),
+    ("lab-tutorial", include_str!("programs/lab-tutorial")),
 ];
 
 /// The parent cgroup of everything that the engine of a node starts, relative to the root of a hierarchy.
@@ -64,6 +66,7 @@ pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize, nodes: usize) 
     fs::write(etc.join("resolv.conf"), "nameserver 127.0.0.1\n")?;
     let machine_id = fs::read_to_string("/proc/sys/kernel/random/uuid")?.replace('-', "");
     fs::write(etc.join("machine-id"), machine_id)?;
+    stock::copy_images(engine, &root)?;
     if engine.has_systemd() { server::lay_out(dir, engine, number) } else { add_init_script(dir) }
 }
 

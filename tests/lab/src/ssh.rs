@@ -28,7 +28,7 @@ pub(crate) fn programs(engine: &Engine) -> Result<PathBuf> {
 }
 
 /// Makes the keys of the lab in this directory.
-fn keys(dir: &Path) -> Result<PathBuf> {
+pub(crate) fn keys(dir: &Path) -> Result<PathBuf> {
     let keys = dir.join("ssh");
     if !keys.exists() {
         fs::create_dir(&keys)?;

@@ -3,7 +3,7 @@
 use std::env;
 use std::time::Duration;
 
-/// A time limit on an idle host, multiplied by the slowdown factor of an emulated guest.
+/// A time limit on an idle host, multiplied by the slowdown factor of a guest.
 #[must_use]
 pub fn slowed(limit: Duration) -> Duration {
     let times = env::var("SWARM_LAB_SLOWNESS").ok().and_then(|times| times.parse().ok()).unwrap_or(1);

@@ -1,4 +1,4 @@
-//! `cargo xtask faults --guest`: runs the same command in one boot of the guest, and brings its files back.
+//! `cargo xtask faults --qemu`: runs the same command in one boot of QEMU, and brings its files back.
 
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -6,8 +6,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
-use swarm_bench::generated::site::{Layout, PACKAGES};
-use swarm_lab::{Engine, Guest};
+use swarm_lab::{Engine, Qemu};
 
 /// The time limit of a boot.
 const LIMIT: Duration = Duration::from_secs(12 * 3600);
@@ -17,20 +16,12 @@ pub(crate) fn run(
     doctor: &Path,
     faults: &Path,
     engines: &[String],
-    site_layouts: &[Layout],
     results: [(&str, Option<&Path>); 2],
 ) -> Result<ExitCode> {
-    let mut guest = Guest::find()?;
+    let mut guest = Qemu::find()?;
     for engine in engines {
         ensure!(!engine.contains('/'), "the guest takes an engine by its version, and not from {engine}");
         guest = guest.with_engine(&Engine::find(engine)?)?;
-    }
-    if !site_layouts.is_empty() {
-        let engine = engines.first().map_or_else(Engine::host, |wanted| Engine::find(wanted))?;
-        guest = guest.with_ssh(&engine)?.with_image(PACKAGES)?.with_registry()?;
-    }
-    for proxy in site_layouts.iter().filter_map(|layout| layout.conda_package()) {
-        guest = guest.with_conda_image(proxy)?;
     }
     let folder = tempfile::tempdir()?;
     let payload = folder.path().join("payload");
@@ -42,7 +33,7 @@ pub(crate) fn run(
 
     // A later option overrides an earlier one.
     let given =
-        env::args().skip(2).filter(|word| word != "--guest").map(|word| swarm_model::shell_quote(&word));
+        env::args().skip(2).filter(|word| word != "--qemu").map(|word| swarm_model::shell_quote(&word));
     let mut words: Vec<String> = given.collect();
     words.push("--doctor /payload/swarm-doctor --folder /payload/faults".to_owned());
     let results: Vec<_> = results.into_iter().filter_map(|(option, path)| Some((option, path?))).collect();

@@ -10,6 +10,7 @@ pub mod recoveries;
 mod repairs;
 pub mod restores;
 pub mod site;
+pub mod swarms;
 mod workloads;
 
 pub use deployments::deployments;

@@ -1,48 +1,46 @@
-# Process 1 of the guest: what a kernel needs before it can bear a lab, then the payload's script, then the end.
-# What the script writes to its output goes to the second serial line, and everything else to the first.
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin HOME=/root
-# On one slow CPU everything takes this many times as long.
-export SWARM_LAB_SLOWNESS=2 SWARM_LAB_CACHE=/payload/cache
-mkdir -p /proc /sys /dev /run /tmp /root /mnt /var/tmp /var/log
+# Process 1 of the guest. Its root is that of the host. $kernel, $sshd, $keys and $cache are folders there.
+set -eu
+export PATH=/usr/sbin:/usr/bin
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
-mountpoint -q /dev || mount -t devtmpfs dev /dev
-mkdir -p /dev/pts /dev/shm
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount -t tmpfs -o mode=755 tmpfs /run
+mkdir /dev/pts /dev/shm /run/guest /run/sshd
 mount -t devpts devpts /dev/pts
 mount -t tmpfs tmpfs /dev/shm
-mount -t tmpfs -o mode=755 tmpfs /run
-mount -t tmpfs tmpfs /tmp
-mount -t cgroup2 cgroup2 /sys/fs/cgroup
-[ -e /dev/fd ] || ln -s /proc/self/fd /dev/fd
+ln -s /proc/self/fd /dev/fd
+mount -t ext4 -o noatime,nobarrier,noinit_itable /dev/ubda /run/guest
+
+# cover FOLDER LAYERS: changes of the folder stay in the guest. An overlay also keeps in memory what was read from the host.
+cover() {
+    own=/run/guest/covers/$1
+    mkdir -p "$own/upper" "$own/work"
+    mount -t overlay -o "lowerdir=$2,upperdir=$own/upper,workdir=$own/work" overlay "$1"
+}
+modules=$kernel/usr/lib/uml/modules/$(uname -r)
+insmod "$modules/kernel/fs/overlayfs/overlay.ko"
+cover /usr "/usr:$sshd/usr"
+cover /etc /etc
+cover "$cache" "$cache"
+mkdir -p "/usr/lib/modules/$(uname -r)"
+mount --bind -o ro "$modules" "/usr/lib/modules/$(uname -r)"
+
+# On a server the engine loads these, but not every node has modprobe.
+modprobe -a ip_vs bridge br_netfilter veth vxlan iptable_filter iptable_nat iptable_mangle iptable_raw \
+    ip6table_filter ip6table_nat ip6table_raw
+# On a server the engine does this in the first network namespace. Each new one, such as a load balancer's, inherits it.
+echo 1 >/proc/sys/net/ipv4/ip_forward
+
 hostname guest
 ip link set lo up
-# No program answers there, and the refusal is immediate: an engine looks a name up before it takes the image that it has.
-echo 'nameserver 127.0.0.1' >/etc/resolv.conf
-depmod
-case " $(cat /proc/cmdline) " in
-*' without=ip_vs '*)
-    # As where the package with the rarer modules is not installed.
-    rm -rf "/lib/modules/$(uname -r)/kernel/net/netfilter/ipvs"
-    depmod
-    ;;
-esac
-# A server's nftables and bridges are there long before its engine. IPVS is left to the engine.
-for module in overlay bridge br_netfilter veth vxlan nf_tables nft_compat nft_chain_nat; do modprobe "$module"; done
-# On a server the engine does this, and in the first network namespace; each new one, the balancers' too, takes it over.
-echo 1 >/proc/sys/net/ipv4/ip_forward
-# After the root, the payload and the results come the disks of the engines.
-set -- /dev/vd[d-z]
-for engine in $(cat /payload/engines); do
-    mkdir "$SWARM_LAB_CACHE/$engine"
-    mount -t ext4 -o ro "$1" "$SWARM_LAB_CACHE/$engine"
-    shift
-done
-mkdir /payload/out
-stty -F /dev/ttyS1 raw -echo
-sh -eu /payload/run >/dev/ttyS1
-code=$?
-tar -c -f /dev/vdc -C /payload/out .
-sync
-echo "end $code" >/dev/ttyS1
-echo o >/proc/sysrq-trigger
-sleep 60
+ip address add 198.51.100.2/30 dev vec0
+ip link set vec0 up
+sed -i '/^root:/d; /^sshd:/d' /etc/passwd /etc/shadow
+printf '%s\n' 'root:x:0:0:root:/root:/bin/sh' 'sshd:*:101:65534::/run/sshd:/usr/sbin/nologin' >>/etc/passwd
+echo 'root:*:::::::' >>/etc/shadow
+/usr/sbin/sshd -f /dev/null -h "$keys/host" -o "AuthorizedKeysFile $keys/user.pub" -o 'StrictModes no' \
+    -o 'PasswordAuthentication no' -o 'PermitUserRC no' -o 'PrintLastLog no' -o 'LoginGraceTime 0' -o 'LogLevel error' -E /dev/console
+until ss -Hltn | grep -q :22; do sleep 0.1; done
+
+echo 'the guest is up'
+exec tini -- sleep infinity

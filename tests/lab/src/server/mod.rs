@@ -69,6 +69,11 @@ pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize) -> Result<()> 
     Ok(fs::write(networks.join("10-eth0.network"), eth0)?)
 }
 
+/// Whether the kernel has time namespaces. That of the guest has none.
+pub(crate) fn has_own_uptime() -> bool {
+    Path::new("/proc/self/ns/time").exists()
+}
+
 /// The options of `unshare` with which the uptime of a node begins at one second.
 pub(crate) fn fresh_uptime() -> Result<[String; 2]> {
     let uptime = fs::read_to_string("/proc/uptime")?;

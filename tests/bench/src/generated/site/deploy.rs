@@ -3,7 +3,7 @@
 use super::circumstances::{MANAGER, MEMBERS};
 use super::layout::Layout;
 use super::setup::Setup;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -41,19 +41,6 @@ pub(super) fn deploy(lab: &Lab, setup: &Setup, earlier: Option<&Setup>) -> Resul
     Ok(())
 }
 
-/// Sends a request to the engine of a node: a POST if it has a body.
-pub(super) fn engine_api(node: &Node, path: &str, body: Option<&Value>) -> Result<Value> {
-    let (url, body) = (format!("http://localhost{path}"), body.map(Value::to_string));
-    let mut words = vec!["curl", "-sS", "--unix-socket", "/run/docker.sock", &url];
-    if let Some(body) = &body {
-        words.extend(["-H", "Content-Type: application/json", "-d", body]);
-    }
-    let output = node.exec(&words)?;
-    let reply: Value = serde_json::from_str(&output.stdout).context(output.stderr)?;
-    ensure!(reply["message"].is_null(), "the engine refused {path}: {}", reply["message"]);
-    Ok(reply)
-}
-
 pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
@@ -65,6 +52,16 @@ fn config_name(part: &str, text: &str) -> String {
     format!("{part}-{}", digest.finish() % 1_000_000)
 }
 
+/// Writes each port of the routing mesh as tutorials do: `80:80`.
+fn with_short_ports(mut service: Value) -> Value {
+    for port in service.get_mut("ports").and_then(Value::as_array_mut).into_iter().flatten() {
+        if port["mode"] == "ingress" {
+            *port = json!(format!("{}:{}", port["published"], port["target"]));
+        }
+    }
+    service
+}
+
 fn deploy_stack(manager: &Node, setup: &Setup, stack: &str) -> Result<()> {
     let layout = setup.layout();
     let mut file = json!({"version": "3.9", "volumes": {"db": {}, "spool": {}}, "networks": {"backend": {}}});
@@ -73,7 +70,7 @@ fn deploy_stack(manager: &Node, setup: &Setup, stack: &str) -> Result<()> {
         file["networks"][layout.proxy_network()] = json!({"external": is_external});
     }
     for part in setup.parts().iter().filter(|part| layout.stack_of(part) == stack) {
-        file["services"][part] = setup.services[part].clone();
+        file["services"][part] = with_short_ports(setup.services[part].clone());
         for secret in items(&setup.services[part]["secrets"]) {
             let name = secret.get("source").unwrap_or(secret).as_str().context("a secret has no name")?;
             file["secrets"][name] = json!({"external": true});
@@ -112,11 +109,11 @@ fn deploy_service(lab: &Lab, setup: &Setup, part: &str) -> Result<()> {
         }
         mounts.push(json!({"Type": "bind", "Source": source, "Target": path}));
     }
-    let path = match engine_api(manager, &format!("/services/{name}"), None) {
+    let path = match manager.engine_api(&format!("/services/{name}"), None) {
         Ok(present) => format!("/services/{name}/update?version={}", present["Version"]["Index"]),
         Err(_) => "/services/create".to_owned(),
     };
-    engine_api(manager, &path, Some(&specification(&name, &setup.services[part], &mounts))).map(drop)
+    manager.engine_api(&path, Some(&specification(&name, &setup.services[part], &mounts))).map(drop)
 }
 
 fn mount(volume: &Value) -> Value {

@@ -2,7 +2,7 @@
 
 use super::changes::{Change, TASK};
 use super::circumstances::{MANAGER, MEMBERS};
-use super::deploy::{deploy, engine_api, items};
+use super::deploy::{deploy, items};
 use super::layout::Layout;
 use super::outside::{Outside, PAGES};
 use super::setup::Setup;
@@ -37,7 +37,7 @@ impl Site {
         let lab = match name.map(Lab::open) {
             Some(Ok(lab)) => {
                 lab.node(MANAGER)
-                    .read_file("/srv/site/app/shop.py")
+                    .read_file(supplies::AUTHORITY)
                     .context("that lab was not made for a site")?;
                 lab
             }
@@ -158,8 +158,8 @@ impl Site {
     pub(super) fn wait_for_swarm(&self) -> Result<()> {
         self.lab.wait("end of the deployment", START_TIMEOUT, || {
             sleep(POLL_INTERVAL);
-            let services = engine_api(self.manager(), "/services", None)?;
-            let tasks = engine_api(self.manager(), "/tasks", None)?;
+            let services = self.manager().engine_api("/services", None)?;
+            let tasks = self.manager().engine_api("/tasks", None)?;
             Ok(items(&services).all(|service| has_settled(service, &tasks)))
         })
     }

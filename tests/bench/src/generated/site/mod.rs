@@ -20,7 +20,7 @@ pub use circumstances::Circumstances;
 pub use layout::Layout;
 pub use plan::Selection;
 pub use soak::{count_log_lines, soak};
-pub use supplies::PACKAGES;
+pub use supplies::images;
 pub use trial::{Outcome, Trial};
 
 use super::Generate;
@@ -30,6 +30,7 @@ use anyhow::{Context, Result};
 use deployed::Site;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
+use swarm_lab::CpuMeter;
 
 impl Generate {
     /// Runs trials on sites. An error is a trial that could not be carried out, or a lab that had to be replaced before one.
@@ -54,7 +55,10 @@ impl Generate {
         let work = || {
             let mut used = None;
             while let Some(number) = selection.numbers.get(next.fetch_add(1, Ordering::Relaxed)) {
-                report(run_trial(*number, &mut used).with_context(|| format!("trial {number}")));
+                let meter = CpuMeter::start();
+                let trial = run_trial(*number, &mut used);
+                let trial = meter.check().map_err(anyhow::Error::from).and(trial);
+                report(trial.with_context(|| format!("trial {number}")));
             }
         };
         let labs = if selection.kept_lab.is_some() { 1 } else { bench.jobs.max(1) };

@@ -13,6 +13,8 @@ pub(super) const PAGES: [&str; 3] = ["/api/products", "/api/cart", "/api/report"
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
+const VISITOR_PAUSE: Duration = Duration::from_millis(400);
+
 const BALANCER: &str = "user root;
 events {}
 http {
@@ -36,9 +38,9 @@ http {
 const START: &str = r#"cd /srv/site; touch records visited; start='docker run -d --network host -v /srv/site:/srv/site'
 $start --name names $1 dnsmasq --no-daemon --user=root --no-resolv --address=/#/ --addn-hosts=/srv/site/records
 $start --name balancer $1 nginx -e stderr -c /srv/site/balancer.conf -g 'daemon off; pid /tmp/pid;'
-setsid --fork sh -c 'while sleep 0.4; do
+setsid --fork sh -c 'while sleep $1; do
     [ ! -s visited ] || curl -s -m 3 --location-trusted --max-redirs 5 -u $0 $(shuf -n 1 visited)
-done' $2 < /dev/null > /dev/null 2>&1"#;
+done' $2 $3 < /dev/null > /dev/null 2>&1"#;
 
 pub(super) struct Outside<'a>(pub(super) &'a Lab);
 
@@ -54,7 +56,8 @@ impl Outside<'_> {
         }
         self.host().write_file("/srv/site/balancer.conf", BALANCER)?;
         supplies::pull(self.host(), "nginx:1.22")?;
-        self.host().shell(START, &[&image("nginx:1.22"), LOGIN])?;
+        let pause = swarm_lab::slowed(VISITOR_PAUSE).as_secs_f64().to_string();
+        self.host().shell(START, &[&image("nginx:1.22"), LOGIN, &pause])?;
         let resolver = format!("nameserver {}\n", self.host().address());
         self.0.nodes().iter().try_for_each(|node| node.write_file("/etc/resolv.conf", resolver.as_str()))
     }
@@ -67,7 +70,7 @@ impl Outside<'_> {
         self.host().shell(r#"echo "$1" > /srv/site/records; docker kill -s HUP names"#, &[&records]).map(drop)
     }
 
-    /// From now on, visitors request one of these URLs about twice a second.
+    /// From now on, visitors request one of these URLs after another.
     pub(super) fn set_traffic(&self, urls: &[String]) -> Result<()> {
         self.host().write_file("/srv/site/visited", urls.join("\n"))
     }

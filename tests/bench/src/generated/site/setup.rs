@@ -165,7 +165,9 @@ impl Setup {
             deploy["placement"]["constraints"] = json!([format!("node.hostname=={node}")]);
         }
         let is_dokploy_database = layout == Layout::Dokploy && matches!(part, "db" | "cache");
-        deploy["endpoint_mode"] = json!(if drawn.has_vips && !is_dokploy_database { "vip" } else { "dnsrr" });
+        if !drawn.has_vips || is_dokploy_database {
+            deploy["endpoint_mode"] = json!("dnsrr");
+        }
         deploy["update_config"] = json!({"monitor": "1s"});
         if deploy["restart_policy"].is_null() {
             deploy["restart_policy"] = json!({"delay": "2s"});

@@ -7,10 +7,15 @@ use super::setup::image;
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use swarm_lab::{Lab, Node};
+use swarm_lab::{Images, Lab, Node};
 
 /// The Debian packages of the images.
-pub const PACKAGES: &str = "nginx postgresql-15 redis-server python3-psycopg2 python3-redis dnsmasq-base";
+const PACKAGES: &str = "nginx postgresql-15 redis-server python3-psycopg2 python3-redis dnsmasq-base";
+
+/// The certificate on the manager that has signed those of the site.
+pub(super) const AUTHORITY: &str = "/srv/site/certs/ca.pem";
+
+const SHOP: &str = include_str!("shop.py");
 
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(900);
 
@@ -47,6 +52,16 @@ sign site.crt shop.example 2020 2049; sign site-2.crt shop.example 2020 2021; si
 openssl req -x509 -key site.key -days 3650 -subj /CN=placeholder -out placeholder.crt; echo "$1" > htpasswd
 docker secret create site.key site.key; docker secret create htpasswd htpasswd"#;
 
+/// The images of all layouts, for a guest.
+#[must_use]
+pub fn images() -> Images {
+    let load = |lab: &Lab| {
+        lab.start_registry()?;
+        publish_images(lab.node(MANAGER), &Layout::ALL)
+    };
+    Images { recipe: format!("{PACKAGES}{POSTGRES}{BASE_IMAGE}{IMAGES:?}{:?}{SHOP}", Layout::ALL), load }
+}
+
 pub(super) fn provide(lab: &Lab, layouts: &[Layout]) -> Result<()> {
     let manager = lab.node(MANAGER);
     lab.start_registry()?;
@@ -54,8 +69,20 @@ pub(super) fn provide(lab: &Lab, layouts: &[Layout]) -> Result<()> {
         let assets = "mkdir -p /srv/site/assets /srv/site/empty; head -c 600000 /dev/urandom > /srv/site/assets/report.html";
         lab.node(node).shell(assets, &[])?;
     }
+    if !swarm_lab::in_guest() {
+        publish_images(manager, layouts)?;
+        pull(lab.node(WORKER), "shop:1")?;
+    }
+    manager.shell(CERTIFICATES, &[HASHED_LOGIN])?;
+    let authority = manager.read_file(AUTHORITY)?;
+    lab.nodes()
+        .iter()
+        .try_for_each(|node| node.write_file("/etc/ssl/certs/ca-certificates.crt", authority.clone()))
+}
+
+fn publish_images(manager: &Node, layouts: &[Layout]) -> Result<()> {
     manager.import_packages(PACKAGES, "servers")?;
-    manager.write_file("/srv/site/app/shop.py", include_str!("shop.py"))?;
+    manager.write_file("/srv/site/app/shop.py", SHOP)?;
     manager.write_file("/srv/site/app/postgres.sh", POSTGRES)?;
     slow_shell(manager, BASE_IMAGE)?;
     for (name, instructions) in IMAGES {
@@ -67,13 +94,7 @@ pub(super) fn provide(lab: &Lab, layouts: &[Layout]) -> Result<()> {
         let entrypoint = format!(r#"ENTRYPOINT ["{proxy}"]"#);
         publish(manager, proxy, &format!("{proxy}:latest"), &[&entrypoint, "CMD []", "EXPOSE 80"])?;
     }
-    pull(lab.node(WORKER), "shop:1")?;
-
-    manager.shell(CERTIFICATES, &[HASHED_LOGIN])?;
-    let authority = manager.read_file("/srv/site/certs/ca.pem")?;
-    lab.nodes()
-        .iter()
-        .try_for_each(|node| node.write_file("/etc/ssl/certs/ca-certificates.crt", authority.clone()))
+    Ok(())
 }
 
 pub(super) fn pull(node: &Node, name: &str) -> Result<()> {

@@ -135,7 +135,7 @@ fn deployment_name(layout: Layout, part: &str) -> String {
 
 fn ask_run(site: &Site, plan: &Plan, doctors: &[Doctor<'_>], expected: &Expected) -> Result<Vec<Answer>> {
     site.wait_for_swarm()?;
-    thread::sleep(swarm_lab::slowed(Duration::from_secs(plan.after.circumstances.asked_after_seconds)));
+    thread::sleep(Duration::from_secs(plan.after.circumstances.asked_after_seconds));
     doctors.iter().map(|doctor| doctor.run(expected)).collect()
 }
 

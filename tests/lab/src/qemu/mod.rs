@@ -1,5 +1,5 @@
-//! A QEMU guest with a kernel that has IPVS, for hosts without it. The CPU is emulated, so no hardware virtualisation is
-//! needed. A lab runs in the guest as it does on the host.
+//! An emulated machine with Debian's kernel, for what the [`Guest`](crate::Guest) cannot do: IPVS together with nftables, and
+//! a kernel that lacks a module. It needs no hardware virtualisation, and takes four times the CPU time of the guest.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -12,10 +12,10 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::engine::{Engine, PACKAGES};
 use crate::program::run;
-use crate::{cache, conda, debian, image, image_registry, ssh};
+use crate::{cache, debian, image};
 
-/// The Debian packages that a guest needs on the host.
-pub const GUEST_APT_PACKAGES: [&str; 4] = ["qemu-system-x86", "e2fsprogs", "tar", "util-linux"];
+/// The Debian packages that it needs on the host.
+const APT_PACKAGES: [&str; 4] = ["qemu-system-x86", "e2fsprogs", "tar", "util-linux"];
 
 const PROGRAMS: [&str; 5] = [QEMU, "mke2fs", "tar", "setpriv", "timeout"];
 
@@ -30,20 +30,18 @@ const MORE_PACKAGES: &str =
 
 /// A kernel and a root file system to boot.
 #[derive(Clone, Debug)]
-pub struct Guest {
+pub struct Qemu {
     dir: PathBuf,
     /// The name of each further engine in the cache, and its disk.
     engines: Vec<(String, PathBuf)>,
-    /// What it takes along from the cache of the host, because it cannot download anything.
-    cached: Vec<PathBuf>,
 }
 
-impl Guest {
+impl Qemu {
     /// The guest with the Debian release of the host, so that the host's programs run there; built if it is not in the cache.
     pub fn find() -> Result<Self> {
         let absent = |program: &&str| run(Command::new("which").arg(program)).is_err();
         let absent: Vec<&str> = PROGRAMS.into_iter().filter(absent).collect();
-        let packages = GUEST_APT_PACKAGES.join(" ");
+        let packages = APT_PACKAGES.join(" ");
         ensure!(absent.is_empty(), "there is no {}: apt-get install {packages}", absent.join(", "));
         ensure!(rustix::process::geteuid().is_root(), "not root, who alone can make the guest's files");
         ensure!(std::env::consts::ARCH == "x86_64", "the guest is for x86_64 only");
@@ -54,7 +52,7 @@ impl Guest {
         let name = debian::name_of(&format!("guest-{suite}"), &packages);
         let dir = cache::item(&name, |dir| build(suite, &packages, dir))
             .with_context(|| format!("failed to build the guest of Debian {suite}"))?;
-        Ok(Self { dir, engines: Vec::new(), cached: vec![image::tar()?] })
+        Ok(Self { dir, engines: Vec::new() })
     }
 
     /// The same guest, whose labs can use this engine too.
@@ -64,33 +62,6 @@ impl Guest {
         let Some(name) = root.file_name().and_then(|name| name.to_str()) else { return Ok(self) };
         let disk = cache::item(&format!("{name}.ext4"), |disk| file_system(root, disk, "1G"))?;
         self.engines.push((name.to_owned(), disk));
-        Ok(self)
-    }
-
-    /// The same guest, whose nodes can import an image of these packages.
-    pub fn with_image(mut self, packages: &str) -> Result<Self> {
-        self.cached.push(image::of_packages(packages)?);
-        Ok(self)
-    }
-
-    /// The same guest, whose nodes can import this program of conda-forge.
-    pub fn with_conda_image(mut self, name: &str) -> Result<Self> {
-        let root = conda::image_root(name)?;
-        if !self.cached.contains(&root) {
-            self.cached.push(root);
-        }
-        Ok(self)
-    }
-
-    /// The same guest, whose labs can start a registry.
-    pub fn with_registry(mut self) -> Result<Self> {
-        self.cached.push(image_registry::programs()?);
-        Ok(self)
-    }
-
-    /// The same guest, whose nodes can run ssh if they have this engine.
-    pub fn with_ssh(mut self, engine: &Engine) -> Result<Self> {
-        self.cached.push(ssh::programs(engine)?);
         Ok(self)
     }
 
@@ -104,10 +75,10 @@ impl Guest {
         limit: Duration,
         mut said: impl FnMut(&str) -> Result<()>,
     ) -> Result<()> {
-        fs::write(payload.join("init"), include_str!("guest/init.sh"))?;
+        fs::write(payload.join("init"), include_str!("init.sh"))?;
         let cache = payload.join("cache");
         fs::create_dir_all(&cache)?;
-        run(Command::new("cp").arg("--archive").args(&self.cached).arg(&cache))?;
+        run(Command::new("cp").arg("--archive").arg(image::tar()?).arg(&cache))?;
         let engines: Vec<&str> = self.engines.iter().map(|(name, _)| name.as_str()).collect();
         fs::write(payload.join("engines"), engines.join(" "))?;
         let (archive, results) = (payload.with_extension("tar"), payload.with_extension("out"));
@@ -241,7 +212,7 @@ fn initrd(root: &Path, drivers: &[String], initrd: &Path) -> Result<()> {
         }
     }
     fs::write(stage.join("modules/order"), order)?;
-    fs::write(stage.join("init"), include_str!("guest/initrd.sh"))?;
+    fs::write(stage.join("init"), include_str!("initrd.sh"))?;
     fs::set_permissions(stage.join("init"), fs::Permissions::from_mode(0o755))?;
     let pack = "find . | ./bin/busybox cpio -o -H newc | gzip -1";
     let packed =
