@@ -5,7 +5,16 @@ use std::process::Command;
 #[test]
 #[expect(clippy::disallowed_methods, reason = "shellcheck is the judge here")]
 fn shellcheck_accepts_the_scripts_of_the_lab_and_the_packages() {
-    let scripts = ["assemble.sh", "lab-nifi", "start.sh", "zookeeper.sh", "../programs/lab-mesh"];
+    let scripts = [
+        "assemble.sh",
+        "lab-nifi",
+        "start.sh",
+        "zookeeper.sh",
+        "../programs/lab-mesh",
+        "../programs/lab-tutorial",
+        "../guest/init.sh",
+        "../guest/start.sh",
+    ];
     let of_packages = ["after-install.sh", "before-removal.sh"]
         .map(|name| format!("{}/xtask/package/{name}", env!("CARGO_MANIFEST_DIR")));
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/src/nifi");

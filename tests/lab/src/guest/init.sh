@@ -1,4 +1,5 @@
 # Process 1 of the guest. Its root is that of the host. $kernel, $sshd, $keys and $cache are folders there.
+# shellcheck shell=sh disable=SC2154
 set -eu
 export PATH=/usr/sbin:/usr/bin
 mount -t proc proc /proc

@@ -1,6 +1,7 @@
 # Process 1 of the namespaces around a guest: it makes the host's end of the link, and becomes the guest's kernel.
 # $1 the directory of the guest, $2 that of its kernel, $3 its disk, which stays unchanged.
-read -r registered || exit 1
+# shellcheck shell=sh
+read -r _ || exit 1
 set -eu
 dir=$1 kernel=$2 disk=$3
 

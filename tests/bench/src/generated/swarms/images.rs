@@ -32,7 +32,7 @@ stream {
 const DEAD_NGINX_SITE: &str = "server {\n  listen 80;\n  location / { proxy_pass http://legacy:8080; }\n}\n";
 
 /// The folder of an image, a path in that image, and the text.
-const FILES: [(&str, &str, &str); 11] = [
+const FILES: [(&str, &str, &str); 12] = [
     ("web", "var/www/cgi-bin/cache", CACHE_PAGE),
     ("old-web", "etc/nginx/nginx.conf", "events {}\nhttp {\n  include /etc/nginx/conf.d/*.conf;\n}\n"),
     ("old-web", "etc/nginx/conf.d/default.conf", DEAD_NGINX_SITE),
@@ -44,6 +44,7 @@ const FILES: [(&str, &str, &str); 11] = [
         "etc/prometheus/prometheus.yml",
         "scrape_configs:\n- job_name: self\n  static_configs:\n  - targets: [\"localhost:9090\"]\n",
     ),
+    ("nginx", "etc/group", "root:x:0:\n"),
     ("nginx", "etc/nginx/nginx.conf", NGINX_CONF),
     ("nginx", "etc/nginx/proxy.inc", "proxy_set_header Host $host;\nproxy_pass http://$server:$port;\n"),
     ("nginx", "etc/nginx/conf.d/default.conf.bak", DEAD_NGINX_SITE),
