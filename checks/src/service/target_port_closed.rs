@@ -46,9 +46,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     let ingress = networks.iter().find(|network| network.ingress);
-    let mut in_mesh = mesh_ports(host, ctx.known_services())?;
-    // SCTP sockets are not collected.
-    in_mesh.retain(|port| port.protocol != Protocol::Sctp);
+    let in_mesh = mesh_ports(host, ctx.known_services())?;
     let mut reported = BTreeSet::new();
     for container in &containers.value {
         let attachment =

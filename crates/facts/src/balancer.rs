@@ -58,8 +58,11 @@ pub struct Backend {
 pub struct Rules {
     /// The destinations whose packets get a firewall mark.
     pub marked_addrs: BTreeSet<IpAddr>,
-    /// The ports whose packets get a firewall mark.
+    /// The TCP and UDP ports whose packets get a firewall mark.
     pub marked_ports: BTreeSet<(u16, Protocol)>,
+    /// The same for SCTP.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub marked_sctp_ports: BTreeSet<u16>,
     /// Whether a rule changes the source address, so that answers return through the load balancer.
     pub snat: bool,
     /// `net.ipv4.vs.conntrack`, without which that rule has no effect.
@@ -81,12 +84,14 @@ impl Rules {
                     |field: Field| asked.iter().filter(move |it| it.field == field).flat_map(|it| &it.values);
                 let addrs = values(Field::Destination).map(|it| it.trim_end_matches("/32").parse::<IpAddr>());
                 rules.marked_addrs.extend(addrs.flatten());
-                let is_named =
-                    |protocol: &Protocol| values(Field::Protocol).any(|it| *it == protocol.to_string());
-                let protocol =
-                    [Protocol::Udp, Protocol::Sctp].into_iter().find(is_named).unwrap_or(Protocol::Tcp);
-                let ports = values(Field::DestinationPort).filter_map(|it| it.parse().ok());
-                rules.marked_ports.extend(ports.map(|port| (port, protocol)));
+                let is_for = |protocol: &str| values(Field::Protocol).any(|it| it == protocol);
+                let ports = values(Field::DestinationPort).filter_map(|it| it.parse::<u16>().ok());
+                if is_for("sctp") {
+                    rules.marked_sctp_ports.extend(ports);
+                } else {
+                    let protocol = if is_for("udp") { Protocol::Udp } else { Protocol::Tcp };
+                    rules.marked_ports.extend(ports.map(|port| (port, protocol)));
+                }
             }
         }
         rules

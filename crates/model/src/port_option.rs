@@ -76,8 +76,8 @@ fn mode(port: &PublishedPort) -> &'static str {
 fn protocol(port: &PublishedPort) -> &'static str {
     match port.protocol {
         Some(Protocol::Udp) => ",protocol=udp",
-        Some(Protocol::Sctp) | None => ",protocol=sctp",
         Some(_) => "",
+        None => ",protocol=sctp",
     }
 }
 

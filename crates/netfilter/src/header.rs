@@ -16,8 +16,6 @@ pub enum Protocol {
     Udp,
     /// ESP, the protocol of encrypted overlays; it has no ports.
     Esp,
-    /// SCTP.
-    Sctp,
 }
 
 impl std::fmt::Display for Protocol {
@@ -26,7 +24,6 @@ impl std::fmt::Display for Protocol {
             Self::Tcp => "tcp",
             Self::Udp => "udp",
             Self::Esp => "esp",
-            Self::Sctp => "sctp",
         })
     }
 }
@@ -137,7 +134,6 @@ impl Packet {
             Protocol::Tcp => 6,
             Protocol::Udp => 17,
             Protocol::Esp => 50,
-            Protocol::Sctp => 132,
         }
     }
 
@@ -211,14 +207,13 @@ impl Packet {
         (self.protocol == Protocol::Udp).then_some(header + 8)
     }
 
-    /// The transport header and the VXLAN header, as far as they are known.
+    /// The TCP or UDP header and the VXLAN header, as far as they are known.
     pub(super) fn transport(&self) -> Bits {
         if self.protocol == Protocol::Esp {
             return Bits::unknown(8);
         }
         let mut header = Bits::unknown(match (self.protocol, self.vni) {
             (Protocol::Tcp, _) => 20,
-            (Protocol::Sctp, _) => 12,
             (_, None) => 8,
             (_, Some(_)) => 16,
         });

@@ -435,7 +435,7 @@ impl Call {
                 call.socket.connect(&to).unwrap();
                 call.socket.send(&id.to_ne_bytes()).map(drop)
             }
-            Protocol::Esp | Protocol::Sctp => panic!("this test sends only TCP and UDP"),
+            Protocol::Esp => panic!("a program does not send ESP"),
         };
         if let Err(error) = done {
             call.record_error(&error);

@@ -66,7 +66,7 @@ impl FlowKind {
     /// Its packets. A rule that accepts the first packet of a connection may still drop the next one.
     fn packets(self, protocol: Protocol) -> &'static [Flow] {
         match (self.is_request(), protocol) {
-            (true, Protocol::Tcp | Protocol::Sctp) => &[Flow::New, Flow::Further],
+            (true, Protocol::Tcp) => &[Flow::New, Flow::Further],
             (true, Protocol::Udp | Protocol::Esp) => &[Flow::New],
             (false, _) => &[Flow::Answer],
         }

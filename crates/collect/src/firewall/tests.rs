@@ -149,7 +149,7 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                     let seen = match (direction, protocol) {
                         (Direction::In, Protocol::Tcp) => other.does(move || connects_by_tcp(HERE, port)),
                         (Direction::Out, Protocol::Tcp) => connects_by_tcp(THERE, port),
-                        (Direction::Forward, _) | (_, Protocol::Esp | Protocol::Sctp) => {
+                        (Direction::Forward, _) | (_, Protocol::Esp) => {
                             panic!("not sent in this test")
                         }
                         (Direction::In, Protocol::Udp) => {
@@ -295,7 +295,7 @@ fn iptables_rules_are_evaluated_as_in_the_kernel() {
 #[test]
 fn a_port_of_each_protocol_is_redirected_to_the_address_of_its_rule() {
     two_hosts(|_| {
-        let published = [(Protocol::Tcp, 2), (Protocol::Udp, 3), (Protocol::Sctp, 4)];
+        let published = [(Protocol::Tcp, 2), (Protocol::Udp, 3)];
         for program in ["iptables-nft", "iptables-legacy"].into_iter().filter(|it| is_installed(it)) {
             for (protocol, host) in published {
                 let rule = format!("-p {protocol} --dport 53 -j DNAT --to-destination 172.18.0.{host}:53");

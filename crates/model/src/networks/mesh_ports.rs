@@ -8,8 +8,8 @@ use swarm_facts::network::MeshPort;
 use swarm_facts::service::{PublishedPort, Service};
 use swarm_facts::{Gap, Host};
 
-/// The protocols with which a port can be published.
-pub const PROTOCOLS: [Protocol; 3] = [Protocol::Tcp, Protocol::Udp, Protocol::Sctp];
+/// The protocols of the ports that are judged. Those for SCTP are left out, because neither its packets nor its sockets are known.
+pub const PROTOCOLS: [Protocol; 2] = [Protocol::Tcp, Protocol::Udp];
 
 /// A port that a service publishes through the routing mesh, for one protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +34,7 @@ pub enum Certainty {
 impl PortInMesh<'_> {
     /// The port as the specification of its service has it.
     pub fn specified(&self) -> PublishedPort {
-        let protocol = (self.protocol != Protocol::Sctp).then_some(self.protocol);
+        let protocol = Some(self.protocol);
         PublishedPort { protocol, published: self.published, target: self.target, ingress: true }
     }
 
@@ -68,13 +68,15 @@ pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortIn
     }
     let mut ports = BTreeSet::new();
     for (published, records) in by_number {
-        let on_node = protocols_on_node(host, published, records.len());
+        let rules = ingress_sandbox(host).and_then(|sandbox| sandbox.rules.as_ref());
+        let has_sctp = rules.is_some_and(|rules| rules.marked_sctp_ports.contains(&published));
+        let on_node = protocols_on_node(host, published, records.len() - usize::from(has_sctp));
         let is_unambiguous = records.iter().all(|record| *record == records[0]);
         for record in records {
             let in_specification = protocols_in_specification(record, services);
             let (protocols, certainty) = if !in_specification.is_empty() {
-                (in_specification, Certainty::Known)
-            } else if on_node.is_empty() {
+                (in_specification.into_iter().flatten().collect(), Certainty::Known)
+            } else if on_node.is_empty() && !has_sctp {
                 (vec![Protocol::Tcp], Certainty::Assumed)
             } else if is_unambiguous {
                 (on_node.clone(), Certainty::Known)
@@ -115,12 +117,13 @@ impl PortHolder {
     }
 }
 
-fn protocols_in_specification(record: &MeshPort, services: &[Service]) -> Vec<Protocol> {
+/// `None` stands for SCTP.
+fn protocols_in_specification(record: &MeshPort, services: &[Service]) -> Vec<Option<Protocol>> {
     let service = services.iter().find(|service| service.name == record.service);
     let ports = service.into_iter().flat_map(|service| &service.ports);
     ports
         .filter(|port| port.ingress && (port.published, port.target) == (record.published, record.target))
-        .map(|port| port.protocol.unwrap_or(Protocol::Sctp))
+        .map(|port| port.protocol)
         .collect()
 }
 

@@ -531,8 +531,7 @@ mod netfilter {
         | Xt::Set { index: _, name: _, sources: _ }
         | Xt::AddressRange { which: _, from: _, to: _ }) = any::<Xt>();
         let (Side::Source | Side::Destination | Side::Either) = any::<Side>();
-        // The one list here that may grow; see `docs/compatibility.md`.
-        let _ = matches!(any::<Protocol>(), Protocol::Tcp | Protocol::Udp | Protocol::Esp);
+        let (Protocol::Tcp | Protocol::Udp | Protocol::Esp) = any::<Protocol>();
         let (Direction::In | Direction::Out | Direction::Forward) = any::<Direction>();
         let (Flow::New | Flow::Answer | Flow::Further) = any::<Flow>();
         let (Part::Addr | Part::Port | Part::AnyPort | Part::Link | Part::Set | Part::Other) = any::<Part>();
