@@ -8,7 +8,7 @@ use swarm_package::Architecture;
 /// Builds the binary into `target/dist`, and verifies that it needs only a kernel.
 pub(crate) fn dist(architecture: Architecture) -> anyhow::Result<PathBuf> {
     ensure_tools(architecture)?;
-    let built = build("release", architecture)?;
+    let built = build(architecture)?;
     let folder =
         crate::root().join("target/dist").join(if architecture.is_native() { "" } else { architecture.name });
     std::fs::create_dir_all(&folder)?;
@@ -55,23 +55,22 @@ pub(crate) fn ensure_tools(architecture: Architecture) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Builds a static binary with the given profile. `--target` keeps the flags from build scripts and macros,
+/// Builds a static binary. `--target` keeps the flags from build scripts and macros,
 /// which are loaded by a compiler that is not static.
-pub(crate) fn build(profile: &str, architecture: Architecture) -> anyhow::Result<PathBuf> {
+fn build(architecture: Architecture) -> anyhow::Result<PathBuf> {
     let target = target(architecture);
     let mut cargo = crate::cargo();
-    cargo.args(["build", "--locked", "--package", "swarm-doctor", "--profile", profile, "--target", &target]);
+    cargo.args(["build", "--locked", "--package", "swarm-doctor", "--release", "--target", &target]);
     cargo.env("RUSTFLAGS", "-Ctarget-feature=+crt-static");
     if !architecture.is_native() {
         cargo.arg(format!("--config=target.{target}.linker='{}'", cross_compiler(architecture)));
     }
     ensure!(cargo.status().context("failed to start cargo")?.success(), "the build failed");
-    let folder = if profile == "dev" { "debug" } else { profile };
-    Ok(crate::target_directory().join(target).join(folder).join("swarm-doctor"))
+    Ok(crate::target_directory().join(target).join("release/swarm-doctor"))
 }
 
 /// Runs it in a root file system without libraries, /proc and /etc. Without root, prints that this is skipped.
-pub(crate) fn on_an_empty_root(binary: &Path) -> anyhow::Result<()> {
+fn on_an_empty_root(binary: &Path) -> anyhow::Result<()> {
     let empty = tempfile::tempdir()?;
     std::fs::copy(binary, empty.path().join("swarm-doctor"))?;
     let output = Command::new("chroot").arg(empty.path()).args(["/swarm-doctor", "--version"]).output();

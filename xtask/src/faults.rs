@@ -260,7 +260,8 @@ fn churn(bench: &Bench, minutes: u64) -> Result<ExitCode> {
 
 /// Builds the doctor; returns its path.
 pub(crate) fn build() -> Result<PathBuf> {
-    let status = crate::cargo().args(["build", "--bin", "swarm-doctor"]).status();
+    // With `--workspace` it shares its dependencies with the tests.
+    let status = crate::cargo().args(["build", "--workspace", "--bin", "swarm-doctor"]).status();
     if !status.context("failed to start cargo")?.success() {
         bail!("the doctor does not build");
     }

@@ -6,6 +6,7 @@ mod times;
 
 pub(crate) use install::install;
 
+use crate::guest::STARVED;
 use crate::{consumers, deny, features, generate, skips, steady};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::{Args, ValueEnum};
@@ -13,8 +14,6 @@ use offline::Offline;
 use std::thread;
 use times::Times;
 
-/// The exit code of `cargo xtask faults --guest` when the guest was starved of CPU time.
-const STARVED: i32 = 3;
 const LOWEST_PRIORITY: i32 = 19;
 
 /// The options of `cargo xtask test`.
@@ -156,13 +155,13 @@ fn slow_tests(times: &Times) -> Result<()> {
 
 /// A healthy swarm with the routing mesh, and faults of the mesh.
 fn guest() -> Result<()> {
-    let missing = swarm_lab::missing();
+    let missing = [swarm_lab::missing(), swarm_lab::missing_for_guest()].concat();
     if !missing.is_empty() {
         return skips::note("guest", &missing.join(", "));
     }
     let status = crate::cargo().args(["xtask", "faults", "--guest", "--ci", "mesh"]).status();
     let status = status.context("failed to start cargo")?;
-    if status.code() == Some(STARVED) {
+    if status.code() == Some(STARVED.into()) {
         println!("== guest: neither passed nor failed, because the guest was starved of CPU time");
         return Ok(());
     }

@@ -8,7 +8,8 @@ use std::process::Command;
 pub(crate) fn install(heavy: bool) -> anyhow::Result<()> {
     let mut missing = swarm_lab::missing();
     missing.extend(swarm_lab::missing_for_servers());
-    let mut packages = swarm_lab::APT_PACKAGES.to_vec();
+    missing.extend(swarm_lab::missing_for_guest());
+    let mut packages = [&swarm_lab::APT_PACKAGES[..], &swarm_lab::GUEST_APT_PACKAGES].concat();
     for package in consumers::missing(heavy) {
         missing.push(format!("no {package}"));
         packages.push(package);
