@@ -163,7 +163,7 @@ impl Service {
             [&[Protocol::Udp], &[Protocol::Udp], &[Protocol::Tcp, Protocol::Udp]];
         let (kind, program, targets): (_, _, &[u16]) = match random.pick(&[0, 0, 0, 1, 1, 2, 3]) {
             0 => ("web", Program::Web { has_leftovers: random.one_in(2), cache: None }, &[80, 3000, 8080]),
-            1 => ("echo", Program::Echo(*random.pick(&ECHOES)), &[53, 514, 5060]),
+            1 => ("echo", Program::Echo(random.pick::<&[Protocol]>(&ECHOES)), &[53, 514, 5060]),
             2 => ("cache", Program::Cache, &[6379]),
             _ => ("job", Program::Job, &[0]),
         };
