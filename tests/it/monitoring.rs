@@ -45,7 +45,11 @@ fn receiver(status: u16) -> (String, Receiver<String>) {
 }
 
 fn notifier(url: &str, state_dir: &Path) -> Notifier {
-    let options = swarm_options::Notify { urls: vec![url.to_owned()], ..Default::default() };
+    let options = swarm_options::Notify {
+        urls: vec![url.to_owned()],
+        notify_after: Duration::ZERO,
+        notify_test: false,
+    };
     Notifier::start(&options, FailOn::Warning, state_dir).unwrap()
 }
 
