@@ -9,7 +9,7 @@ use swarm_facts::host::{Listener, Owner};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host};
 use swarm_model::engine::ipvs_family::unknown_family;
-use swarm_model::networks::mesh_ports::{Certainty, PortHolder, PortInMesh, mesh_ports};
+use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::phrase::{and_more, join_names, joined};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step,
@@ -128,18 +128,7 @@ fn has_ipvs(host: &Host) -> Result<bool, Gap> {
 
 /// The program that keeps the engine from publishing the ports of a service.
 fn holder<'a>(host: &'a Host, port: &PortInMesh<'_>, all: &[PortInMesh<'_>]) -> Option<Cause<'a>> {
-    if !port.is_unpublished(host) {
-        return None;
-    }
-    let is_needed = |listener: &&Listener| {
-        let mut of_service = all.iter().filter(|other| other.service == port.service);
-        PortHolder::of(listener) != PortHolder::Engine
-            && of_service.any(|other| {
-                other.published == listener.port
-                    && (other.protocol == listener.protocol || other.certainty == Certainty::Assumed)
-            })
-    };
-    let listener = host.listeners.peek()?.iter().find(is_needed)?;
+    let listener = port.held_by(host, all)?;
     let Owner::Process { pid, name } = &listener.owner else { return None };
     Some(Cause::Held { listener, pid: *pid, program: name })
 }

@@ -1,6 +1,7 @@
 use super::{at_rest, inside};
-use swarm_facts::Host;
 use swarm_facts::balancer::{Difference, Sandbox};
+use swarm_facts::{Gap, Host};
+use swarm_model::networks::mesh_ports::{PortHolder, PortInMesh, mesh_ports};
 use swarm_model::phrase::join_names;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -21,15 +22,19 @@ check! {
     /// Source: moby#30134, #26772, #28836, #42833; moby `libnetwork/service_linux.go`, `addLBBackend`, `rmLBBackend`.
     "network/ipvs-backend-stale": Error, "a load balancer has backends that differ from the running tasks";
     healthy "the load balancers have the running tasks as their backends";
-    needs Sysctls, Networks;
+    needs Sysctls, Networks, Sockets;
     shows Backends;
     for each Host: run
 }
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (sandboxes, networks) = (host.sandboxes.get()?, host.networks.get()?);
     for (sandbox, network) in at_rest(sandboxes, networks) {
-        let differences = sandbox.differences(network);
+        let mut differences = sandbox.differences(network);
+        if network.ingress {
+            let held = services_with_held_ports(host, ctx)?;
+            differences.retain(|difference| !held.contains(&difference.server.service.as_str()));
+        }
         let Some(first) = differences.iter().max_by_key(|it| it.stale.len()) else { continue };
         let service = &first.server.service;
         let flaw = match first.stale.as_slice() {
@@ -68,6 +73,16 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             );
     }
     Ok(())
+}
+
+/// The engine adds no backends for a service whose ports it cannot publish, and `host/ingress-rules-missing` reports that.
+fn services_with_held_ports<'a>(host: &'a Host, ctx: &CheckContext<'_>) -> Result<Vec<&'a str>, Gap> {
+    host.listeners.get()?;
+    let ports = mesh_ports(host, ctx.known_services())?;
+    // docker-proxy may hold a port for the mesh itself.
+    let is_held =
+        |port: &&PortInMesh<'_>| port.held_by(host, &ports).map(PortHolder::of) == Some(PortHolder::Other);
+    Ok(ports.iter().filter(is_held).map(|port| port.service).collect())
 }
 
 fn correction(sandbox: &Sandbox, Difference { server, stale, missing }: &Difference<'_>) -> Vec<String> {

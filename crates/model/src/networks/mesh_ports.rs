@@ -46,6 +46,21 @@ impl PortInMesh<'_> {
             None => sandbox.backends.as_ref().is_some_and(Vec::is_empty),
         }
     }
+
+    /// The socket of another program that keeps the engine from publishing it. That may be on any port of its service.
+    pub fn held_by<'h>(&self, host: &'h Host, all: &[PortInMesh<'_>]) -> Option<&'h Listener> {
+        if !self.is_unpublished(host) {
+            return None;
+        }
+        let is_needed = |listener: &Listener| {
+            all.iter().filter(|port| port.service == self.service).any(|port| {
+                port.published == listener.port
+                    && (port.protocol == listener.protocol || port.certainty == Certainty::Assumed)
+            })
+        };
+        let mut listeners = host.listeners.peek()?.iter();
+        listeners.find(|listener| PortHolder::of(listener) != PortHolder::Engine && is_needed(listener))
+    }
 }
 
 /// `53/udp`, or only the number where the protocol is not known.
