@@ -51,6 +51,7 @@ fn the_true_cause_comes_first() {
         ("subnet-changed", r"subnet changed from 192\.0\.2\.0/24(.*ip addr replace 192\.0\.2\.\d/24){3}"),
         ("manager-new-address", r"stale-advertise-addr.*src 192\.0\.2\.1\b"),
         ("managers-renumbered", "stale-advertise-addr.*ip addr add.*swarm-doctor run"),
+        ("mesh-port-leads-elsewhere", "mesh-connection-refused.*on node2 refuses connections to port 81"),
         ("name-in-brackets", r"cannot resolve dokploy-postgres: no running service"),
         ("name-only-in-hosts", r"only its /etc/hosts.*=http://172\.17\.0\.1:8080"),
         ("next-healthcheck-localhost", r"health check of admin_studio.*localhost.*HOSTNAME=0\.0\.0\.0"),

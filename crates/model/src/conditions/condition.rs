@@ -179,7 +179,7 @@ conditions! {
         AppCluster "the members form their cluster" [AppPeers, Name, Reach, Resolver, Overlay, Running, Replicas];
         Loaded "the proxy has loaded the route" [Proxy];
         Entrance "clients reach the published port" [Bridge, Chains, ForwardRules, Forwarding, Egress, Ready];
-        Mesh "the routing mesh passes connections on" [Ipvs, Ingress, IngressSandbox, MeshRules, Balancer, Backends, Overlay];
+        Mesh "the routing mesh passes connections on" [Ipvs, Ingress, IngressSandbox, MeshRules, Balancer, Backends, Overlay, Published];
         PublicAddress "the address of the site leads to the swarm" [];
         Certificate "the certificate is valid" [];
         Delivery "the packets of the request arrive" [Devices, Fdb, Overlay, PathMtu, Payload];
