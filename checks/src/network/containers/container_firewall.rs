@@ -26,7 +26,7 @@ check! {
     /// Source: Linux `network_namespaces(7)`.
     "network/container-firewall": Error, "a firewall rule inside a container drops connections of the swarm";
     healthy "no firewall inside a container drops connections of the swarm";
-    needs Containers, TaskNetns, Connections, Services, Nodes, Apps;
+    needs Containers, TaskNetns, Connections, Services, Nodes, Apps, Networks;
     explains Overlay, Resolver, Reach, Published;
     for each Host: run
 }
