@@ -90,9 +90,10 @@ fn carry_out(bench: &Bench, stack: &Stack, used: &mut Option<Scene>) -> Result<T
     let folder = bench.record.clone().unwrap_or_else(|| bench.failures.join("swarms"));
     let folder = folder.join(stack.number.to_string());
     fs::create_dir_all(&folder)?;
-    fs::write(folder.join("stack.json"), format!("{:#}", stack.file()))?;
+    let file = format!("{:#}", stack.file(lab.node(MANAGER).engine().version()));
+    fs::write(folder.join("stack.json"), &file)?;
 
-    deploy(lab, stack)?;
+    deploy(lab, stack, &file)?;
     lab.wait("working swarm", START_TIMEOUT, || oracle::confirm(lab, stack).map(|()| true))?;
     let answers = QUESTIONS.iter().map(|question| ask(lab, question, &folder)).collect::<Result<_>>()?;
     oracle::confirm(lab, stack).context("the swarm stopped working while it was examined")?;
@@ -114,14 +115,14 @@ fn new_scene(bench: &Bench) -> Result<Scene> {
     Ok(scene)
 }
 
-fn deploy(lab: &Lab, stack: &Stack) -> Result<()> {
+fn deploy(lab: &Lab, stack: &Stack, file: &str) -> Result<()> {
     let manager = lab.node(MANAGER);
     for service in &stack.services {
         if let Some(text) = stack.config_of(service) {
             manager.write_file(&format!("/srv/{}.conf", service.name), text)?;
         }
     }
-    manager.write_file("/srv/stack.yml", format!("{:#}", stack.file()).replace('$', "$$"))?;
+    manager.write_file("/srv/stack.yml", file.replace('$', "$$"))?;
     manager
         .docker(&["stack", "deploy", "--resolve-image", "never", "-c", "/srv/stack.yml", &stack.name()])
         .map(drop)

@@ -125,10 +125,10 @@ impl Stack {
     }
 
     /// The stack file. The text of [`Self::config_of`] lies beside it.
-    pub(super) fn file(&self) -> Value {
+    pub(super) fn file(&self, engine: &str) -> Value {
         let mut file = json!({"version": "3.9", "networks": {"front": {}, "back": {"attachable": true}}});
         for service in &self.services {
-            let (name, mut entry) = (&service.name, service.entry());
+            let (name, mut entry) = (&service.name, service.entry(engine));
             if self.config_of(service).is_some() {
                 let folder = if matches!(service.program, Program::Proxy) { "conf.d" } else { "stream.d" };
                 entry["configs"] =
@@ -259,7 +259,7 @@ impl Service {
     }
 
     /// Its entry in the stack file.
-    fn entry(&self) -> Value {
+    fn entry(&self, engine: &str) -> Value {
         let mut entry = match &self.program {
             Program::Web { has_leftovers, cache } => json!({
                 "image": if *has_leftovers { images::WEB_WITH_LEFTOVERS } else { images::WEB },
@@ -280,9 +280,12 @@ impl Service {
             Mode::Global => json!({"mode": "global"}),
         };
         if matches!(self.program, Program::Job) {
-            let is_global = matches!(self.mode, Mode::Global);
-            entry["deploy"]["mode"] = json!(if is_global { "global-job" } else { "replicated-job" });
             entry["deploy"]["restart_policy"] = json!({"condition": "on-failure"});
+            // `docker stack deploy` of 20.10 knows no jobs, so there it is a service that is not restarted.
+            if !engine.starts_with("20.") {
+                let is_global = matches!(self.mode, Mode::Global);
+                entry["deploy"]["mode"] = json!(if is_global { "global-job" } else { "replicated-job" });
+            }
         }
         if self.uses_dnsrr {
             entry["deploy"]["endpoint_mode"] = json!("dnsrr");
@@ -363,7 +366,7 @@ mod tests {
 
     #[test]
     fn twenty_stacks_have_each_kind_of_service() {
-        let files: String = stacks().iter().map(|stack| stack.file().to_string()).collect();
+        let files: String = stacks().iter().map(|stack| stack.file("29.7.2").to_string()).collect();
         let kinds = [
             "/udp\"",
             "\"80:80\"",
