@@ -211,10 +211,8 @@ impl Node {
         let name = program.file_name().and_then(|name| name.to_str()).with_context(step)?;
         let installed = format!("/proc/{}/root/usr/local/bin/{name}", self.pid1().with_context(step)?);
         // Another process writes it: a file that this one had open could be busy in a child that another thread starts.
-        let mut copy = Command::new("cp");
-        run(copy.args(["--remove-destination", "--preserve=mode"]).arg(program).arg(installed))
-            .map(drop)
-            .with_context(step)
+        let mut copy = Command::new("install");
+        run(copy.arg("--mode=755").arg(program).arg(installed)).map(drop).with_context(step)
     }
 
     /// Runs `work` in a thread whose sockets belong to the network of the node.
