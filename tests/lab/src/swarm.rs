@@ -7,7 +7,7 @@ use crate::lab::Lab;
 use crate::node::{Node, Role};
 use crate::time_limit::seconds;
 
-/// Initialises the swarm on the first node, joins the others, and waits until all know each other by gossip.
+/// Initialises the swarm on the first node, joins the others, and waits until all know each other and have their ingress sandbox.
 pub(crate) fn form(lab: &Lab) -> Result<()> {
     let members: usize = lab.nodes().iter().filter(|node| node.role() != Role::None).count();
     let (first, others) = lab.nodes()[..members].split_first().context("a swarm needs a node")?;
@@ -52,6 +52,12 @@ fn settle(lab: &Lab, members: &[Node]) -> Result<()> {
             Ok(peers == members.len().to_string())
         };
         lab.wait("full gossip", limit, heard_of_all).with_context(|| tail(node))?;
+        lab.wait("ingress sandbox", limit, || has_ingress_sandbox(node)).with_context(|| tail(node))?;
     }
     Ok(())
+}
+
+/// The last thing that an engine does when it enters a swarm is to connect the ingress sandbox to `docker_gwbridge`.
+fn has_ingress_sandbox(node: &Node) -> Result<bool> {
+    Ok(node.shell("ip -o link show master docker_gwbridge", &[])?.contains("LOWER_UP"))
 }
