@@ -91,7 +91,7 @@ impl Default for Swarm {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Step {
-    /// Node that runs the step.
+    /// Node that runs the step. A script can also run on the `switch` between the nodes.
     pub on: String,
     /// Run a script as root.
     pub sh: Option<String>,
@@ -124,6 +124,26 @@ pub struct Step {
     pub wait: Option<String>,
     /// Time limit of `sh` or `wait`, in seconds.
     pub within: Option<u64>,
+}
+
+impl Step {
+    pub(crate) fn check(&self) -> Result<()> {
+        let kinds = [
+            self.sh.is_some(),
+            self.engine.is_some(),
+            self.power.is_some(),
+            self.file.is_some(),
+            self.packages.is_some(),
+            self.nifi.is_some(),
+            self.spawn.is_some(),
+            self.wait.is_some(),
+        ];
+        let count = kinds.iter().filter(|given| **given).count();
+        ensure!(count == 1, "a step on {} has {count} actions instead of one", self.on);
+        ensure!(self.file.is_some() == self.text.is_some(), "a file needs its text");
+        ensure!(self.packages.is_some() == self.image.is_some(), "packages need the name of an image");
+        Ok(())
+    }
 }
 
 /// An action on dockerd.
@@ -331,22 +351,7 @@ impl Fault {
 
     fn check(&self) -> Result<()> {
         ensure!(!self.expect.is_empty(), "nothing is expected");
-        for step in self.make.iter().chain(&self.undo).chain(&self.healed) {
-            let kinds = [
-                step.sh.is_some(),
-                step.engine.is_some(),
-                step.power.is_some(),
-                step.file.is_some(),
-                step.packages.is_some(),
-                step.nifi.is_some(),
-                step.spawn.is_some(),
-                step.wait.is_some(),
-            ];
-            let count = kinds.iter().filter(|given| **given).count();
-            ensure!(count == 1, "a step on {} has {count} actions instead of one", step.on);
-            ensure!(step.file.is_some() == step.text.is_some(), "a file needs its text");
-            ensure!(step.packages.is_some() == step.image.is_some(), "packages need the name of an image");
-        }
+        self.make.iter().chain(&self.undo).chain(&self.healed).try_for_each(Step::check)?;
         for expect in &self.expect {
             ensure!(expect.silent != expect.check.is_some(), "either a check or silence is expected");
         }
@@ -368,7 +373,8 @@ pub fn faults(folder: &Path) -> Result<Vec<Fault>> {
     Ok(faults)
 }
 
-fn files(folder: &Path) -> Result<Vec<PathBuf>> {
+/// The TOML files below a folder, sorted by path.
+pub(crate) fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     let entries = fs::read_dir(folder).with_context(|| format!("failed to list {}", folder.display()))?;
     for entry in entries {

@@ -66,7 +66,11 @@ impl Scene {
 
     /// The values that the fault varies, and `NODE1`, `NODE2`, ... with the addresses of the nodes.
     pub(crate) fn variables(&self, fault: &Fault) -> Variables {
-        let mut variables = fault.values.clone();
+        self.with_addresses(fault.values.clone())
+    }
+
+    /// Adds `NODE1`, `NODE2`, ... with the addresses of the nodes.
+    pub(crate) fn with_addresses(&self, mut variables: Variables) -> Variables {
         for node in self.lab.nodes() {
             variables.set(&node.name().to_uppercase(), node.address());
         }
@@ -141,6 +145,9 @@ impl Scene {
 
     fn step(&mut self, step: &Step, variables: &mut Variables) -> Result<()> {
         let name = variables.substitute(&step.on);
+        if let ("switch", Some(script)) = (name.as_str(), &step.sh) {
+            return self.lab.shell_on_switch(&variables.substitute(script));
+        }
         let node = self.lab.nodes().iter().find(|node| node.name() == name);
         let node = node.with_context(|| format!("there is no node {name}"))?;
         if let Some(script) = &step.sh {

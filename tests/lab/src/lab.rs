@@ -8,7 +8,8 @@ use anyhow::{Context, Result, bail};
 
 use crate::builder::Builder;
 use crate::node::Node;
-use crate::registry;
+use crate::program::run;
+use crate::{namespaces, registry};
 
 /// The nodes and the switch between them. Dropping it takes the lab down, unless it is kept.
 #[derive(Debug)]
@@ -74,6 +75,12 @@ impl Lab {
         let node = self.nodes.iter().find(|node| node.name() == name);
         #[expect(clippy::panic, reason = "a name that the caller made up cannot be handled")]
         node.unwrap_or_else(|| panic!("lab {} has no {name}", self.name()))
+    }
+
+    /// Runs a script in the network namespace of the switch, with the programs of the host. It must succeed.
+    pub fn shell_on_switch(&self, script: &str) -> Result<()> {
+        let switch = registry::record(&self.dir)?.switch.context("the lab has no switch")?;
+        run(namespaces::enter(switch, &["--net"]).args(["sh", "-euc", script])).map(drop)
     }
 
     /// Waits until `ready` returns true. An error counts as "not yet" and is reported at the time limit.
