@@ -35,7 +35,7 @@ fn traefik_says_which_routes_it_has_dropped_and_why() {
     assert_eq!(traefik::api_port(&table.options), Some(8080));
     assert!(table.routes.iter().all(|route| route.is_loaded.is_none()));
 
-    traefik::compare(&mut table, &read("traefik-rawdata.json").parse().unwrap());
+    traefik::compare(&mut table, &read("traefik-rawdata.json").parse().unwrap(), |_| Vec::new());
     let dropped = table.routes.iter().filter(|route| route.is_loaded == Some(false));
     let dropped: BTreeMap<&str, String> =
         dropped.map(|route| (route.name.as_str(), route.errors.concat())).collect();
@@ -246,6 +246,25 @@ fn of_containers(flags: &str, containers: &[(&str, &[(&str, &str)])]) -> RouteTa
     let labelled =
         all.iter().map(|(name, labels)| Labelled { name, labels, is_container: true, changed: None });
     traefik::declared(options(flags), &[], &Vec::from_iter(labelled))
+}
+
+#[test]
+fn a_route_from_labels_keeps_its_name_only_for_the_loaded_addresses_that_lead_there() {
+    for (loaded, wanted) in [
+        (&["10.0.1.2", "10.0.1.3"][..], "shop:80"),
+        (&["172.19.0.2"], "172.19.0.2:80"),
+        (&["10.0.1.2", "10.0.1.9"], "10.0.1.9:80 shop:80"),
+        (&[], "shop:80"),
+    ] {
+        let mut table = of_containers("--providers.docker", &[("shop", &[("rule", "Host(`a.example`)")])]);
+        let servers = loaded.iter().map(|addr| serde_json::json!({ "url": format!("http://{addr}:80") }));
+        let answer = serde_json::json!({
+            "routers": { "shop@docker": { "rule": "Host(`a.example`)", "service": "shop", "status": "enabled" } },
+            "services": { "shop@docker": { "loadBalancer": { "servers": Vec::from_iter(servers) } } },
+        });
+        traefik::compare(&mut table, &answer, |_| vec![[10, 0, 1, 2].into(), [10, 0, 1, 3].into()]);
+        assert_eq!(backends(&table, "http://a.example/"), wanted, "{loaded:?}");
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use swarm_facts::connection::{Dependency, Origin, Proxy, sockets};
 use swarm_facts::service::Service;
 use swarm_facts::{GapReason, SignedDuration};
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{ClientService, PathFailure, Trace, callers, is_internal, report};
+use swarm_model::paths::{ClientService, PathFailure, StrayAddress, Trace, callers, is_internal, report};
 use swarm_model::requests::{self, SentRequest};
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
 
@@ -42,7 +42,7 @@ check! {
     healthy "the examined containers reach what they connect to";
     needs Connections, Services, Tasks, Nodes, Networks, Containers, TaskNetns, Apps, Info, Interfaces, Sockets, Firewall;
     shows Reach;
-    may rest on Name, Records, Overlay, Payload, Backends, Vip, Published, Upstream, Egress;
+    may rest on Name, Records, Overlay, Payload, Backends, Vip, Published, Upstream, Egress, Proxy;
     for each Cluster: run
 }
 
@@ -160,6 +160,9 @@ fn is_asked(caller: &ClientService<'_>, dependency: &Dependency) -> bool {
 /// Whether the user asks about the connection, or one of the doctor's own requests has failed at it.
 fn is_in_question(trace: &Trace<'_, '_>, failed: &[SentRequest<'_>], ctx: &CheckContext<'_>) -> bool {
     let (caller, dependency) = (trace.caller, trace.dependency);
+    if matches!(trace.fault, Some(PathFailure::Stray(StrayAddress::JustVacated))) {
+        return false;
+    }
     if is_asked(caller, dependency) {
         return true;
     }
@@ -220,6 +223,7 @@ fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'
         {
             tried && !caller.is_plain()
         }
+        PathFailure::Stray(_) => false,
         // `service/crash-loop` reads the last lines of a program that exits.
         _ if caller.exits || is_route => false,
         // `dns/no-common-network` reads the settings of services.

@@ -6,7 +6,7 @@ use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::link::Outcome;
 use swarm_facts::service::Service;
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{PathFailure, Platform, Trace, place_of, stopped_container};
+use swarm_model::paths::{PathFailure, Platform, StrayAddress, Trace, place_of, stopped_container};
 use swarm_model::{CheckContext, Confidence, Finding, Severity, Target};
 
 pub(super) enum RouteVerdict {
@@ -60,6 +60,10 @@ pub(super) fn verdict(
         // The proxy has yet to read the new addresses of the tasks.
         PathFailure::Gone(..) if trace.dependency.origin == Origin::LoadedRoute => {
             return RouteVerdict::Starting;
+        }
+        PathFailure::Stray(StrayAddress::JustVacated) => return RouteVerdict::Starting,
+        PathFailure::Stray(_) => {
+            (service.map(|service| ctx.age_of(service.updated).as_secs()), START_GRACE, true)
         }
         // A worker cannot tell a wrong name from a service that was scaled to 0.
         PathFailure::NoSuchName(_) if ctx.snapshot.services.peek().is_none() => {
@@ -146,6 +150,7 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
     if let (Some(PathFailure::NoSharedNetwork), Some(server), Some((proxy, node))) =
         (&trace.fault, &trace.server, trace.caller.container)
         && server.service.is_none()
+        && !trace.joins_labelled_container()
         && let Some(shared) =
             proxy.attachments.iter().find(|own| !["bridge", "ingress"].contains(&own.name.as_str()))
     {

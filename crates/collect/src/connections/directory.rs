@@ -3,7 +3,7 @@
 use super::listed::Listed;
 use crate::Session;
 use crate::engine_api::running;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -171,6 +171,31 @@ impl Directory {
         let vips =
             self.services.iter().filter(|service| service.is_called(host)).flat_map(|service| &service.vips);
         self.tasks(host, own).into_iter().chain(vips.map(|(_, vip)| *vip)).collect()
+    }
+
+    /// The addresses at which a Traefik with these networks reaches a workload, or another that shares one of its load balancers.
+    pub(super) fn reached_at(&self, workload: &str, own: &[Attachment]) -> Vec<IpAddr> {
+        let of_services = self.services.iter().map(|service| (service.name.as_str(), &service.labels));
+        let of_containers =
+            self.containers.iter().filter_map(|listed| Some((listed.workload(), listed.labels.as_ref()?)));
+        let labelled = of_services.chain(of_containers);
+        let labels = labelled.clone().filter(|(name, _)| *name == workload).flat_map(|(_, all)| all.keys());
+        let balancers: Vec<_> = labels.filter(|label| label.ends_with(".loadbalancer.server.port")).collect();
+        let sharing =
+            labelled.filter(|(_, labels)| balancers.iter().any(|label| labels.contains_key(*label)));
+        let names: BTreeSet<&str> = sharing.map(|(name, _)| name).collect();
+
+        let is_on_host = own.iter().any(|own| own.name == "host");
+        let is_reached = |id: &str| match self.networks.iter().find(|network| network.id.as_str() == id) {
+            Some(network) if network.ingress => false,
+            Some(network) if is_on_host => network.driver == "bridge",
+            _ => own.iter().any(|own| own.network.as_str() == id),
+        };
+        let containers = self.containers.iter().filter(|listed| names.contains(listed.workload()));
+        let vips = names.iter().filter_map(|name| self.service(name)).flat_map(|service| &service.vips);
+        let all = containers.flat_map(Listed::addresses).chain(vips.map(|(id, vip)| (id.as_str(), *vip)));
+        let tasks = names.iter().flat_map(|name| self.tasks(name, own));
+        all.filter(|(network, _)| is_reached(network)).map(|(_, addr)| addr).chain(tasks).collect()
     }
 
     /// The services that a container with this image forwards to by their labels: Traefik's.

@@ -1,6 +1,6 @@
 //! A container as the engine lists it.
 
-use super::inspected::is_image_id;
+use super::inspected::{NetworkSettings, is_image_id};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,6 +16,7 @@ pub(crate) struct Listed {
     /// The id of the image in place of its name, once the name stands for another one or for none.
     pub(super) image: String,
     ports: Option<Vec<Port>>,
+    network_settings: Option<NetworkSettings>,
     created: i64,
     state: String,
     status: String,
@@ -44,6 +45,12 @@ impl Listed {
     /// The name of its service, else its own.
     pub(super) fn workload(&self) -> &str {
         self.service().unwrap_or(self.name())
+    }
+
+    /// Its addresses, each with the id of its network.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = (&str, IpAddr)> {
+        let endpoints = self.network_settings.iter().flat_map(|settings| &settings.networks).flatten();
+        endpoints.filter_map(|(_, endpoint)| Some((endpoint.network.as_str(), endpoint.addr.parse().ok()?)))
     }
 
     pub(super) fn created(&self) -> Option<Timestamp> {

@@ -132,6 +132,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     format!("not in {}", caller.name),
                 );
             }
+            (Some(PathFailure::Stray(_)), _) => return,
             (Some(PathFailure::GaveUp(_)), _) => {
                 return self.hop(
                     Condition::Reach,

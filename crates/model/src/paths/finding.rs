@@ -50,6 +50,9 @@ pub fn report<'f>(
     let name = server.as_ref().map(|server| server.name).unwrap_or_default();
     match fault {
         PathFailure::NoSharedNetwork => finding.rests_on(Condition::Name),
+        PathFailure::Stray(_) => {
+            finding.also_affects(Subject::Service(name.to_owned())).rests_on(Condition::Proxy)
+        }
         PathFailure::NoTask => finding.needs_service(name),
         PathFailure::NoRecord => {
             finding.also_affects(Subject::Service(name.to_owned())).rests_on(Condition::Records)
@@ -117,6 +120,7 @@ fn hops(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<String> {
         | PathFailure::Outside(Some(Outcome::Refused { .. })) => all.len(),
         PathFailure::GaveUp(_) => 1,
         PathFailure::Unanswered(_)
+        | PathFailure::Stray(_)
         | PathFailure::Vip
         | PathFailure::Shadowed(..)
         | PathFailure::Outside(Some(_)) => all.len() - 1,
@@ -175,6 +179,7 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
             ),
             (None, None) => format!("{client} cannot reach {to} because {server} is on no overlay network"),
         },
+        PathFailure::Stray(stray) => stray.summary(trace, ctx),
         PathFailure::NoTask if is_scaled_down(trace) => {
             format!("{client} cannot reach {to} because {server} is scaled to 0")
         }

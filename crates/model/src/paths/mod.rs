@@ -10,6 +10,7 @@ pub mod listening;
 mod node;
 mod remedy;
 mod route;
+mod stray;
 mod target;
 mod trace;
 
@@ -18,5 +19,6 @@ pub use edit::edit;
 pub use finding::{report, summary};
 pub use remedy::{is_internal, readdress};
 pub use route::{Platform, place_of, workload_of};
+pub use stray::StrayAddress;
 pub use target::{Instance, Server, usual_port};
 pub use trace::{PathFailure, Trace, unseen_reason};

@@ -25,6 +25,9 @@ pub fn is_internal(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> bool {
 
 /// The network of the server to which the client should be attached: an attachable one, where there is one.
 pub(super) fn network_of(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<String> {
+    if trace.joins_labelled_container() {
+        return trace.attachments_of(trace.target(), ctx).first().map(|own| own.name.clone());
+    }
     let service = trace.server.as_ref()?.service?;
     let name = trace.dependency.host.trim_start_matches("tasks.");
     let fits = |id: &&String| {
@@ -120,6 +123,7 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
             remedy!("paths/define-host-gateway", Target::AnyManager, host = to.host, client).then([step])
         }
         PathFailure::NoSharedNetwork => attach(trace, ctx),
+        PathFailure::Stray(stray) => stray.remedy(trace, ctx),
         PathFailure::NoTask if is_scaled_down(trace) => {
             remedy!("service/scale-up", Target::AnyManager, service = server)
         }
@@ -204,8 +208,11 @@ fn attach(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
         let step = Step::update(server, text, [ServiceChange::Network(network.to_owned())]);
         return remedy!("paths/attach-client", Target::AnyManager, client = server, network).then([step]);
     }
-    let is_usable =
-        |name: &String| !trace.caller.is_plain() || networks(ctx).any(|it| it.name == *name && it.attachable);
+    let is_usable = |name: &String| {
+        !trace.caller.is_plain()
+            || trace.joins_labelled_container()
+            || networks(ctx).any(|it| it.name == *name && it.attachable)
+    };
     let usable = network_of(trace, ctx).filter(is_usable);
     let network = usable.clone().unwrap_or_else(|| "shared".to_owned());
     let attachment = format!("name={network},alias={}", trace.dependency.host.trim_start_matches("tasks."));

@@ -85,6 +85,12 @@ impl<'a> Trace<'a, '_> {
         }
     }
 
+    /// Whether a plain Traefik has to join the network of a plain container. It would not notice a new address of that container.
+    pub fn joins_labelled_container(&self) -> bool {
+        let is_container = self.server.as_ref().is_some_and(|server| server.service.is_none());
+        self.dependency.origin == Origin::Label && self.caller.is_plain() && is_container
+    }
+
     /// What the managers know to be wrong with a route, and no probe shows.
     pub(super) fn fault_of_route(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         self.routes().next()?;

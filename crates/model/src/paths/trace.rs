@@ -3,7 +3,7 @@
 use super::listening::{ListenerMismatch, deaf, names_loopback};
 use super::node::NodePort;
 use super::target::{implied_ports, networks, usual_port};
-use super::{ClientService, Instance, Server};
+use super::{ClientService, Instance, Server, StrayAddress};
 use crate::CheckContext;
 use crate::apps::workload::{base_name, is_stateful};
 use crate::tasks::task_slots::seconds_since;
@@ -48,6 +48,8 @@ pub enum PathFailure<'a> {
     DesktopName,
     /// The server is on no network of the client.
     NoSharedNetwork,
+    /// A proxy has loaded an address for the server at which it does not reach it.
+    Stray(StrayAddress<'a>),
     /// No task of the server runs.
     NoTask,
     /// The server runs, and its name does not resolve.
@@ -89,7 +91,9 @@ impl PathFailure<'_> {
                 error == Error::Refused
             }
             Self::Unanswered(_) | Self::Shadowed(..) | Self::Outside(_) => error == Error::Unanswered,
-            Self::Overridden(_) | Self::Gone(..) | Self::Vip | Self::OfNode(_) => error != Error::Unresolved,
+            Self::Overridden(_) | Self::Gone(..) | Self::Stray(_) | Self::Vip | Self::OfNode(_) => {
+                error != Error::Unresolved
+            }
             Self::NoSharedNetwork | Self::NoTask | Self::GaveUp(_) => true,
         }
     }
@@ -101,6 +105,9 @@ impl<'a, 't> Trace<'a, 't> {
         let server =
             if dependency.is_loopback() { None } else { Server::behind(&dependency.host, caller, ctx) };
         let mut trace = Self { caller, dependency, server, fault: None };
+        if let Some((server, fault)) = trace.stray_address(ctx) {
+            return Self { server: Some(server), fault: Some(fault), ..trace };
+        }
         // A name that resolves without a shared network is that of a host outside the swarm.
         if trace.resolved().is_some()
             && trace.address().is_none()

@@ -1,6 +1,7 @@
 //! What a proxy has loaded. Traefik and Caddy say so; for nginx, the age of its workers tells when it read its files.
 
 use super::processes::Processes;
+use crate::connections::directory::Directory;
 use crate::connections::inspected::Inspected;
 use crate::netns::Process;
 use crate::tls;
@@ -27,6 +28,7 @@ pub(super) fn compare(
     processes: &Processes,
     inspected: &Inspected,
     listeners: &[Listener],
+    directory: &Directory,
 ) {
     let is_open = |port: &u16| {
         sockets(listeners)
@@ -43,7 +45,10 @@ pub(super) fn compare(
         Proxy::Traefik => {
             let api_port = traefik::api_port(&table.options).filter(is_open);
             match api_port.map(|port| ask(port, "/api/rawdata")) {
-                Some(Ok(Some(answer))) => traefik::compare(table, &answer),
+                Some(Ok(Some(answer))) => {
+                    let networks = inspected.attachments();
+                    traefik::compare(table, &answer, |workload| directory.reached_at(workload, &networks));
+                }
                 Some(Err(why)) => table.unread = Some(why),
                 Some(Ok(None)) | None => {}
             }

@@ -84,7 +84,7 @@ impl Configuration {
             caddy::add_labels(&mut table, &directory.labelled());
         }
         table.unread = reader.unread.or(table.unread);
-        loaded::compare(&mut table, process, &processes, inspected, listeners);
+        loaded::compare(&mut table, process, &processes, inspected, listeners, directory);
         if program.proxy == Proxy::Traefik {
             traefik_obstacles::note_unhealthy(&mut table, &directory.unhealthy());
         }
@@ -198,6 +198,9 @@ impl Configuration {
 
     /// Adds the servers in its files, and the other backends of its routes.
     pub(super) fn add_upstreams(&self, dependencies: &mut Vec<Dependency>) {
+        if let Some(table) = &self.table {
+            dependencies.retain(|known| known.origin != Origin::Label || !table.bypasses(known));
+        }
         for (proxy, files) in &self.files {
             dependencies.extend(upstreams(*proxy, files));
         }

@@ -159,6 +159,12 @@ impl RouteTable {
         self.options.iter().any(|option| option.starts_with("--providers.file.directory="))
     }
 
+    /// Whether the routes in the labels of a workload lead only to other backends than this one, which has its name.
+    pub fn bypasses(&self, named: &Dependency) -> bool {
+        let mut own = self.routes.iter().filter(|route| route.owner.as_ref() == Some(&named.host));
+        own.any(|route| !route.backends.is_empty()) && self.leading_to(named).next().is_none()
+    }
+
     /// The routes that lead to a dependency of the proxy.
     pub fn leading_to<'a>(&'a self, dependency: &Dependency) -> impl Iterator<Item = &'a Route> {
         self.routes.iter().filter(|route| route.backends.iter().any(|backend| backend.is(dependency)))

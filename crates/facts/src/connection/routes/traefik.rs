@@ -7,6 +7,7 @@ use crate::connection::{FileLine, Proxy, traefik_rule};
 use crate::parse::yaml_leaves;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 /// The port of the API, unless the entry point `traefik` has another.
 const API_PORT: u16 = 8080;
@@ -193,7 +194,10 @@ pub fn declared(options: Vec<String>, files: &[(String, String)], labelled: &[La
 }
 
 /// Notes which routes are in the answer to `GET /api/rawdata`, and adds those that come from elsewhere.
-pub fn compare(table: &mut RouteTable, answer: &Value) {
+///
+/// `reached_at` gives the addresses at which the proxy reaches a workload. Its name stands for those, and any other address
+/// that Traefik has loaded for it becomes a backend of its own.
+pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str) -> Vec<IpAddr>) {
     let mut objects = Objects::default();
     objects.add_json(&mut vec!["http".to_owned()], answer, None);
     let mut loaded: BTreeMap<Option<String>, Vec<Route>> = BTreeMap::new();
@@ -216,6 +220,8 @@ pub fn compare(table: &mut RouteTable, answer: &Value) {
         route.errors.clone_from(&twin.errors);
         if route.file.is_some() || route.backends.is_empty() {
             route.backends.clone_from(&twin.backends);
+        } else if !twin.backends.is_empty() {
+            route.backends = as_loaded(&route.backends, &twin.backends, &reached_at);
         }
         true
     });
@@ -225,6 +231,21 @@ pub fn compare(table: &mut RouteTable, answer: &Value) {
         }
     }
     table.routes.extend(loaded.into_values().flatten());
+}
+
+/// The loaded backends, with the declared one in place of each address that leads to it.
+fn as_loaded(
+    declared: &[Upstream],
+    loaded: &[Upstream],
+    reached_at: impl Fn(&str) -> Vec<IpAddr>,
+) -> Vec<Upstream> {
+    let named: Vec<_> = declared.iter().map(|backend| (backend, reached_at(&backend.host))).collect();
+    let backends = loaded.iter().map(|backend| {
+        let addr = backend.host.parse().ok();
+        let meant = named.iter().find(|(_, addrs)| addr.is_some_and(|addr| addrs.contains(&addr)));
+        meant.map_or(backend, |(declared, _)| declared).clone()
+    });
+    BTreeSet::from_iter(backends).into_iter().collect()
 }
 
 /// The port at which a Traefik with these options serves its API without a login.
