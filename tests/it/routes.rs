@@ -6,7 +6,7 @@ use crate::support::fixtures;
 use std::collections::BTreeMap;
 use swarm_facts::connection::request::Url;
 use swarm_facts::connection::routes::{Labelled, Obstacle, RouteTable, caddy, traefik, traefik_obstacles};
-use swarm_facts::connection::{Origin, Proxy, nginx_route, traefik_flags, upstreams};
+use swarm_facts::connection::{Origin, Proxy, nginx_route, traefik_flags};
 
 const TRAEFIK: &str = "--api.insecure --entrypoints.web.address=:80 --entrypoints.websecure.address=:443 \
     --entrypoints.websecure.http.tls --providers.file.directory=/routes";
@@ -103,6 +103,8 @@ fn caddy_has_loaded_paths_and_lacks_a_site_that_was_added_later() {
     caddy::compare(&mut table, &read("caddy-loaded.json").parse().unwrap());
     assert_eq!(backends(&table, "https://shop.example/api/a"), "api:8000 spare:8000");
     assert_eq!(backends(&table, "https://shop.example/"), "web:3000");
+    let loaded = table.taking(&"https://shop.example/".parse().unwrap());
+    assert_eq!(loaded[0].backends[0].file.as_ref().unwrap().written, "web:3000");
     let missing = table.routes.iter().filter(|route| route.is_loaded == Some(false));
     assert_eq!(missing.map(ToString::to_string).collect::<Vec<_>>(), ["new.example"]);
 }
@@ -192,10 +194,10 @@ fn a_file_that_many_servers_include_forwards_to_the_variables_of_each() {
     assert_eq!(backends(&table, "http://blog.example/"), "blog:2368");
     assert_eq!(table.routes[0].other_files[0].path, "/etc/nginx/pass.conf");
 
-    let mut servers = upstreams(Proxy::Nginx, &files);
-    let routing = nginx_route(&files, &"http://blog.example/".parse().unwrap(), &mut servers).unwrap();
+    let servers = table.servers_in_files();
+    let routing = nginx_route(&files, &"http://blog.example/".parse().unwrap()).unwrap();
     assert_eq!((routing.file.as_str(), routing.line), ("/data/hosts/2.conf", 3));
-    let [server] = &servers[..] else { panic!("{servers:?}") };
+    let [_, server] = &servers[..] else { panic!("{servers:?}") };
     let Origin::File { at, port_line, .. } = &server.origin else { panic!("{server:?}") };
     assert_eq!((at.path.as_str(), at.line, *port_line), ("/data/hosts/2.conf", 3, Some(4)));
 }
@@ -212,7 +214,7 @@ fn an_included_location_keeps_its_own_line_and_takes_the_names_of_its_servers() 
     let table = RouteTable::from_files(Proxy::Nginx, &files).unwrap();
     let places = table.routes.iter().map(|route| format!("{route} {}", swarm_model::paths::place_of(route)));
     assert_eq!(Vec::from_iter(places), ["a/api line 2 of /etc/nginx/api", "b/api line 2 of /etc/nginx/api"]);
-    let servers = upstreams(Proxy::Nginx, &files);
+    let servers = table.servers_in_files();
     assert!(
         matches!(&servers[..], [only] if matches!(&only.origin, Origin::File { sites, .. } if *sites == ["a", "b"]))
     );

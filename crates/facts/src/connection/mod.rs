@@ -26,7 +26,7 @@ pub use files::{FileLine, is_settings_file, loopback_line, of_files};
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
 pub use port_probe::PortProbe;
-pub use proxy::{PROXY_FILES, Proxy, included_path, includes, matches_include, upstreams};
+pub use proxy::{PROXY_FILES, Proxy, included_path, includes, matches_include, prometheus_targets};
 pub use quoted::{echoed_setting, quoted, quoted_setting};
 pub use settings::of_settings;
 pub use stopped::StoppedContainer;

@@ -3,9 +3,8 @@
 mod backend;
 mod configuration;
 
-use super::Dependency;
 use super::request::{Routed, Routing, Url};
-pub(super) use backend::{Target, route_line, upstreams};
+pub(super) use backend::{Target, route_line};
 pub(super) use configuration::{Configuration, FORWARDING};
 
 impl Configuration<'_> {
@@ -105,24 +104,9 @@ impl Configuration<'_> {
 }
 
 /// Where nginx sends a request whose port is that inside the container; `None` where its files do not settle that.
-/// Upstream servers of other routes are removed.
-pub fn nginx_route(
-    files: &[(String, String)],
-    url: &Url,
-    upstreams: &mut Vec<Dependency>,
-) -> Option<Routing> {
+pub fn nginx_route(files: &[(String, String)], url: &Url) -> Option<Routing> {
     let configuration = Configuration::read(files);
     let (routed, at) = configuration.route(url)?;
-    if routed == Routed::Forwarded {
-        let group = Target::of(at, &configuration).and_then(|target| target.group(&configuration));
-        let own = backend::servers_of(group.unwrap_or(at), &configuration);
-        let is_own = |upstream: &Dependency| {
-            own.iter().any(|server| server.host == upstream.host && server.port == upstream.port)
-        };
-        if upstreams.iter().any(is_own) {
-            upstreams.retain(is_own);
-        }
-    }
     let place = route_line(at, &configuration);
     Some(Routing { routed, file: place.path, line: place.line })
 }
@@ -151,25 +135,22 @@ pub(super) fn directives_on_route<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::connection::Proxy;
 
     #[test]
-    fn a_request_gets_the_backends_of_its_own_site_and_location() {
+    fn a_request_gets_the_line_of_its_own_site_and_location() {
         let text = "upstream pool { server blog:81; }\nserver { listen 80 default_server; return 404; }\n\
             server { server_name *.blog.example;\n location / { proxy_pass http://pool; } }\n\
             server\n{ server_name shop.example;\n location /api { proxy_pass http://api; }\n location ~ \\.png$ { root /www; } }";
         let files = [(String::new(), text.to_owned())];
-        for (url, routed, line, hosts) in [
-            ("http://my.blog.example/api", Routed::Forwarded, 4, "blog"),
-            ("http://shop.example/api/a", Routed::Forwarded, 7, "api"),
-            ("http://shop.example/api/a.png", Routed::Local, 8, "blogapi"),
-            ("http://shop.example/app", Routed::NoLocation, 7, "blogapi"),
-            ("http://shops.example/", Routed::NoServer, 6, "blogapi"),
+        for (url, routed, line) in [
+            ("http://my.blog.example/api", Routed::Forwarded, 4),
+            ("http://shop.example/api/a", Routed::Forwarded, 7),
+            ("http://shop.example/api/a.png", Routed::Local, 8),
+            ("http://shop.example/app", Routed::NoLocation, 7),
+            ("http://shops.example/", Routed::NoServer, 6),
         ] {
-            let mut upstreams = super::super::upstreams(Proxy::Nginx, &files);
-            let routing = nginx_route(&files, &url.parse().unwrap(), &mut upstreams).unwrap();
-            let left: String = upstreams.into_iter().map(|upstream| upstream.host).collect();
-            assert_eq!((routing.routed, routing.line, left.as_str()), (routed, line, hosts), "{url}");
+            let routing = nginx_route(&files, &url.parse().unwrap()).unwrap();
+            assert_eq!((routing.routed, routing.line), (routed, line), "{url}");
         }
     }
 }

@@ -1,11 +1,9 @@
-//! The upstream servers in the configuration of a proxy.
+//! The files of proxies: where they are, their statements and their includes.
 
-use super::address::Address;
-use super::nginx;
-use super::{Dependency, FileLine, Origin};
+use super::Dependency;
+use super::routes::Upstream;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// A proxy whose configuration is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -108,101 +106,76 @@ pub fn matches_include(pattern: &str) -> impl Fn(&str) -> bool + use<> {
     move |path| pattern.as_ref().is_some_and(|pattern| pattern.matches_with(path, AS_IN_SHELL))
 }
 
-/// The upstream servers in the files of one proxy, each given with its path. The main file comes first.
-pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
-    if proxy == Proxy::Nginx {
-        return nginx::upstreams(&nginx::Configuration::read(files));
-    }
+/// The targets in the files of Prometheus, each given with its path.
+pub fn prometheus_targets(files: &[(String, String)]) -> Vec<Dependency> {
     let mut found = Vec::new();
     for (path, text) in files {
-        let mut sites: Vec<String> = Vec::new();
-        let before = found.len();
-        for (line, words) in statements(proxy, text) {
-            let servers: &[&str] = match (proxy, words.as_slice()) {
-                (_, [.., "down" | "backup" | "disabled"]) => &[],
-                (Proxy::Caddy, ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..]) => servers,
-                (Proxy::Caddy, [names @ .., "{"])
-                    if names.first().is_some_and(|name| name.contains(['.', ':'])) =>
+        for (line, words) in statements(Proxy::Prometheus, text) {
+            let targets: &[&str] = match words.as_slice() {
+                ["-", "targets:", targets @ ..] | ["targets:", targets @ ..] => targets,
+                ["-", target]
+                    if !target.ends_with(':') && !target.contains("://") && target.contains(':') =>
                 {
-                    let hosts = names.iter().filter_map(|name| Address::parse(name.trim_end_matches(',')));
-                    sites = hosts.map(|address| address.host.to_owned()).collect();
-                    &[]
-                }
-                (Proxy::Haproxy, ["server", _, server, ..] | ["server-template", _, _, server, ..]) => {
-                    std::slice::from_ref(server)
-                }
-                (Proxy::Prometheus, ["-", "targets:", servers @ ..] | ["targets:", servers @ ..]) => servers,
-                (Proxy::Prometheus, ["-", server])
-                    if !server.ends_with(':') && !server.contains("://") && server.contains(':') =>
-                {
-                    std::slice::from_ref(server)
-                }
-                (Proxy::Traefik, [.., "url:" | "url" | "address:" | "address", server]) => {
-                    std::slice::from_ref(server)
+                    std::slice::from_ref(target)
                 }
                 _ => &[],
             };
-            // `http://api:80$PATH`.
-            let fixed =
-                servers.iter().filter(|it| !it.starts_with('@')).filter_map(|it| it.split('$').next());
-            for address in fixed.filter_map(Address::parse) {
-                let at = FileLine::new(path, line, address.written);
-                let origin = Origin::File { proxy: Some(proxy), at, port_line: None, sites: sites.clone() };
-                let usual = (proxy != Proxy::Haproxy).then_some(80);
-                found.push(Dependency::new(address.host, address.port.or(usual), origin));
-            }
-        }
-        if proxy == Proxy::Traefik {
-            add_sites(&mut found[before..], text);
+            let servers = targets.iter().filter_map(|target| Upstream::written(target, path, line));
+            found.extend(servers.filter_map(|server| server.in_file(Proxy::Prometheus, &[])));
         }
     }
     found
 }
 
-/// Gives the servers of one of Traefik's files the hosts in its rules, if they are all the same server.
-fn add_sites(servers: &mut [Dependency], text: &str) {
-    if servers.windows(2).any(|two| (&two[0].host, two[0].port) != (&two[1].host, two[1].port)) {
-        return;
-    }
-    let hosts = || text.split("Host(`").skip(1).filter_map(|rest| Some(rest.split_once('`')?.0.to_owned()));
-    for server in servers {
-        if let Origin::File { sites, .. } = &mut server.origin {
-            *sites = BTreeSet::from_iter(hosts()).into_iter().collect();
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::connection::Origin;
+    use crate::connection::routes::{RouteTable, traefik};
 
-    fn found(proxy: Proxy, text: &str) -> Vec<String> {
-        let shown = |it: Dependency| match &it.origin {
+    fn found(proxy: Proxy, path: &str, text: &str) -> Vec<String> {
+        let files = [(path.to_owned(), text.to_owned())];
+        let servers = match proxy {
+            Proxy::Prometheus => prometheus_targets(&files),
+            Proxy::Traefik => traefik::declared(Vec::new(), &files, &[]).servers_in_files(),
+            _ => RouteTable::from_files(proxy, &files).unwrap().servers_in_files(),
+        };
+        let shown = |server: Dependency| match &server.origin {
             Origin::File { at, sites, .. } => {
-                format!("{} {it} {}", at.line, sites.join(",")).trim().to_owned()
+                format!("{} {server} {}", at.line, sites.join(",")).trim().to_owned()
             }
             _ => String::new(),
         };
-        upstreams(proxy, &[(String::new(), text.to_owned())]).into_iter().map(shown).collect()
+        servers.into_iter().map(shown).collect()
     }
 
     #[test]
-    fn traefik_names_servers_in_yaml_and_toml() {
-        let yaml = "rule: Host(`a.example.com`)\nservers:\n  - url: http://app:3000\n";
-        assert_eq!(found(Proxy::Traefik, yaml), ["3 app:3000 a.example.com"]);
-        let two = "rule: Host(`a.example.com`)\nservers: [{url: 'http://app'}, {address: 'db:5432'}]\n";
-        assert_eq!(found(Proxy::Traefik, two), ["2 app:80", "2 db:5432"]);
-        assert_eq!(found(Proxy::Traefik, "url = \"https://app:8443/\"\naddress = \":80\""), ["1 app:8443"]);
+    fn traefik_names_servers_in_yaml_toml_and_templates() {
+        let yaml = "http:\n  routers:\n    a: {rule: 'Host(`a.example`)', service: a}\n  services:\n    a:\n      \
+            loadBalancer:\n        servers:\n          - url: http://app:3000\n    \
+            idle: {loadBalancer: {servers: [{url: 'http://idle'}]}}\n\
+            tcp: {services: {db: {loadBalancer: {servers: [{address: 'db:5432'}]}}}}\n\
+            udp: {services: {dns: {loadBalancer: {servers: [{address: 'dns:53'}]}}}}\n";
+        assert_eq!(found(Proxy::Traefik, "a.yml", yaml), ["8 app:3000 a.example", "9 idle:80", "10 db:5432"]);
+        let toml = "[[http.services.a.loadBalancer.servers]]\nurl = 'https://app:8443/'\n\
+            [[http.services.b.loadBalancer.servers]]\nurl = 'https://app:8443/'";
+        assert_eq!(found(Proxy::Traefik, "a.toml", toml), ["2 app:8443", "4 app:8443"]);
+        let template = "http:\n  services:\n  {{ if env \"A\" }}\n    a:\n      loadBalancer:\n        servers:\n          \
+            - url: http://app:81\n          - url: http://app{{ env \"B\" }}:81\n  {{ end }}\n";
+        assert_eq!(found(Proxy::Traefik, "a.yml", template), ["7 app:81"]);
     }
 
     #[test]
     fn nginx_names_servers_in_directives_groups_and_variables() {
-        let text = "upstream pool { server api:81; server old:81 down; }\n\
+        let text = "upstream pool { server api:81; server old:81 down; } upstream mapped { server b:81; }\n\
             server { server_name shop.example; location / { proxy_pass http://pool; }\n\
             # proxy_pass http://gone;\n\
             location /a { set $a http://web; proxy_pass $a; fastcgi_pass unix:/run/php.sock; } }\n\
             server { proxy_pass http://blog:82$request_uri; proxy_pass http://$host:83; } include conf.d/*.conf;";
-        assert_eq!(found(Proxy::Nginx, text), ["1 api:81", "4 web:80 shop.example", "5 blog:82"]);
+        assert_eq!(
+            found(Proxy::Nginx, "", text),
+            ["1 api:81 shop.example", "1 b:81", "4 web:80 shop.example", "5 blog:82"]
+        );
         assert_eq!(includes(Proxy::Nginx, text), ["conf.d/*.conf"]);
     }
 
@@ -210,12 +183,13 @@ mod tests {
     fn the_other_programs_name_them_by_line() {
         let caddy = "shop.example {\n reverse_proxy @api api:81 api2:81 {\n }\n reverse_proxy /b/* web\n}";
         assert_eq!(
-            found(Proxy::Caddy, caddy),
-            ["2 api:81 shop.example", "2 api2:81 shop.example", "4 web:80 shop.example"]
+            found(Proxy::Caddy, "", caddy),
+            ["2 api2:81 shop.example", "2 api:81 shop.example", "4 web:80 shop.example"]
         );
-        let haproxy = "backend b\n server one api:81 check\n server-template w 3 tasks.web:80 check";
+        let haproxy =
+            "backend b\n server one api:81 check\n server-template w 3 tasks.web:80 check\n server two db";
         let jobs = "- job_name: a\n  static_configs:\n  - targets: ['api:81', \"web:82\"]\n  - targets:\n    - node:9100";
-        assert_eq!(found(Proxy::Prometheus, jobs), ["3 api:81", "3 web:82", "5 node:9100"]);
-        assert_eq!(found(Proxy::Haproxy, haproxy), ["2 api:81", "3 tasks.web:80"]);
+        assert_eq!(found(Proxy::Prometheus, "", jobs), ["3 api:81", "3 web:82", "5 node:9100"]);
+        assert_eq!(found(Proxy::Haproxy, "", haproxy), ["2 api:81", "3 tasks.web:80", "4 db"]);
     }
 }

@@ -31,8 +31,8 @@ pub use certificate::of_pem as certificate_of_pem;
 pub use hosts::hosts_file;
 pub use networks::inspected_network;
 pub use services::hidden;
-pub(crate) use stack::yaml_leaves;
 pub use stack::yaml_paths;
+pub(crate) use stack::{YamlLeaf, yaml_leaves};
 pub use stack::{
     compose, compose_files, redact as redact_compose, redact_in_shell as redact_compose_in_shell,
     withhold as withhold_compose,

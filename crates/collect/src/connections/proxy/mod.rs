@@ -17,8 +17,8 @@ use std::path::Path;
 use swarm_facts::GapReason;
 use swarm_facts::connection::routes::{Labelled, RouteTable, caddy, traefik, traefik_obstacles};
 use swarm_facts::connection::{
-    Dependency, Origin, PROXY_FILES, Proxy, traefik_files, traefik_flags, traefik_options, traefik_routes,
-    upstreams,
+    Dependency, Origin, PROXY_FILES, Proxy, prometheus_targets, traefik_files, traefik_flags,
+    traefik_options, traefik_routes,
 };
 use swarm_facts::host::Listener;
 use swarm_facts::service::Service;
@@ -110,7 +110,7 @@ impl Configuration {
             traefik_obstacles::note_wildcards(&mut table, || loaded::traefik_version_in_tag(&service.image));
             Some(table)
         } else {
-            let mut files = if program.proxy == Proxy::Nginx {
+            let files = if program.proxy == Proxy::Nginx {
                 nginx_configs(&program, &mut reader)
             } else {
                 reader.of_program(&program)
@@ -118,10 +118,9 @@ impl Configuration {
             if files.is_empty() {
                 return configuration;
             }
-            configuration.add(program.proxy, files.clone());
-            // A template has variables in place of its addresses.
-            files.retain(|(path, _)| !path.ends_with(".template"));
-            RouteTable::from_files(program.proxy, &files)
+            let table = without_templates(program.proxy, &files);
+            configuration.add(program.proxy, files);
+            table
         };
         if !is_started {
             let what = format!(
@@ -131,6 +130,7 @@ impl Configuration {
             configuration.doubt = Some(GapReason::Undecidable { what });
         }
         if let (Some(table), Some(doubt)) = (&mut table, &configuration.doubt) {
+            table.keep_servers();
             table.routes.clear();
             table.unread = Some(doubt.clone());
         }
@@ -198,22 +198,18 @@ impl Configuration {
 
     /// Adds the servers in its files, and the other backends of its routes.
     pub(super) fn add_upstreams(&self, dependencies: &mut Vec<Dependency>) {
-        if let Some(table) = &self.table {
-            dependencies.retain(|known| known.origin != Origin::Label || !table.bypasses(known));
-        }
         for (proxy, files) in &self.files {
-            dependencies.extend(upstreams(*proxy, files));
-        }
-        let named = dependencies.iter().filter(|known| known.origin != Origin::Asked);
-        let mut known: BTreeSet<_> = named.map(|known| (known.host.clone(), known.port)).collect();
-        for route in self.table.iter().flat_map(|table| &table.routes) {
-            for backend in &route.backends {
-                if known.insert((backend.host.clone(), Some(backend.port))) {
-                    let is_labelled = route.owner.as_ref() == Some(&backend.host);
-                    let origin = if is_labelled { Origin::Label } else { Origin::LoadedRoute };
-                    dependencies.push(Dependency::new(&backend.host, Some(backend.port), origin));
-                }
+            if *proxy == Proxy::Prometheus {
+                dependencies.extend(prometheus_targets(files));
+            } else if self.table.as_ref().is_none_or(|table| table.proxy != *proxy) {
+                // Of several proxies in one container, only the first has its routes stored.
+                dependencies.extend(
+                    RouteTable::from_files(*proxy, files).iter().flat_map(RouteTable::servers_in_files),
+                );
             }
+        }
+        if let Some(table) = &self.table {
+            table.add_dependencies(dependencies);
         }
     }
 }
@@ -234,11 +230,22 @@ fn nginx_configs(program: &Program, reader: &mut Reader<'_>) -> Files {
     if files.len() > 1 { files } else { Vec::new() }
 }
 
+/// A template has variables in place of its names and addresses, so only its fixed servers count.
+fn without_templates(proxy: Proxy, files: &Files) -> Option<RouteTable> {
+    let whole = RouteTable::from_files(proxy, files)?;
+    let plain: Files = files.iter().filter(|(path, _)| !path.ends_with(".template")).cloned().collect();
+    if plain.len() == files.len() {
+        return Some(whole);
+    }
+    Some(RouteTable { other_servers: whole.servers_in_files(), ..RouteTable::from_files(proxy, &plain)? })
+}
+
 fn bounded(mut table: RouteTable) -> RouteTable {
     if table.routes.len() > MAX_ROUTES {
         let what =
             format!("the proxy has {} routes, and swarm-doctor reads {MAX_ROUTES}", table.routes.len());
         table.unread = Some(GapReason::Undecidable { what });
+        table.keep_servers();
         table.routes.truncate(MAX_ROUTES);
     }
     table
@@ -275,6 +282,13 @@ mod tests {
             assert_eq!(servers, ["shop:81"]);
             assert_eq!((table.routes.len(), table.unread), (1, None));
         }
+    }
+
+    #[test]
+    fn a_template_has_servers_and_no_routes() {
+        let (servers, table) = elsewhere("nginx:1.27", &[("/etc/nginx/templates/a.conf.template", SITE)]);
+        assert_eq!(servers, ["shop:81"]);
+        assert_eq!(table.routes, []);
     }
 
     #[test]

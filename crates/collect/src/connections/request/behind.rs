@@ -15,7 +15,7 @@ use std::time::Duration;
 use swarm_facts::connection::refusal::Failed;
 use swarm_facts::connection::request::{Backend, Reply, Routed, Routing, Url};
 use swarm_facts::connection::routes::Route;
-use swarm_facts::connection::{Dependency, Origin, Proxy, nginx_route};
+use swarm_facts::connection::{Dependency, Proxy, nginx_route};
 use swarm_facts::{ContainerId, GapReason};
 
 /// How long a backend may take.
@@ -40,7 +40,8 @@ pub(super) struct FrontProxy {
     pub(super) configuration: Configuration,
     /// Its container, if it runs on this node.
     container: Option<(ContainerId, Inspected)>,
-    upstreams: Vec<Dependency>,
+    /// The services with labels for Traefik, whether it reads them or not.
+    labelled: Vec<Dependency>,
     directory: Arc<Directory>,
 }
 
@@ -48,12 +49,11 @@ impl FrontProxy {
     pub(super) async fn on_this_node(session: &Session, container: &Listed) -> Result<Self, GapReason> {
         let (id, directory) = (container.id.clone(), Arc::clone(Directory::of(session).await));
         let inspected = inspected(session, &id).await?;
-        let mut upstreams = directory.routes_of(&inspected.config.image, container.workload());
+        let labelled = directory.routes_of(&inspected.config.image, container.workload());
         spawn_detached(move || {
             let process = Process::new(inspected.state.pid, &id)?;
             let configuration = Configuration::read(&process, &inspected, &listeners(&process)?, &directory);
-            configuration.add_upstreams(&mut upstreams);
-            Ok(Self { configuration, container: Some((id, inspected)), upstreams, directory })
+            Ok(Self { configuration, container: Some((id, inspected)), labelled, directory })
         })
         .await
     }
@@ -69,9 +69,7 @@ impl FrontProxy {
             .map(|file| crate::swarm_config::config(session, file));
         let texts = join_all(texts).await.into_iter().flatten().collect();
         let configuration = Configuration::of_service(service, &texts, &directory.labelled_services());
-        let mut upstreams = Vec::new();
-        configuration.add_upstreams(&mut upstreams);
-        Some(Self { configuration, container: None, upstreams, directory })
+        Some(Self { configuration, container: None, labelled: Vec::new(), directory })
     }
 
     pub(super) fn routes(&self) -> &[Route] {
@@ -82,10 +80,26 @@ impl FrontProxy {
         self.configuration.table.iter().flat_map(|table| table.taking(url)).collect()
     }
 
+    /// The servers that may be meant for a URL that no route takes.
+    fn meant_for(&self, url: &Url) -> BTreeSet<(&str, u16)> {
+        // A wrong quote in a rule, or a provider that is off, may be the very fault. The table then lacks the host.
+        let mentions_host = |server: &&Dependency| {
+            let labels = self.directory.service(&server.host).into_iter().flat_map(|own| own.labels.values());
+            let rules = labels.filter(|rule| rule.contains("Host("));
+            rules.flat_map(|rule| rule.split(['`', '\'', '"', '(', ')'])).any(|word| url.is_for(word))
+        };
+        let mentioning = self.labelled.iter().filter(mentions_host);
+        let servers: BTreeSet<_> =
+            mentioning.filter_map(|server| Some((server.host.as_str(), server.port?))).collect();
+        match &self.configuration.table {
+            Some(table) if servers.is_empty() => table.meant_for(url),
+            _ => servers,
+        }
+    }
+
     /// The backends that may serve a URL, not yet asked, and the line of an nginx that decides so.
     pub(super) fn backends(&self, url: &Url) -> (Vec<Backend>, Option<Routing>) {
-        let mut upstreams = self.upstreams.clone();
-        let routing = nginx_route(self.configuration.files_of(Proxy::Nginx), url, &mut upstreams);
+        let routing = nginx_route(self.configuration.files_of(Proxy::Nginx), url);
         let mut routes = self.taking(url);
         if let Some(Routing { routed, file, line }) = &routing {
             if *routed != Routed::Forwarded {
@@ -98,7 +112,7 @@ impl FrontProxy {
             }
         }
         let servers: BTreeSet<(&str, u16)> = if routes.is_empty() {
-            candidates(&upstreams, url, &self.directory)
+            self.meant_for(url)
         } else {
             routes
                 .iter()
@@ -198,29 +212,4 @@ impl FrontProxy {
             *backends = answered;
         }
     }
-}
-
-/// The upstream servers that may serve the host: those whose settings name it, or else those that name no host.
-fn candidates<'a>(upstreams: &'a [Dependency], url: &Url, directory: &Directory) -> BTreeSet<(&'a str, u16)> {
-    let (mut of_host, mut of_any) = (BTreeSet::new(), BTreeSet::new());
-    for upstream in upstreams {
-        let Some(port) = upstream.port else { continue };
-        let sites: Vec<&str> = match &upstream.origin {
-            Origin::File { proxy: Some(Proxy::Prometheus), .. } | Origin::LoadedRoute => continue,
-            Origin::File { sites, .. } => sites.iter().map(String::as_str).collect(),
-            // The words of its rules for Traefik, in whatever quotes: a wrong quote may be the very fault.
-            _ => {
-                let routed = directory.services().iter().filter(|service| service.name == upstream.host);
-                let rules =
-                    routed.flat_map(|service| service.labels.values()).filter(|rule| rule.contains("Host("));
-                rules.flat_map(|rule| rule.split(['`', '\'', '"', '(', ')'])).collect()
-            }
-        };
-        if sites.iter().any(|site| url.is_for(site)) {
-            of_host.insert((upstream.host.as_str(), port));
-        } else if sites.is_empty() {
-            of_any.insert((upstream.host.as_str(), port));
-        }
-    }
-    if of_host.is_empty() { of_any } else { of_host }
 }

@@ -1,9 +1,9 @@
 //! The servers to which nginx forwards, and the lines that name them.
 
 use super::configuration::{Configuration, FORWARDING};
+use crate::connection::FileLine;
 use crate::connection::address::Address;
-use crate::connection::{Dependency, FileLine, Origin, Proxy};
-use std::collections::BTreeMap;
+use crate::connection::routes::Upstream;
 use std::ops::Range;
 
 /// The most variables that one address may use, those in the values of others included.
@@ -14,7 +14,7 @@ const OF_PATH: [&str; 2] = ["request_uri", "uri"];
 /// The address in a directive that forwards, with the values that `set` gives its variables.
 #[derive(Default)]
 pub(in crate::connection) struct Target {
-    pub(in crate::connection) address: String,
+    address: String,
     /// Each part of the address, with the directive in which it is written.
     parts: Vec<(Range<usize>, usize)>,
     variables: usize,
@@ -89,17 +89,17 @@ impl Target {
         (start + address.host.len() <= range.end).then_some((*with_host, *with_port))
     }
 
-    /// The server with its line. `None` if no change of one file would correct it.
-    fn dependency(&self, sites: Vec<String>, configuration: &Configuration<'_>) -> Option<Dependency> {
-        let address = Address::parse(&self.address)?;
-        let (with_host, with_port) = self.written_in()?;
+    /// The server. It has a line only if a change of one file would correct it.
+    pub(in crate::connection) fn backend(&self, configuration: &Configuration<'_>) -> Option<Upstream> {
+        let (address, mut backend) = (Address::parse(&self.address)?, Upstream::parse(&self.address)?);
+        let Some((with_host, with_port)) = self.written_in() else { return Some(backend) };
         let (of_host, of_port) = (&configuration.directives[with_host], &configuration.directives[with_port]);
-        if of_host.file != of_port.file {
-            return None;
+        if of_host.file == of_port.file {
+            backend.port_line = (with_host != with_port).then_some(of_port.line);
+            let written = if backend.port_line.is_some() { address.host } else { address.written };
+            backend.file = Some(of_host.place(written));
         }
-        let port_line = (with_host != with_port).then_some(of_port.line);
-        let at = of_host.place(if port_line.is_some() { address.host } else { address.written });
-        Some(named_in(at, port_line, sites, &address))
+        Some(backend)
     }
 }
 
@@ -110,52 +110,4 @@ pub(in crate::connection) fn route_line(at: usize, configuration: &Configuration
     let written_in = Target::of(at, configuration).and_then(|target| target.written_in());
     let parts = written_in.into_iter().flat_map(|(with_host, with_port)| [with_host, with_port]);
     parts.map(|at| &configuration.directives[at]).find(|set| set.file != own.file).unwrap_or(own).place("")
-}
-
-/// The servers of all `upstream` blocks, and those that directives forward to.
-pub(in crate::connection) fn upstreams(configuration: &Configuration<'_>) -> Vec<Dependency> {
-    let mut found: Vec<Dependency> = Vec::new();
-    let mut positions = BTreeMap::new();
-    for at in 0..configuration.directives.len() {
-        for server in servers_of(at, configuration) {
-            let Origin::File { at: line, port_line, sites, .. } = &server.origin else { continue };
-            // A file that many servers include names its backend once, for the sites of them all.
-            let key = (line.path.clone(), line.line, *port_line, server.to_string(), sites.is_empty());
-            let position = *positions.entry(key).or_insert(found.len());
-            match found.get_mut(position).map(|known| &mut known.origin) {
-                Some(Origin::File { sites: known, .. }) if known.ends_with(sites) => {}
-                Some(Origin::File { sites: known, .. }) => known.extend_from_slice(sites),
-                _ => found.push(server),
-            }
-        }
-    }
-    found
-}
-
-/// The servers that an `upstream` block has, or the one that a directive names without such a block.
-pub(super) fn servers_of(at: usize, configuration: &Configuration<'_>) -> Vec<Dependency> {
-    if let Some(target) = Target::of(at, configuration) {
-        if target.group(configuration).is_some() {
-            return Vec::new();
-        }
-        let sites = configuration.server_around(at).map(|server| configuration.server_names(server));
-        return Vec::from_iter(target.dependency(sites.unwrap_or_default(), configuration));
-    }
-    let mut servers = Vec::new();
-    if configuration.directives[at].words.first() != Some(&"upstream") {
-        return servers;
-    }
-    for (server, words) in configuration.inside(at, "server") {
-        let is_spare = words.iter().any(|word| ["down", "backup"].contains(word));
-        if !is_spare && let Some(address) = words.first().copied().and_then(Address::parse) {
-            let line = configuration.directives[server].place(address.written);
-            servers.push(named_in(line, None, Vec::new(), &address));
-        }
-    }
-    servers
-}
-
-fn named_in(at: FileLine, port_line: Option<u32>, sites: Vec<String>, address: &Address<'_>) -> Dependency {
-    let origin = Origin::File { proxy: Some(Proxy::Nginx), at, port_line, sites };
-    Dependency::new(address.host, address.port.or(Some(80)), origin)
 }

@@ -79,11 +79,6 @@ impl<'a> Configuration<'a> {
         std::iter::successors(Some(at), |at| self.directives[*at].parent)
     }
 
-    /// The `server` block around a directive.
-    pub(in crate::connection) fn server_around(&self, at: usize) -> Option<usize> {
-        self.enclosing(at).find(|block| self.directives[*block].words == ["server"])
-    }
-
     /// The host names of a `server` block.
     pub(in crate::connection) fn server_names(&self, server: usize) -> Vec<String> {
         let names = self.inside(server, "server_name").flat_map(|(_, names)| names);

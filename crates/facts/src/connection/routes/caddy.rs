@@ -1,32 +1,34 @@
 //! The routes of Caddy: in a Caddyfile, in the labels for caddy-docker-proxy, and in the JSON that it has loaded.
 
 use super::{Labelled, Route, RouteTable, Upstream, listening_port, masked_path};
-use crate::connection::{Origin, Proxy, host_and_port, upstreams};
+use crate::connection::proxy::statements;
+use crate::connection::{Proxy, host_and_port};
 use serde_json::Value;
 
-/// One route for each server in a Caddyfile. Paths and ports are known only from what Caddy has loaded.
+/// One route for each line with servers in a Caddyfile. Paths and ports are known only from what Caddy has loaded.
 pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
     let mentions =
         |words: &[&str]| files.iter().any(|(_, text)| words.iter().any(|word| text.contains(word)));
     let is_on_demand = mentions(&["on_demand", "sablier"]);
     let mut routes: Vec<Route> = Vec::new();
-    for upstream in upstreams(Proxy::Caddy, files) {
-        let (Origin::File { at, sites, .. }, Some(port)) = (upstream.origin, upstream.port) else { continue };
-        let backend = Upstream { host: upstream.host, port };
-        match routes.last_mut() {
-            Some(last)
-                if last.file.as_ref().is_some_and(|file| (&file.path, file.line) == (&at.path, at.line)) =>
-            {
-                last.backends.push(backend);
+    for (path, text) in files {
+        let mut hosts: Vec<String> = Vec::new();
+        for (line, words) in statements(Proxy::Caddy, text) {
+            match &words[..] {
+                ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..] => {
+                    let servers = servers.iter().filter(|word| !word.starts_with('@'));
+                    let backends: Vec<_> =
+                        servers.filter_map(|word| Upstream::written(word, path, line)).collect();
+                    let Some(file) = backends.first().map(|first| first.file.clone()) else { continue };
+                    let (hosts, path) = (hosts.clone(), "/".to_owned());
+                    routes.push(Route { hosts, path, backends, file, is_on_demand, ..Route::default() });
+                }
+                [names @ .., "{"] if names.first().is_some_and(|name| name.contains(['.', ':'])) => {
+                    let sites = names.iter().filter_map(|name| host_and_port(name.trim_end_matches(',')));
+                    hosts = sites.map(|(host, _)| host.to_owned()).collect();
+                }
+                _ => {}
             }
-            _ => routes.push(Route {
-                hosts: sites,
-                path: "/".to_owned(),
-                backends: vec![backend],
-                file: Some(at),
-                is_on_demand,
-                ..Route::default()
-            }),
         }
     }
     routes
@@ -62,6 +64,7 @@ pub fn compare(table: &mut RouteTable, loaded: &Value) {
         add_loaded(&server["routes"], outer, &mut routes);
     }
 
+    table.keep_servers();
     let mut missing = Vec::new();
     for declared in std::mem::take(&mut table.routes) {
         let mut is_loaded = declared.hosts.is_empty();
@@ -69,6 +72,7 @@ pub fn compare(table: &mut RouteTable, loaded: &Value) {
             let is_shared = |host: &String| declared.hosts.iter().any(|own| own.eq_ignore_ascii_case(host));
             if route.hosts == declared.hosts || route.hosts.iter().any(is_shared) {
                 is_loaded = true;
+                route.take_lines_from(&declared.backends);
                 if route.file.is_none() || route.backends == declared.backends {
                     route.file.clone_from(&declared.file);
                     route.owner.clone_from(&declared.owner);

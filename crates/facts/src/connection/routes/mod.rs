@@ -1,12 +1,15 @@
 //! The routes of a proxy: as the user declared them, and as the proxy loaded them.
 
+mod backend;
 pub mod caddy;
 mod haproxy;
 mod nginx;
 pub mod traefik;
+mod traefik_file;
 pub mod traefik_obstacles;
 
-use super::address::Address;
+pub use backend::Upstream;
+
 use super::request::Url;
 use super::{Dependency, FileLine, Proxy, traefik_rule};
 use crate::{GapReason, Timestamp};
@@ -22,6 +25,9 @@ pub struct RouteTable {
     pub proxy: Proxy,
     /// Its routes.
     pub routes: Vec<Route>,
+    /// The servers that its files name beside those routes, such as those for TCP. A bundle stores them as dependencies.
+    #[serde(skip)]
+    pub other_servers: Vec<Dependency>,
     /// The providers and entry points of a Traefik, as options of its command line.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub options: Vec<String>,
@@ -106,15 +112,6 @@ pub enum Obstacle {
     WildcardHost,
 }
 
-/// A server to which a route leads.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-pub struct Upstream {
-    /// A name or an address.
-    pub host: String,
-    /// The TCP port.
-    pub port: u16,
-}
-
 /// A service or container whose labels may ask for routes.
 pub struct Labelled<'a> {
     /// The name by which the proxy reaches it.
@@ -129,7 +126,15 @@ pub struct Labelled<'a> {
 
 impl RouteTable {
     fn new(proxy: Proxy, routes: Vec<Route>) -> Self {
-        Self { proxy, routes, options: Vec::new(), loaded_at: None, errors: Vec::new(), unread: None }
+        Self {
+            proxy,
+            routes,
+            other_servers: Vec::new(),
+            options: Vec::new(),
+            loaded_at: None,
+            errors: Vec::new(),
+            unread: None,
+        }
     }
 
     /// The routes in the files of nginx, Caddy or HAProxy, each given with its path. The main file comes first.
@@ -137,7 +142,7 @@ impl RouteTable {
         match proxy {
             Proxy::Nginx => Some(nginx::table(files)),
             Proxy::Caddy => Some(Self::new(proxy, caddy::declared(files))),
-            Proxy::Haproxy => Some(Self::new(proxy, haproxy::declared(files))),
+            Proxy::Haproxy => Some(haproxy::table(files)),
             Proxy::Traefik | Proxy::Prometheus => None,
         }
     }
@@ -157,12 +162,6 @@ impl RouteTable {
     /// Whether the proxy notices by itself that one of its files was replaced.
     pub fn watches_folder(&self) -> bool {
         self.options.iter().any(|option| option.starts_with("--providers.file.directory="))
-    }
-
-    /// Whether the routes in the labels of a workload lead only to other backends than this one, which has its name.
-    pub fn bypasses(&self, named: &Dependency) -> bool {
-        let mut own = self.routes.iter().filter(|route| route.owner.as_ref() == Some(&named.host));
-        own.any(|route| !route.backends.is_empty()) && self.leading_to(named).next().is_none()
     }
 
     /// The routes that lead to a dependency of the proxy.
@@ -201,24 +200,6 @@ impl fmt::Display for Route {
             None if !self.name.is_empty() => f.write_str(&self.name),
             None => write!(f, "*{}", self.path),
         }
-    }
-}
-
-impl Upstream {
-    fn parse(text: &str) -> Option<Self> {
-        let address = Address::parse(text)?;
-        Some(Self { host: address.host.to_owned(), port: address.port.unwrap_or(80) })
-    }
-
-    /// Whether it is the same host and port.
-    pub fn is(&self, dependency: &Dependency) -> bool {
-        self.host == dependency.host && Some(self.port) == dependency.port
-    }
-}
-
-impl fmt::Display for Upstream {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
     }
 }
 

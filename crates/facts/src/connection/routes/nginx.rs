@@ -2,8 +2,8 @@
 
 use super::{Route, RouteTable, Upstream, listening_port, masked_path};
 use crate::GapReason;
-use crate::connection::Proxy;
 use crate::connection::nginx::{Configuration, FORWARDING, Target, route_line};
+use crate::connection::{Dependency, Proxy};
 use std::collections::BTreeSet;
 
 const GUARDS: [&str; 5] = ["auth_basic", "auth_request", "deny", "internal", "limit_req"];
@@ -29,7 +29,26 @@ pub(super) fn table(files: &[(String, String)]) -> RouteTable {
     let read: BTreeSet<&str> = configuration.directives.iter().map(|directive| directive.file).collect();
     let unread =
         files.iter().filter(|(path, _)| read.contains(path.as_str())).find_map(unbalanced).or(cut_off);
-    RouteTable { unread, ..RouteTable::new(Proxy::Nginx, routes) }
+    let other_servers = unused_members(&routes, &configuration);
+    RouteTable { unread, other_servers, ..RouteTable::new(Proxy::Nginx, routes) }
+}
+
+/// The backend in a `server` directive of an `upstream` block.
+fn member(at: usize, configuration: &Configuration<'_>) -> Option<Upstream> {
+    let directive = &configuration.directives[at];
+    Upstream::written(directive.words.get(1)?, directive.file, directive.line)
+}
+
+/// The servers of the `upstream` blocks that no route names. nginx resolves them too, and a `map` may choose them.
+fn unused_members(routes: &[Route], configuration: &Configuration<'_>) -> Vec<Dependency> {
+    let used: BTreeSet<&Upstream> = routes.iter().flat_map(|route| &route.backends).collect();
+    let is_group = |at: &usize| configuration.directives[*at].words.first() == Some(&"upstream");
+    let groups = (0..configuration.directives.len()).filter(is_group);
+    let members = groups.flat_map(|group| configuration.inside(group, "server"));
+    let active = members.filter(|(_, words)| !words.iter().any(|word| ["down", "backup"].contains(word)));
+    let unused =
+        active.filter_map(|(at, _)| member(at, configuration)).filter(|server| !used.contains(server));
+    unused.filter_map(|server| server.in_file(Proxy::Nginx, &[])).collect()
 }
 
 fn forwarding_route(at: usize, configuration: &Configuration<'_>) -> Option<Route> {
@@ -37,13 +56,13 @@ fn forwarding_route(at: usize, configuration: &Configuration<'_>) -> Option<Rout
     let Some(target) = Target::of(at, configuration) else { return Some(route) };
     target.directives().for_each(|part| note_file(&mut route, part, configuration));
     let Some(group) = target.group(configuration) else {
-        route.backends.extend(Upstream::parse(&target.address));
+        route.backends.extend(target.backend(configuration));
         route.resolves_once = !configuration.directives[at].words[1].contains('$');
         return Some(route);
     };
     for (server, words) in configuration.inside(group, "server").filter(|(_, words)| !words.contains(&"down"))
     {
-        route.backends.extend(words.first().copied().and_then(Upstream::parse));
+        route.backends.extend(member(server, configuration));
         route.resolves_once = !words.contains(&"resolve");
         note_file(&mut route, server, configuration);
     }

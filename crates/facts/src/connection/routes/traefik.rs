@@ -1,16 +1,18 @@
 //! The routes of Traefik. Its labels, its files and the answer of its API all describe routers, services and middlewares.
 
+use super::traefik_file::{settings, without_actions};
 use super::{Labelled, Route, RouteTable, Upstream, listening_port, masked_path};
 use crate::GapReason;
 use crate::connection::refusal::PASSING;
 use crate::connection::{FileLine, Proxy, traefik_rule};
-use crate::parse::yaml_leaves;
+use crate::parse::YamlLeaf;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The port of the API, unless the entry point `traefik` has another.
 const API_PORT: u16 = 8080;
+const SERVER_URL: &str = "loadbalancer.servers.url";
 
 /// A router, a service or a middleware.
 #[derive(Default)]
@@ -18,6 +20,8 @@ struct Object<'a> {
     /// Names in lower case, such as `loadbalancer.servers.url`. A list has one entry for each value.
     options: Vec<(String, String)>,
     file: Option<FileLine>,
+    /// The servers of a service in a file.
+    servers: Vec<Upstream>,
     owner: Option<&'a Labelled<'a>>,
 }
 
@@ -62,45 +66,33 @@ impl<'a> Objects<'a> {
         Some(object)
     }
 
-    fn add_json(&mut self, key: &mut Vec<String>, value: &Value, path: Option<&str>) {
+    /// Notes the answer of the API.
+    fn add_json(&mut self, key: &mut Vec<String>, value: &Value) {
         match value {
-            Value::Array(items) => items.iter().for_each(|item| self.add_json(key, item, path)),
+            Value::Array(items) => items.iter().for_each(|item| self.add_json(key, item)),
             Value::Object(entries) if !entries.is_empty() => {
                 for (name, value) in entries {
                     key.push(name.clone());
-                    self.add_json(key, value, path);
+                    self.add_json(key, value);
                     key.pop();
                 }
             }
             _ => {
-                let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-                if let Some(object) = self.set(key, &text, "file") {
-                    object.file = path.map(|path| FileLine::new(path, 0, ""));
-                }
+                self.set(key, &value.as_str().map_or_else(|| value.to_string(), str::to_owned), "file");
             }
         }
     }
 
-    /// The error names the line. It has none of the text, which may hold passwords.
-    fn add_file(&mut self, path: &str, text: &str) -> Result<(), usize> {
-        if path.ends_with(".toml") {
-            let line_at = |offset: usize| 1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-            let document =
-                toml::from_str(text).map_err(|error| line_at(error.span().unwrap_or_default().start))?;
-            self.add_json(&mut Vec::new(), &document, Some(path));
-            return Ok(());
-        }
-        if text.lines().map(str::trim).all(|line| line.is_empty() || line.starts_with('#')) {
-            return Ok(());
-        }
-        for leaf in yaml_leaves(text).map_err(|error| error.line as usize)? {
-            if let Some(object) = self.set(&leaf.key, &leaf.value, "file")
-                && (object.file.is_none() || leaf.key.last().is_some_and(|option| option == "rule"))
-            {
+    fn add_file(&mut self, path: &str, settings: &[YamlLeaf]) {
+        for leaf in settings {
+            let Some(object) = self.set(&leaf.key, &leaf.value, "file") else { continue };
+            if object.file.is_none() || leaf.key.last().is_some_and(|option| option == "rule") {
                 object.file = Some(FileLine::new(path, leaf.line, ""));
             }
+            if object.options.last().is_some_and(|(name, _)| name == SERVER_URL) {
+                object.servers.extend(server_in(leaf, path));
+            }
         }
-        Ok(())
     }
 
     fn routes(&self, options: &[String]) -> Vec<Route> {
@@ -161,8 +153,9 @@ impl<'a> Objects<'a> {
         };
         let port = service.values("loadbalancer.server.port").find_map(|port| port.parse().ok());
         match service.owner.zip(port) {
-            Some((owner, port)) => vec![Upstream { host: owner.name.to_owned(), port }],
-            None => service.values("loadbalancer.servers.url").filter_map(Upstream::parse).collect(),
+            Some((owner, port)) => vec![Upstream::new(owner.name, port)],
+            None if service.file.is_some() => service.servers.clone(),
+            None => service.values(SERVER_URL).filter_map(Upstream::parse).collect(),
         }
     }
 }
@@ -170,11 +163,22 @@ impl<'a> Objects<'a> {
 /// The routes that files and labels declare for a Traefik with these options.
 pub fn declared(options: Vec<String>, files: &[(String, String)], labelled: &[Labelled<'_>]) -> RouteTable {
     let (mut objects, mut unread) = (Objects::default(), None);
-    // Only Traefik knows what becomes of a template.
-    for (path, text) in files.iter().filter(|(_, text)| !text.contains("{{")) {
-        if let Err(line) = objects.add_file(path, text) {
-            let what = format!("the route file {path} is malformed in line {line}");
-            unread = Some(GapReason::Undecidable { what });
+    let mut servers = Vec::new();
+    for (path, text) in files {
+        // Only Traefik knows which routes a template has.
+        let is_template = text.contains("{{");
+        match if is_template { settings(path, &without_actions(text)) } else { settings(path, text) } {
+            Ok(settings) => {
+                servers.extend(settings.iter().filter_map(|setting| server_in(setting, path)));
+                if !is_template {
+                    objects.add_file(path, &settings);
+                }
+            }
+            Err(_) if is_template => {}
+            Err(line) => {
+                let what = format!("the route file {path} is malformed in line {line}");
+                unread = Some(GapReason::Undecidable { what });
+            }
         }
     }
     for workload in labelled {
@@ -190,7 +194,20 @@ pub fn declared(options: Vec<String>, files: &[(String, String)], labelled: &[La
     objects.has_all_files =
         !has_provider || !files.is_empty() && files.iter().all(|(_, text)| !text.contains("{{"));
     let routes = objects.routes(&options);
-    RouteTable { options, unread, ..RouteTable::new(Proxy::Traefik, routes) }
+    let used: BTreeSet<_> = routes.iter().flat_map(|route| &route.backends).filter_map(line_of).collect();
+    servers.retain(|server| line_of(server).is_none_or(|line| !used.contains(&line)));
+    let other_servers = servers.iter().filter_map(|server| server.in_file(Proxy::Traefik, &[])).collect();
+    RouteTable { options, unread, other_servers, ..RouteTable::new(Proxy::Traefik, routes) }
+}
+
+/// The TCP server in a setting of a service or of a middleware.
+fn server_in(setting: &YamlLeaf, path: &str) -> Option<Upstream> {
+    let is_address = ["url", "address"].contains(&setting.key.last()?.as_str()) && setting.key[0] != "udp";
+    Upstream::written(&setting.value, path, setting.line).filter(|_| is_address)
+}
+
+fn line_of(server: &Upstream) -> Option<(&str, u32, &str)> {
+    server.file.as_ref().map(|at| (at.path.as_str(), at.line, at.written.as_str()))
 }
 
 /// Notes which routes are in the answer to `GET /api/rawdata`, and adds those that come from elsewhere.
@@ -199,13 +216,14 @@ pub fn declared(options: Vec<String>, files: &[(String, String)], labelled: &[La
 /// that Traefik has loaded for it becomes a backend of its own.
 pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str) -> Vec<IpAddr>) {
     let mut objects = Objects::default();
-    objects.add_json(&mut vec!["http".to_owned()], answer, None);
+    objects.add_json(&mut vec!["http".to_owned()], answer);
     let mut loaded: BTreeMap<Option<String>, Vec<Route>> = BTreeMap::new();
     for route in objects.routes(&table.options) {
         loaded.entry(route.rule.clone()).or_default().push(route);
     }
     // Labels that a constraint rules out are meant for another Traefik.
     let has_constraints = table.options.iter().any(|option| option.ends_with(".constraints"));
+    table.keep_servers();
     table.routes.retain_mut(|route| {
         // Traefik puts the name of an entry point before that of a router which it splits.
         let same_rule = loaded.get(&route.rule).into_iter().flatten();
@@ -219,7 +237,8 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
         route.is_on_demand |= twin.is_on_demand;
         route.errors.clone_from(&twin.errors);
         if route.file.is_some() || route.backends.is_empty() {
-            route.backends.clone_from(&twin.backends);
+            let declared = std::mem::replace(&mut route.backends, twin.backends.clone());
+            route.take_lines_from(&declared);
         } else if !twin.backends.is_empty() {
             route.backends = as_loaded(&route.backends, &twin.backends, &reached_at);
         }

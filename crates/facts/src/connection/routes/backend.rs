@@ -1,0 +1,162 @@
+//! The backends of routes, and the dependencies that they are for the proxy.
+
+use super::{Route, RouteTable};
+use crate::connection::address::Address;
+use crate::connection::request::Url;
+use crate::connection::{Dependency, FileLine, Origin, Proxy};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// A server to which a route leads.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct Upstream {
+    /// A name or an address.
+    pub host: String,
+    /// The TCP port.
+    pub port: u16,
+    /// The line with the address, if a file has it. A bundle stores it in the dependency.
+    #[serde(skip)]
+    pub file: Option<FileLine>,
+    /// The line with the port, where it stands apart from the host.
+    #[serde(skip)]
+    pub port_line: Option<u32>,
+}
+
+impl Upstream {
+    pub(super) fn new(host: &str, port: u16) -> Self {
+        Self { host: host.to_owned(), port, file: None, port_line: None }
+    }
+
+    pub(in crate::connection) fn parse(text: &str) -> Option<Self> {
+        Address::parse(text).map(|address| Self::new(address.host, address.port.unwrap_or(80)))
+    }
+
+    /// The server that a word in a line of a file names. A variable may follow it, as in `http://api:80$PATH`.
+    pub(in crate::connection) fn written(word: &str, path: &str, line: u32) -> Option<Self> {
+        let address = Address::parse(word.split('$').next()?)?;
+        let file = Some(FileLine::new(path, line, address.written));
+        Some(Self { file, ..Self::new(address.host, address.port.unwrap_or(80)) })
+    }
+
+    /// Whether it is the same host and port.
+    pub fn is(&self, dependency: &Dependency) -> bool {
+        self.host == dependency.host && Some(self.port) == dependency.port
+    }
+
+    /// The dependency that it is for a proxy with these sites; `None` unless a file names it.
+    pub(in crate::connection) fn in_file(&self, proxy: Proxy, sites: &[String]) -> Option<Dependency> {
+        let (at, port_line) = (self.file.clone()?, self.port_line);
+        let origin = Origin::File { proxy: Some(proxy), at, port_line, sites: sites.to_vec() };
+        Some(Dependency::new(&self.host, Some(self.port), origin))
+    }
+}
+
+/// A server is the same wherever it is named.
+impl Ord for Upstream {
+    fn cmp(&self, other: &Self) -> Ordering {
+        (&self.host, self.port).cmp(&(&other.host, other.port))
+    }
+}
+
+impl PartialOrd for Upstream {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Upstream {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Upstream {}
+
+impl fmt::Display for Upstream {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.host, self.port)
+    }
+}
+
+impl Route {
+    /// Gives its backends the lines at which they were declared.
+    pub(super) fn take_lines_from(&mut self, declared: &[Upstream]) {
+        for backend in self.backends.iter_mut().filter(|backend| backend.file.is_none()) {
+            if let Some(same) = declared.iter().find(|same| *same == backend) {
+                backend.clone_from(same);
+            }
+        }
+    }
+}
+
+impl RouteTable {
+    /// The servers that its files name, in the order of their lines. A line that many routes use has the sites of them all.
+    pub fn servers_in_files(&self) -> Vec<Dependency> {
+        let of_routes = self.routes.iter().flat_map(|route| {
+            route.backends.iter().filter_map(|backend| backend.in_file(self.proxy, &route.hosts))
+        });
+        let mut by_line: BTreeMap<_, (Dependency, BTreeSet<String>)> = BTreeMap::new();
+        for server in of_routes.chain(self.other_servers.iter().cloned()) {
+            let Origin::File { at, port_line, sites, .. } = &server.origin else { continue };
+            let key = (at.path.clone(), at.line, *port_line, server.to_string());
+            let sites = sites.clone();
+            by_line.entry(key).or_insert((server, BTreeSet::new())).1.extend(sites);
+        }
+        let with_sites = |(mut server, all): (Dependency, BTreeSet<String>)| {
+            if let Origin::File { sites, .. } = &mut server.origin {
+                sites.clear();
+                sites.extend(all);
+            }
+            server
+        };
+        by_line.into_values().map(with_sites).collect()
+    }
+
+    /// Keeps the servers in its files, before routes are removed or replaced.
+    pub fn keep_servers(&mut self) {
+        self.other_servers = self.servers_in_files();
+    }
+
+    /// Adds the servers in its files, and the backends of its routes that are not among the dependencies yet.
+    pub fn add_dependencies(&self, dependencies: &mut Vec<Dependency>) {
+        dependencies.retain(|known| known.origin != Origin::Label || !self.bypasses(known));
+        dependencies.extend(self.servers_in_files());
+        let named = dependencies.iter().filter(|known| known.origin != Origin::Asked);
+        let mut known: BTreeSet<_> = named.map(|known| (known.host.clone(), known.port)).collect();
+        for route in &self.routes {
+            for backend in &route.backends {
+                if known.insert((backend.host.clone(), Some(backend.port))) {
+                    let is_labelled = route.owner.as_ref() == Some(&backend.host);
+                    let origin = if is_labelled { Origin::Label } else { Origin::LoadedRoute };
+                    dependencies.push(Dependency::new(&backend.host, Some(backend.port), origin));
+                }
+            }
+        }
+    }
+
+    /// Whether the routes in the labels of a workload lead only to other backends than this one, which has its name.
+    fn bypasses(&self, named: &Dependency) -> bool {
+        let mut own = self.routes.iter().filter(|route| route.owner.as_ref() == Some(&named.host));
+        own.any(|route| !route.backends.is_empty()) && self.leading_to(named).next().is_none()
+    }
+
+    /// The servers that may be meant for a URL that no route takes: those declared for its host, or else those for any host.
+    pub fn meant_for(&self, url: &Url) -> BTreeSet<(&str, u16)> {
+        let declared = self.routes.iter().filter(|route| route.file.is_some() || route.owner.is_some());
+        let of_routes = declared.flat_map(|route| {
+            route.backends.iter().map(|backend| (&route.hosts, (backend.host.as_str(), backend.port)))
+        });
+        let others = self.other_servers.iter().filter_map(|server| match &server.origin {
+            Origin::File { sites, .. } => Some((sites, (server.host.as_str(), server.port?))),
+            _ => None,
+        });
+        let all = of_routes.chain(others);
+        let names_host = |sites: &[String]| sites.iter().any(|site| url.is_for(site));
+        let is_named = all.clone().any(|(sites, _)| names_host(sites));
+        let meant = all.filter(|(sites, _)| if is_named { names_host(sites) } else { sites.is_empty() });
+        meant.map(|(_, server)| server).collect()
+    }
+}
