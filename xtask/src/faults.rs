@@ -6,7 +6,7 @@ use clap::Args;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use swarm_bench::{Bench, Fault, Outcome, Swarm, Verdict};
+use swarm_bench::{Bench, Fault, Outcome, Swarm, Verdict, shop};
 use swarm_lab::{CpuMeter, Guest};
 
 #[derive(Args)]
@@ -59,7 +59,7 @@ pub(crate) struct Faults {
     /// The program under test [default: build it]
     #[arg(long, value_name = "FILE")]
     doctor: Option<PathBuf>,
-    /// The folder of the fault files [default: tests/live/faults]
+    /// The folder of the fault files [default: tests/live/faults, or tests/live/shop]
     #[arg(long, value_name = "DIR")]
     folder: Option<PathBuf>,
     /// Run in a guest, whose kernel has IPVS: VIPs and the routing mesh work
@@ -68,17 +68,26 @@ pub(crate) struct Faults {
     /// Run in QEMU, whose kernel has nftables as well as IPVS; it is four times slower than the guest
     #[arg(long, conflicts_with_all = ["list", "guest", "baseline", "keep", "site", "swarms", "healthy_site", "idle_site"])]
     qemu: bool,
+    /// Break a stack of nginx, an application and Redis instead, and compare `run` and `why` with curl
+    #[arg(long, conflicts_with_all = ["ci", "fix", "as_printed", "all_nodes", "systemd", "workers", "healthy", "churn", "scale", "qemu", "generate", "healthy_site", "idle_site"])]
+    shop: bool,
+    /// Only make and undo the faults of the shop, and ask the doctor nothing
+    #[arg(long, requires = "shop")]
+    no_questions: bool,
     #[command(flatten)]
     generated: crate::generated::Generated,
 }
 
 impl Faults {
     pub(crate) fn run(self) -> Result<ExitCode> {
-        let faults = self.selected()?;
+        let (faults, shop_faults) = if self.shop {
+            (Vec::new(), self.named(shop::faults(&self.folder())?, |fault| &fault.name)?)
+        } else {
+            (self.selected()?, Vec::new())
+        };
         if self.list {
-            for fault in &faults {
-                println!("{}: {}", fault.name, fault.say);
-            }
+            faults.iter().for_each(|fault| println!("{}: {}", fault.name, fault.say));
+            shop_faults.iter().for_each(|fault| println!("{}: {}", fault.name, fault.say));
             return Ok(ExitCode::SUCCESS);
         }
         let doctor = match &self.doctor {
@@ -97,7 +106,7 @@ impl Faults {
             return self.run_in_guest(&faults, &doctor);
         }
         let meter = CpuMeter::start();
-        let code = self.run_here(faults, doctor);
+        let code = self.run_here(faults, &shop_faults, doctor);
         let Err(starved) = meter.check() else { return code };
         if let Err(error) = code {
             eprintln!("{error:#}");
@@ -116,10 +125,11 @@ impl Faults {
             faults.iter().try_for_each(Fault::fetch_images)?;
             systemd |= faults.iter().any(|fault| fault.systemd);
         }
+        let images = if self.shop { shop::images() } else { self.generated.images() };
         let kept = self.generated.kept_lab();
         let mut guest = match kept.and_then(Guest::open) {
             Some(guest) => guest,
-            None => Guest::boot(kept, &self.engines, systemd, &self.generated.images())?,
+            None => Guest::boot(kept, &self.engines, systemd, &images)?,
         };
         if kept.is_some() {
             guest.keep()?;
@@ -128,7 +138,7 @@ impl Faults {
         guest::repeat_in(&guest, &["--jobs", "1", "--doctor", &doctor.to_string_lossy()]).map(ExitCode::from)
     }
 
-    fn run_here(self, faults: Vec<Fault>, doctor: PathBuf) -> Result<ExitCode> {
+    fn run_here(self, faults: Vec<Fault>, shop_faults: &[shop::Fault], doctor: PathBuf) -> Result<ExitCode> {
         let missing = swarm_lab::missing();
         ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));
         let failures = crate::target_directory().join("faults");
@@ -142,6 +152,10 @@ impl Faults {
             failures,
             record: self.record,
         };
+        if self.shop {
+            let questions: &[_] = if self.no_questions { &[] } else { &shop::Question::ALL };
+            return crate::shop::run(&bench, shop_faults, questions, self.json.as_deref());
+        }
         if let Some(code) = self.generated.run(&bench, self.json.as_deref())? {
             return Ok(code);
         }
@@ -154,19 +168,26 @@ impl Faults {
     }
 
     fn folder(&self) -> PathBuf {
-        self.folder.clone().unwrap_or_else(|| crate::root().join("tests/live/faults"))
+        let standard = if self.shop { "tests/live/shop" } else { "tests/live/faults" };
+        self.folder.clone().unwrap_or_else(|| crate::root().join(standard))
+    }
+
+    /// The faults that the command line names, or all if it names none.
+    fn named<T>(&self, mut faults: Vec<T>, name_of: fn(&T) -> &str) -> Result<Vec<T>> {
+        for name in &self.names {
+            let any = faults.iter().any(|fault| name_of(fault).starts_with(name));
+            ensure!(any, "no fault's name starts with {name:?}; --list shows them");
+        }
+        if !self.names.is_empty() {
+            faults.retain(|fault| self.names.iter().any(|name| name_of(fault).starts_with(name)));
+        }
+        Ok(faults)
     }
 
     fn selected(&self) -> Result<Vec<Fault>> {
         let mut faults = swarm_bench::faults(&self.folder())?;
         faults.retain(|fault| !self.ci || fault.ci);
-        if !self.names.is_empty() {
-            for name in &self.names {
-                let any = faults.iter().any(|fault| fault.name.starts_with(name.as_str()));
-                ensure!(any, "no fault's name starts with {name:?}; --list shows them");
-            }
-            faults.retain(|fault| self.names.iter().any(|name| fault.name.starts_with(name.as_str())));
-        }
+        let mut faults = self.named(faults, |fault| &fault.name)?;
         for fault in &mut faults {
             fault.systemd |= self.systemd;
         }

@@ -20,6 +20,7 @@ mod new_check;
 mod package;
 mod record_release;
 mod recoveries;
+mod shop;
 mod sites;
 mod skips;
 mod steady;

@@ -14,6 +14,7 @@ mod report;
 mod run;
 mod scale;
 mod scene;
+pub mod shop;
 mod symptom;
 mod table;
 mod variables;

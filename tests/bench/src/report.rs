@@ -135,6 +135,13 @@ pub(crate) fn subject_of(finding: &Value) -> String {
     }
 }
 
+/// Whether the text has this word, and not only as part of a longer one.
+pub(crate) fn has_word(text: &str, word: &str) -> bool {
+    let is_letter = |char: char| char.is_alphanumeric() || char == '_';
+    text.match_indices(word)
+        .any(|(at, _)| !text[..at].ends_with(is_letter) && !text[at + word.len()..].starts_with(is_letter))
+}
+
 /// All strings in a JSON value, one per line.
 fn text(value: &Value) -> String {
     match value {

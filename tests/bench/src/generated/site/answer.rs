@@ -2,7 +2,7 @@
 
 use super::deployed::Site;
 use crate::printed::{HOST, named};
-use crate::report::KERNEL;
+use crate::report::{KERNEL, has_word};
 use anyhow::Result;
 use serde::Serialize;
 use serde_json::Value;
@@ -138,10 +138,4 @@ impl Answer {
 
 fn steps(finding: &Value) -> impl Iterator<Item = &Value> {
     finding["remedy"]["steps"].as_array().into_iter().flatten()
-}
-
-fn has_word(text: &str, word: &str) -> bool {
-    let is_letter = |char: char| char.is_alphanumeric() || char == '_';
-    text.match_indices(word)
-        .any(|(at, _)| !text[..at].ends_with(is_letter) && !text[at + word.len()..].starts_with(is_letter))
 }
