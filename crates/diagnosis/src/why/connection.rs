@@ -6,7 +6,7 @@ use swarm_facts::connection::{Dependency, Origin};
 use swarm_model::conditions::Statement;
 use swarm_model::networks::network_names::network_name;
 use swarm_model::paths::listening::deaf;
-use swarm_model::paths::{ClientService, PathFailure, Server, Trace, caller_meant, summary};
+use swarm_model::paths::{ClientService, PathFailure, Server, StrayAddress, Trace, caller_meant, summary};
 use swarm_model::phrase::join_names;
 use swarm_model::{Condition, Severity, Subject};
 
@@ -132,7 +132,11 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     format!("not in {}", caller.name),
                 );
             }
-            (Some(PathFailure::Stray(_)), _) => return,
+            (Some(fault @ PathFailure::Stray(stray)), _) => {
+                let state = if *stray == StrayAddress::JustVacated { State::Unknown } else { State::Broken };
+                let what = statement!("{dependency} answers", "{dependency} does not answer");
+                return self.hop(Condition::Reach, caller.name, state, what, summary(trace, fault, self.ctx));
+            }
             (Some(PathFailure::GaveUp(_)), _) => {
                 return self.hop(
                     Condition::Reach,

@@ -22,8 +22,10 @@ impl<'a> Visit<'a> {
     ) -> Option<FailedBackend<'a>> {
         let (front, backends) = (&self.sent.request.front, &self.sent.request.backends[..]);
         let failed = |backend: &'a Backend, answer| {
-            let name =
-                Server::behind(&backend.host, proxy, ctx).map_or(backend.host.as_str(), |server| server.name);
+            let traced =
+                || Trace::of(proxy, proxy.dependency(&backend.host, Some(backend.port))?, ctx).server;
+            let server = Server::behind(&backend.host, proxy, ctx).or_else(traced);
+            let name = server.map_or(backend.host.as_str(), |server| server.name);
             FailedBackend { backend, name, answer }
         };
         // Each backend answers 404 for the pages of the others, so that alone singles none out.
