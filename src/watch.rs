@@ -23,15 +23,18 @@ pub async fn wait(
     let began = Instant::now();
     let mut printed = None;
     loop {
-        let diagnosis = examine().await?;
+        let mut diagnosis = examine().await?;
         let left = limit.saturating_sub(began.elapsed());
         let passes = diagnosis.exit_code(policy.fail_on, policy.allow_unknown) == ExitCode::Healthy;
         let why = if passes {
-            diagnosis.just_started.first().map(|service| format!("{service} has only just started"))
+            diagnosis.awaited().next().map(|vital| vital.evidence.clone())
         } else {
             Some(fails(&diagnosis))
         };
-        let Some(why) = why.filter(|_| !left.is_zero()) else { return Ok(diagnosis) };
+        let Some(why) = why.filter(|_| !left.is_zero()) else {
+            diagnosis.give_up_waiting();
+            return Ok(diagnosis);
+        };
         if printed.as_ref() != Some(&why) {
             console.say(MessageKind::Plain, &format!("Waiting, {} s left: {why}", left.as_secs()));
             printed = Some(why);

@@ -16,6 +16,7 @@ pub mod service;
 pub mod stack;
 pub mod swarm;
 pub mod temporary_fix;
+mod vital;
 pub mod what_if;
 
 // The types of a finding, under the names that earlier releases gave them.

@@ -76,7 +76,7 @@ pub enum Command {
     /// One line for each thing that has to hold, then the cause and the remedy. Examples: `why shop_web`, `why shop`, `why node2`,
     /// `why shop_web db:5432`, `why :443`, `why https://shop.example.com/api`. Exits with 0 if all holds, 1 if not, 3 if that is
     /// unknown.
-    Why(Box<WhyArgs>),
+    Why(Box<WhyCommand>),
     /// Show all facts about a service, node, network or volume
     ///
     /// For a service: its settings, last update, tasks, connections, limits, data, log and configs. Values that may be secrets are
@@ -241,7 +241,7 @@ impl Command {
         let source = match self {
             Self::Run(chosen) if chosen.run.bundle.is_empty() => &chosen.run.source,
             Self::Matrix(matrix) if matrix.bundle.is_empty() => &matrix.source,
-            Self::Why(why) if why.scope.bundle.is_empty() => &why.scope.source,
+            Self::Why(why) if why.question.scope.bundle.is_empty() => &why.question.scope.source,
             Self::Show(show) if show.scope.bundle.is_empty() => &show.scope.source,
             Self::Mcp(scope) if scope.bundle.is_empty() => &scope.source,
             Self::Timeline(timeline) if timeline.bundle.is_empty() => &timeline.source,

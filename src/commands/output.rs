@@ -53,9 +53,17 @@ pub fn write(
 
 /// Writes the reports that go into files.
 pub(super) fn save(output: &Output, diagnosis: &Diagnosis, policy: &Policy) -> Result<(), String> {
-    let page = Page { verbose: output.verbose, ..Page::PLAIN };
+    save_all(&output.reports, Page { verbose: output.verbose, ..Page::PLAIN }, diagnosis, policy)
+}
+
+pub(super) fn save_all(
+    reports: &[cli::Wanted],
+    page: Page,
+    diagnosis: &Diagnosis,
+    policy: &Policy,
+) -> Result<(), String> {
     let mut failed = Vec::new();
-    for wanted in &output.reports {
+    for wanted in reports {
         let format = writer(wanted.format, page, policy);
         if let Err(error) = atomic_file::write(&wanted.path, |out| format.render(diagnosis, out)) {
             failed.push(format!("cannot write the report {}: {error}", wanted.path.display()));

@@ -1,27 +1,34 @@
 //! The command `why`.
 
-use super::{interruptible, print};
-use crate::cli::{Layout, Receipts, WhyArgs};
+use super::{interruptible, output, print};
+use crate::cli::{Layout, Receipts, WhyArgs, WhyCommand};
 use crate::report::{self, Format as _, Human, Json, Page};
+use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_model::Findings;
-use swarm_options::Gate;
+use swarm_options::{Gate, Wanted};
 use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, Stream, Terminal};
 
-pub(super) fn why(question: &WhyArgs) -> Result<ExitCode, ExpectedError> {
+pub(super) fn why(WhyCommand { question, reports }: &WhyCommand) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(question.output.color);
     let gate = Gate { config: question.config.clone(), rules: question.rules.clone(), ..Gate::default() };
     let policy = Policy::of(&gate, &[])?;
     interruptible(async {
-        let answer = match (&question.subject, question.wait) {
+        let (answer, diagnosis) = match (&question.subject, question.wait) {
             (Some(stack), Some(limit)) => {
-                crate::why::deployed(question, stack, limit, policy, &Console::new(terminal, Stream::Error))
-                    .await?
+                crate::why::deployed(
+                    question,
+                    stack,
+                    limit,
+                    policy.clone(),
+                    &Console::new(terminal, Stream::Error),
+                )
+                .await?
             }
-            (Some(subject), None) => crate::why::why(question, subject, policy).await?,
-            (None, _) => return what_is_broken(question, &policy, terminal).await,
+            (Some(subject), None) => crate::why::why(question, subject, policy.clone()).await?,
+            (None, _) => return what_is_broken(question, reports, &policy, terminal).await,
         };
         print(|out| match question.output.format {
             Layout::Json => report::why_json(&answer, out),
@@ -30,12 +37,14 @@ pub(super) fn why(question: &WhyArgs) -> Result<ExitCode, ExpectedError> {
         for finding in interrupted_fixes(question).iter().flat_map(|findings| &findings.found) {
             notice(&format!("{}; `swarm-doctor run --fix` completes it or rolls it back", finding.summary));
         }
+        save(reports, &answer.narrow(diagnosis, &policy), &policy)?;
         Ok(answer.exit_code())
     })
 }
 
 async fn what_is_broken(
     question: &WhyArgs,
+    reports: &[Wanted],
     policy: &Policy,
     terminal: Terminal,
 ) -> Result<ExitCode, ExpectedError> {
@@ -48,7 +57,12 @@ async fn what_is_broken(
         Layout::Json => Json.render(&diagnosis, out),
         Layout::Table => Human { page: Page { terminal, ..Page::PLAIN } }.render(&diagnosis, out),
     })?;
+    save(reports, &diagnosis, policy)?;
     Ok(diagnosis.exit_code(policy.fail_on, policy.allow_unknown))
+}
+
+fn save(reports: &[Wanted], diagnosis: &Diagnosis, policy: &Policy) -> Result<(), ExpectedError> {
+    output::save_all(reports, Page::PLAIN, diagnosis, policy).map_err(ExpectedError::usage)
 }
 
 fn interrupted_fixes(question: &WhyArgs) -> Option<Findings<'static>> {

@@ -20,7 +20,7 @@ use swarm_model::paths::callers;
 use swarm_model::{CheckContext, Condition, Finding, Flow, Severity, Subject};
 
 /// The bundles that are not scenarios, by path.
-fn recordings() -> Vec<(String, Bundle)> {
+pub(crate) fn recordings() -> Vec<(String, Bundle)> {
     let mut all = Vec::new();
     let paths =
         |pattern| glob::glob(&format!("{}/{pattern}", fixtures().display())).unwrap().map(Result::unwrap);
@@ -31,6 +31,10 @@ fn recordings() -> Vec<(String, Bundle)> {
         all.push((path.display().to_string(), folder_bundle(path.parent().unwrap())));
     }
     all
+}
+
+pub(crate) fn seeded() -> fastrand::Rng {
+    fastrand::Rng::with_seed(std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()))
 }
 
 /// The words of a question, and what the findings on its path are about.
@@ -189,8 +193,7 @@ fn disagreement(answer: &Explanation, asked: &Asked, run: &Diagnosis, snapshot: 
 
 #[test]
 fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
-    let mut random =
-        fastrand::Rng::with_seed(std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()));
+    let mut random = seeded();
     let (mut failures, mut ticks, mut requests) = (Vec::new(), 0, 0);
     let mut test =
         |name: &str, bundle: &Bundle, snapshot: &Snapshot, run: &Diagnosis, likely: &[FactGroup]| {
@@ -235,9 +238,10 @@ fn a_failed_lookup_gets_no_tick() {
     let mut states = Vec::new();
     swarm_bundle::each(&fixtures().join("field/firewall-on-each-node.tar.zst"), &mut |bundle| {
         let without_list = judge(&hide(&bundle, FactGroup::Tasks));
-        let (mut stopped, run) = judge(&bundle);
+        let (mut stopped, _) = judge(&bundle);
         let server = stopped.services.items().iter().find(|it| it.name == "es_master2").unwrap().id.clone();
         crate::stories::seen(&mut stopped.tasks).retain(|task| task.service != server);
+        let run = swarm_diagnosis::judged(&stopped, &bundle.manifest, &Policy::default());
         for (snapshot, run) in [without_list, (stopped, run)] {
             let questions = [Asked::Connection("es_master1".into(), "master2".into())].into();
             let hops = ask(&snapshot, &run, &questions, &mut Vec::new());

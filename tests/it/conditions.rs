@@ -132,6 +132,7 @@ fn an_unknown_need_lowers_the_confidence_and_says_what_settles_it() {
     let denied = [Observation {
         condition: Condition::ManagerPort,
         subject: node("node1"),
+        object: None,
         state: State::Unknown,
         basis: Basis::Gap { needs_root: true },
         evidence: "permission denied".into(),

@@ -229,6 +229,10 @@ fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
             scenario.diagnosis()
         };
         let alone = diagnose_by(&bundle, &alone);
+        // A finding that only restates a vital gives way to the other checks.
+        if alone.all_findings().any(|finding| finding.check == scenario.check && finding.restates.is_some()) {
+            continue;
+        }
         assert_eq!(said(among), said(&alone), "{}", scenario.folder.display());
         assert_eq!(top(among), top(&alone), "{}", scenario.folder.display());
     }

@@ -189,7 +189,7 @@ fn a_small_mtu_that_stops_only_some_clients_is_named() {
     let (snapshot, diagnosis) = examined("proxy-interface-narrow");
     let answer = explain("https://shop.example/api/products", None, &snapshot, &diagnosis).unwrap();
     let request = answer.hops.iter().find(|hop| hop.what == "the request succeeds").unwrap();
-    // `run` calls the interface an error, so the answer as a whole does too.
-    assert_eq!((request.state, answer.state()), (State::Unknown, State::Broken));
+    // Whether a client gets through depends on that client, and the answer still names the interface.
+    assert_eq!((request.state, answer.state()), (State::Unknown, State::Unknown), "{answer:#?}");
     assert!(said(&answer.causes[0].finding).contains("MTU 600"), "{answer:#?}");
 }

@@ -43,6 +43,7 @@ mod side_effects;
 mod stories;
 mod support;
 mod timeline;
+mod vitals;
 mod what_if;
 mod why;
 mod withheld;

@@ -12,7 +12,7 @@ use swarm_facts::service::{RestartCondition, Service, Task, UpdateStatus};
 use swarm_facts::{SignedDuration, Snapshot};
 use swarm_model::CheckContext;
 use swarm_model::tasks::purpose::describe_rest;
-use swarm_model::tasks::rollout::{Stage, stage};
+use swarm_model::vitals::Health;
 
 const TWO_NODES: &str = "variable-set-twice";
 
@@ -52,10 +52,8 @@ fn deploy(snapshot: &mut Snapshot, service: &Service, history: History<'_>) {
     seen(&mut snapshot.services).push(service.clone());
 }
 
-fn stage_after_a_minute(service: &Service, history: History<'_>) -> Stage {
-    let mut snapshot = snapshot(TWO_NODES);
-    deploy(&mut snapshot, service, history);
-    stage(service, Some(snapshot.taken - SignedDuration::from_mins(1)), &CheckContext::new(&snapshot))
+fn health(service: &Service, history: History<'_>) -> Health {
+    with_exits(service, history, 1).vitals.of_service(&service.name).unwrap().health
 }
 
 #[test]
@@ -131,37 +129,37 @@ fn a_service_that_has_done_its_work_needs_no_task() {
 
 #[test]
 fn a_reboot_does_not_reopen_a_deployment() {
-    let snapshot = snapshot("stack-after-reboot");
-    for service in snapshot.services.get().unwrap().iter() {
-        let stage = stage(service, service.updated, &CheckContext::new(&snapshot));
-        assert!(matches!(stage, Stage::Running(_)), "{}: {stage:?}", service.name);
+    let diagnosis = judged("stack-after-reboot", |_| {});
+    for service in snapshot("stack-after-reboot").services.get().unwrap().iter() {
+        let vital = diagnosis.vitals.of_service(&service.name).unwrap();
+        assert_eq!(vital.health, Health::Holds, "{vital:?}");
     }
 }
 
 #[test]
 fn a_task_stays_if_only_the_placement_changed_and_its_node_fits() {
     let mut moved = Service { template: Some(1), ..service() };
-    assert!(matches!(stage_after_a_minute(&moved, &[(Running, 90, 90)]), Stage::Running(_)));
+    assert_eq!(health(&moved, &[(Running, 90, 90)]), Health::Holds);
     moved.placement.constraints.push("node.labels.ssd==true".into());
-    assert!(!matches!(stage_after_a_minute(&moved, &[(Running, 90, 90)]), Stage::Running(_)));
+    assert_eq!(health(&moved, &[(Running, 90, 90)]), Health::Starting);
 }
 
 #[test]
 fn a_global_job_has_to_complete_on_each_node() {
     let mut job = Service { job: true, replicas: None, ..service() };
-    let with_second = |state| stage_after_a_minute(&job, &[(Complete, 50, 40), (state, 50, 40)]);
+    let with_second = |state| health(&job, &[(Complete, 50, 40), (state, 50, 40)]);
     assert!(matches!(
         [Complete, Running, Failed].map(with_second),
-        [Stage::Running(_), Stage::Starting(_), Stage::Failed(_)]
+        [Health::Holds, Health::Starting, Health::Broken]
     ));
     job.placement.constraints.push("node.platform.os==windows".into());
-    assert!(matches!(stage_after_a_minute(&job, &[]), Stage::Running(_)));
+    assert!(matches!(health(&job, &[]), Health::Holds));
 }
 
 #[test]
-fn a_task_has_to_outlive_only_the_crashes_of_its_deployment() {
-    let after_exit = |created| stage_after_a_minute(&service(), &[(Failed, created, 15), (Running, 15, 10)]);
-    assert!(matches!([200, 55].map(after_exit), [Stage::Running(_), Stage::Starting(_)]));
+fn a_task_has_to_outlive_only_the_crashes_at_a_start() {
+    let after_exit = |created| health(&service(), &[(Failed, created, 15), (Running, 15, 10)]);
+    assert!(matches!([200, 55].map(after_exit), [Health::Holds, Health::Starting]));
 }
 
 #[test]
@@ -169,8 +167,14 @@ fn only_a_rollback_by_swarm_is_a_failure() {
     let update = Some(UpdateStatus { state: "rollback_completed".into(), ..UpdateStatus::default() });
     let automatic = Service { update, ..service() };
     let by_hand = Service { previous_image: Some("work:2".into()), ..automatic.clone() };
-    let stages = [automatic, by_hand].map(|service| stage_after_a_minute(&service, &[(Running, 50, 50)]));
-    assert!(matches!(stages, [Stage::Failed(_), Stage::Running(_)]));
+    let states = [automatic, by_hand].map(|service| {
+        let mut seen =
+            Examination::of(vec![swarm_doctor::bundle::read(&path(TWO_NODES)).unwrap().into()]).unwrap();
+        deploy(&mut seen.snapshot, &service, &[(Running, 50, 50)]);
+        seen.diagnosis = with_exits(&service, &[(Running, 50, 50)], 1);
+        Deployment::find("work", &seen).unwrap().verdict(&seen).answer.state()
+    });
+    assert_eq!(states, [State::Broken, State::Holds]);
 }
 
 #[test]
@@ -179,7 +183,7 @@ fn a_proxy_fails_for_its_wrong_route_and_not_for_a_dead_backend_of_another_deplo
     for (name, passes) in [("fires-nginx", false), ("fires-route-without-traffic", true)] {
         let bundle = scenario(check, &fixtures().join(check).join(name)).bundle;
         let seen = Examination::of(vec![bundle.into()]).unwrap();
-        let verdict = Deployment::find("web", &seen).unwrap().verdict(&seen);
+        let verdict = Deployment::find("web", &seen).unwrap().verdict(&seen).answer;
         assert_eq!(verdict.state() == State::Holds, passes, "{name}: {verdict:#?}");
     }
 }

@@ -93,8 +93,12 @@ fn new_findings(
 ) -> Option<Vec<Finding>> {
     let mut after = before.clone();
     let applied = steps.iter().filter_map(|step| apply(step, &mut after)).count();
-    let is_new =
-        |new: &Finding| new.severity >= Severity::Warning && found.iter().all(|old| old.check != new.check);
+    // No task starts in this model, so a vital that was broken stays so.
+    let is_new = |new: &Finding| {
+        new.restates.is_none()
+            && new.severity >= Severity::Warning
+            && found.iter().all(|old| old.check != new.check)
+    };
     (applied > 0).then(|| findings(&after, manifest).into_iter().filter(is_new).collect())
 }
 

@@ -57,5 +57,6 @@ fn the_hop_of_the_cause_is_not_left_without_text() {
     let answer = explain(":8080", None, &swarm_facts::Snapshot::from_bundle(&bundle), &diagnosis).unwrap();
     let mut text = Vec::new();
     swarm_doctor::report::why(&answer, swarm_doctor::report::Page::PLAIN.terminal, &mut text).unwrap();
-    assert!(String::from_utf8(text).unwrap().contains("see the cause below"));
+    let text = String::from_utf8(text).unwrap();
+    assert!(text.contains("the task at 10.0.0.6: refused"), "{text}");
 }

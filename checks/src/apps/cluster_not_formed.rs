@@ -1,8 +1,6 @@
-use swarm_catalogue::{ErrorMatch, ErrorSource, KnownErrors, Row};
-use swarm_facts::SignedDuration;
-use swarm_facts::app::App;
 use swarm_model::apps::app_member::members;
 use swarm_model::remedies::app_address::configure;
+use swarm_model::vitals::membership::{Sign, Standing, last_sign, standing};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
@@ -18,7 +16,7 @@ check! {
     /// resolves to its VIP.
     ///
     /// ## When it is wrong
-    /// While another member restarts. The first minute after its own start does not count.
+    /// While another member restarts. In the first minute after its own start, it counts as starting.
     ///
     /// Source: `ClusterFormationFailureHelper` of Elasticsearch; `replication_coordinator_impl.cpp` of MongoDB;
     /// `QuorumCnxManager` of ZooKeeper; hashicorp/raft `raft.go`; `RemoteTransport` of Akka; `rabbit_table.erl` of RabbitMQ;
@@ -30,16 +28,15 @@ check! {
     for each Cluster: run
 }
 
-/// Members that start together miss each other for a while.
-const FORMATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
-
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
-        let has_settled =
-            |app: &&App| app.running && app.running_seconds.is_none_or(|it| it >= FORMATION_GRACE.as_secs());
-        let Some(app) = member.app.filter(has_settled) else { continue };
-        let Some((sign, line)) = last_sign(member.program.name, &app.log) else { continue };
+    for member in members(ctx, out).iter().filter(|member| !member.is_nifi()) {
+        let Some(app) = member.app.filter(|app| app.running) else { continue };
+        let Some(Sign::Alone(sign, line)) = last_sign(member.program.name, &app.log) else { continue };
+        if standing(member, app, ctx) != (Standing::NotJoined { is_late: true }) {
+            member.gap(ctx).into_iter().for_each(|gap| out.inconclusive(member.subject(), gap));
+            continue;
+        }
         if reported.contains(&member.service) {
             continue;
         }
@@ -51,33 +48,4 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .remedy(configure(member.service, "has in its cluster", &sign.remedy(), &[]));
     }
     Ok(())
-}
-
-/// The newest line that tells whether a program has its cluster, where it has none.
-fn last_sign<'a>(program: &str, log: &'a [String]) -> Option<(ErrorMatch, &'a str)> {
-    let is_own = |row: &&Row| row.programs.iter().any(|name| name == program);
-    for line in log.iter().rev() {
-        if let Some(row) = KnownErrors::BUILT_IN.matching(ErrorSource::AppCluster, line).find(is_own) {
-            return Some((ErrorMatch::of(row, line), line));
-        }
-        if ErrorSource::AppCluster.rows().iter().filter(is_own).any(|row| row.is_ended_by(line)) {
-            return None;
-        }
-    }
-    None
-}
-
-#[cfg(test)]
-mod tests {
-    use super::last_sign;
-
-    #[test]
-    fn a_member_that_found_its_cluster_later_is_in_order() {
-        let waits = "Cannot open channel to 2 at election address zoo2/10.0.1.5:3888".to_owned();
-        let follows = "[QuorumPeer] INFO FOLLOWING - LEADER ELECTION TOOK - 212 MS".to_owned();
-        let log = [waits.clone(), follows.clone()];
-        assert!(last_sign("zookeeper", &log).is_none());
-        assert!(last_sign("zookeeper", &[follows, waits]).is_some());
-        assert!(last_sign("kafka", &log).is_none());
-    }
 }

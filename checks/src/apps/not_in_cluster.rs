@@ -1,9 +1,9 @@
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
-use swarm_facts::SignedDuration;
+use swarm_catalogue::{ErrorMatch, Kind};
 use swarm_facts::app::App;
 use swarm_model::KnownRemedy as _;
 use swarm_model::apps::app_member::{Member, members};
-use swarm_model::phrase::because;
+use swarm_model::phrase::{because, join_names};
+use swarm_model::vitals::membership::{NODE_LIST, Standing, is_new, logged_by_nifi, standing, uncertified};
 use swarm_model::{CheckContext, CheckResult, Findings, Remedy, Severity, Target};
 
 check! {
@@ -12,7 +12,8 @@ check! {
     /// ## Why it matters
     /// Without a coordinator, and on a disconnected node, nothing can be changed and work is not distributed. The user
     /// interface may answer all the while. Over HTTPS the API wants a login, so the node's output decides: a connected node
-    /// logs a heartbeat every five seconds. A node that starts, or votes on the flow, has ten minutes to join.
+    /// logs a heartbeat every five seconds. A node has ten minutes to start, vote on the flow and join. Until it has, the
+    /// run says "Starting". A certificate that lacks the name which the node gives its peers is an error at once.
     ///
     /// ## How to fix it
     /// The remedy follows the cause in the output. A coordinator is elected in ZooKeeper: check that
@@ -23,29 +24,29 @@ check! {
     ///
     /// Source: `ControllerResource`, `StandardFlowService` and `ClusterProtocolHeartbeater` of NiFi; NIFI-15833.
     "apps/not-in-cluster": Error, "a NiFi node is not connected to its cluster, or lists nodes that are not";
-    healthy "every NiFi node is connected to its cluster, or still starts";
+    healthy "every NiFi node is connected to its cluster";
     needs Services, Apps;
     shows AppCluster;
     may rest on Reach;
     for each Cluster: run
 }
 
-const LIST: &str = "/nifi-api/controller/cluster";
-/// The time for a start and for a vote on the flow, which takes five minutes by default.
-const JOIN_GRACE: SignedDuration = SignedDuration::from_mins(10);
-
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let all = members(ctx, out);
-    for member in all.iter().filter(|it| it.program.name == "nifi" && it.config.clustered) {
+    for member in all.iter().filter(|member| member.is_nifi()) {
         let Some(app) = member.app.filter(|app| app.running) else { continue };
+        member.gap(ctx).into_iter().for_each(|gap| out.inconclusive(member.subject(), gap));
+        if report_start(member, app, ctx, out) || !member.config.clustered {
+            continue;
+        }
         let is_new = is_new(app);
-        let logged = logged(&app.log);
+        let logged = logged_by_nifi(&app.log);
         let is_normal =
             |(row, _): &&(ErrorMatch, _)| row.is(Kind::Connected) || is_new && row.is(Kind::Joining);
         let cause = logged.as_ref().filter(|it| !is_normal(it));
         let answered = answered(member, app, &all);
         // What its API says is newer than its log.
-        let is_connected = app.answer(LIST).is_some_and(|(_, reply)| reply.status == 200);
+        let is_connected = app.answer(NODE_LIST).is_some_and(|(_, reply)| reply.status == 200);
         let cause = cause.filter(|_| !is_connected);
         let line =
             cause.map(|(_, line)| ("is not connected to its cluster".into(), format!("its log: {line}")));
@@ -70,25 +71,31 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-fn is_new(app: &App) -> bool {
-    app.running_seconds.is_some_and(|seconds| seconds < JOIN_GRACE.as_secs())
-}
-
-/// The state in its log: of the lines from its last heartbeat on that no later line ended, the one whose row comes first.
-fn logged(log: &[String]) -> Option<(ErrorMatch, &String)> {
-    let mut open = Vec::new();
-    for (at, line) in log.iter().enumerate().rev() {
-        let Some(found) = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line) else { continue };
-        let is_last = found.is(Kind::Connected);
-        if !log.iter().skip(at + 1).any(|later| found.row.is_ended_by(later)) {
-            open.push((found, line));
-        }
-        if is_last {
-            break;
-        }
+/// Reports a NiFi that cannot serve its peers at all. Returns whether it did.
+fn report_start(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> bool {
+    let (service, minutes) = (member.service, app.running_seconds.unwrap_or_default() / 60);
+    if let Some(probe) = uncertified(member, app) {
+        let (name, listed) = (probe.name(), join_names(&probe.certified_instead));
+        let summary =
+            format!("the peers of NiFi in {service} call it {name}, but its certificate lists only {listed}");
+        let evidence = member.shown(format!("the certificate at {} is for {listed}", probe.authority()));
+        let step = step!("apps/certify-name", Target::AnyManager, name);
+        let finding = out.report(member.subject(), summary, evidence);
+        finding.remedy(remedy!("apps/accept-host", Target::AnyManager, host = name).then([step]));
+        return true;
     }
-    open.into_iter()
-        .min_by_key(|(found, _)| ErrorSource::Nifi.rows().iter().position(|row| row.id == found.row.id))
+    let has_not_started = standing(member, app, ctx) == Standing::NotStarted { is_late: true };
+    if has_not_started {
+        let summary =
+            format!("NiFi in {service} has not opened its web port {minutes} minutes after its start");
+        let evidence = member.shown(format!("{}: no socket listens on that port", app.name));
+        out.report(member.subject(), summary, evidence).remedy(remedy!(
+            "service/read-output",
+            Target::AnyManager,
+            name = service
+        ));
+    }
+    has_not_started
 }
 
 /// The problem that its API shows, and the proof.
@@ -102,9 +109,9 @@ fn answered(member: &Member<'_>, app: &App, all: &[Member<'_>]) -> Option<(Strin
     let starts = |it: &App| is_new(it) && it.membership().is_none_or(|it| !it.connected_to_cluster);
     if !away.is_empty() && !examined().any(starts) {
         let away = away.join(", ");
-        return Some((format!("lists {away}"), format!("GET {LIST}: {away}")));
+        return Some((format!("lists {away}"), format!("GET {NODE_LIST}: {away}")));
     }
-    let (probe, reply) = app.answer(LIST)?;
+    let (probe, reply) = app.answer(NODE_LIST)?;
     let what = match reply.status {
         503 if !is_new(app) => "finds no cluster coordinator",
         // A node that has not joined yet answers the same as one that was disconnected.

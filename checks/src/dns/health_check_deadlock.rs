@@ -2,9 +2,10 @@ use std::collections::BTreeSet;
 use swarm_facts::app::Apps;
 use swarm_facts::connection::Error;
 use swarm_facts::service::{Service, Task};
-use swarm_facts::{SignedDuration, Sourced, TaskState};
+use swarm_facts::{Sourced, TaskState};
 use swarm_model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
 use swarm_model::paths::ClientService;
+use swarm_model::paths::startup::start_time;
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::shell_quote;
 use swarm_model::tasks::exit_output::{exited, is_unresolved_in, unhealthy};
@@ -36,9 +37,6 @@ check! {
     explains Name, Healthy;
     for each Cluster: run
 }
-
-/// After this long in the state `starting`, a health check counts as failing.
-const START_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
@@ -106,8 +104,7 @@ impl<'a> Waiting<'a> {
         if service.replicas == Some(0) || service.job || own().any(|task| task.state == TaskState::Running) {
             return None;
         }
-        let now = ctx.snapshot.taken.as_second();
-        let long = |task: &&Task| task.since.is_some_and(|at| now - at.as_second() >= START_GRACE.as_secs());
+        let long = |task: &&Task| ctx.age_of(task.since) >= start_time(&service.image);
         let checked = !service.health_test.is_empty() && service.health_test != ["NONE"];
         // A program that exits with 0 on SIGTERM leaves a task without an error.
         let killed = || own().filter(|task| unhealthy(task) || checked && task.state == TaskState::Complete);

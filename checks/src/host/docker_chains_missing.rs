@@ -4,6 +4,7 @@ use super::firewall::source_nat::without_nat;
 use swarm_facts::Host;
 use swarm_facts::host::Address;
 use swarm_facts::swarm::LocalState;
+use swarm_model::engine::tested::is_newer_than_tested;
 use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -40,7 +41,7 @@ const JUMPS: [(&str, &str, &[&str]); 3] = [
     ("nat", "PREROUTING", &["DOCKER"]),
 ];
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // An engine that does not answer may not have created its rules yet.
     let info = host.info.get()?;
     if info.swarm.state == LocalState::Inactive {
@@ -68,6 +69,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let node = host.name.clone();
     let summary = format!("dockerd's firewall rules are missing on {node}: {}", phrases.join(", "));
     let finding = out.report(host, summary, Evidence::value(firewall, phrases.join("; ")));
+    // A later engine may have other names for its chains.
+    if is_newer_than_tested(&node, ctx.snapshot) {
+        finding.severity(swarm_model::Severity::Warning);
+    }
     // An engine that was started before firewalld is not notified of its reloads.
     let impact = if RuleOwner::runs_firewalld(&firewall.value) {
         "All tasks on this node restart. firewalld is running: it must also start before the engine at boot."

@@ -8,9 +8,11 @@ use swarm_facts::firewall::Ruleset;
 use swarm_facts::host::{Listener, Owner};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host};
+use swarm_model::Flow;
 use swarm_model::engine::ipvs_family::unknown_family;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::phrase::{and_more, join_names, joined};
+use swarm_model::vitals::Outage;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step,
 };
@@ -103,6 +105,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let finding = out.report(host, summary, evidence);
         finding.with(Evidence::value(networks, format!("published through ingress: {}", joined(&names))));
         finding.remedy(cause.remedy(host, firewall));
+        for port in &affected {
+            let port = Some(Flow { protocol: port.protocol, port: port.published });
+            finding.predicts(Outage::Mesh { node: host.name.clone(), port });
+        }
         match cause {
             Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {
                 finding.severity(Severity::Warning);

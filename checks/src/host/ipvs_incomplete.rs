@@ -5,6 +5,7 @@ use swarm_facts::Host;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Level, Line};
 use swarm_model::engine::ipvs_family::unknown_family;
+use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
@@ -69,6 +70,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if !std::ptr::eq(cause, last) {
         finding.with(Evidence::log(log, last));
     }
-    finding.remedy(remedy!("host/install-ipvs-kernel", host).then(steps));
+    finding
+        .predicts(Outage::Mesh { node: host.name.clone(), port: None })
+        .remedy(remedy!("host/install-ipvs-kernel", host).then(steps));
     Ok(())
 }

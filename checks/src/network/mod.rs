@@ -6,6 +6,7 @@ pub(crate) mod ingress;
 mod overlay;
 mod subnets;
 mod underlay;
+mod unexplained_loss;
 
 use swarm_model::BuiltIn;
 
@@ -72,6 +73,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &ingress::vip_unreachable::CHECK,
     &ingress::mesh_connection_refused::CHECK,
     &ingress::ipvs_idle_timeout::CHECK,
+    &unexplained_loss::CHECK,
 ];
 
 /// The check whose finding `why` shows for a connection to the outside.

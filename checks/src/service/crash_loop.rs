@@ -8,7 +8,7 @@ use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::exit_output::{Explained, is_killed, unhealthy};
 use swarm_model::tasks::health_output::{Cause, health_output};
-use swarm_model::tasks::probation::Probation;
+use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
 use swarm_model::tasks::{Purpose, purpose};
 use swarm_model::{
@@ -51,12 +51,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
-    for service in services.iter() {
-        if Probation::of(service, ctx) == Some(Probation::AfterCrash) {
-            out.inconclusive(
-                service,
-                tasks.starting(format!("{} has only just restarted after a crash", service.name)),
-            );
+    for (service, vital) in services.iter().zip(ctx.service_vitals()) {
+        if let Some(gap) = vital.gap().filter(|_| ctx.state_of(service).phase == Phase::AfterCrash) {
+            out.inconclusive(service, gap);
         }
         let slots = slots(service, ctx);
         let is_down = is_down_for_good(service, &slots, ctx);

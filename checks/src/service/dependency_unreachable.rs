@@ -1,18 +1,12 @@
-mod database;
 mod routes;
 
 use super::serving::name_port_setting;
-use routes::RouteVerdict;
 use std::collections::BTreeMap;
-use swarm_facts::app::Program;
-use swarm_facts::connection::request::Reply;
-use swarm_facts::connection::{Dependency, Origin, Proxy, sockets};
 use swarm_facts::service::Service;
-use swarm_facts::{GapReason, SignedDuration};
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{ClientService, PathFailure, StrayAddress, Trace, callers, is_internal, report};
-use swarm_model::requests::{self, SentRequest};
-use swarm_model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
+use swarm_model::paths::{PathFailure, Trace, callers, report};
+use swarm_model::vitals::Part;
+use swarm_model::{CheckContext, CheckResult, Finding, Findings, Subject};
 
 check! {
     /// A service or container cannot reach what it connects to.
@@ -42,14 +36,9 @@ check! {
     healthy "the examined containers reach what they connect to";
     needs Connections, Services, Tasks, Nodes, Networks, Containers, TaskNetns, Apps, Info, Interfaces, Sockets, Firewall;
     shows Reach;
-    may rest on Name, Records, Overlay, Payload, Backends, Vip, Published, Upstream, Egress, Proxy;
+    may rest on Name, Records, Overlay, Payload, Backends, Vip, Published, Upstream, Egress;
     for each Cluster: run
 }
-
-/// How long a server has to run before its closed port counts.
-const START_GRACE: SignedDuration = SignedDuration::from_secs(30);
-/// The same if the client has logged a failure.
-const START_GRACE_AFTER_FAILURE: SignedDuration = SignedDuration::from_secs(8);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
@@ -68,48 +57,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .for_each(|gap| out.inconclusive(Subject::Node(host.name.clone()), gap));
     }
     let mut reported = BTreeMap::new();
-    let dependencies =
-        callers.iter().flat_map(|caller| caller.dependencies.iter().map(move |it| (caller, it)));
-    // Settings name many hosts outside the swarm, which only a failure makes interesting.
-    let of_interest = dependencies.filter(|(caller, dependency)| {
-        let is_service = ctx.services_called(dependency.host.trim_start_matches("tasks.")).next().is_some();
-        let is_used = dependency.failure.is_some() || dependency.is_polled() || dependency.probe.is_some();
-        is_asked(caller, dependency)
-            || dependency.origin != Origin::Asked
-                && (is_used || is_service || dependency.is_inner_database() || caller.routing().is_some())
-    });
-    let mut failed = requests::sent(ctx);
-    failed.retain(|sent| matches!(sent.request.front.reply, Reply::Status(500..) | Reply::Silent));
-    let mut traces: Vec<_> =
-        of_interest.map(|(caller, dependency)| Trace::of(caller, dependency, ctx)).collect();
-    traces.retain(|trace| trace.fault.is_some());
-    traces.sort_by_cached_key(|trace| {
-        (!is_in_question(trace, &failed, ctx), !trace.is_tried(), trace.caller.name)
-    });
-    for trace in &traces {
+    for connection in ctx.connection_vitals() {
+        if let (Some(gap), Part::Route(to) | Part::Dependency(to)) =
+            (connection.vital.gap(), &connection.vital.part)
+        {
+            out.inconclusive(Subject::workload(&to.server), gap);
+        }
+        let Some(severity) = connection.severity else { continue };
+        let Some(trace) = &connection.trace(&callers, ctx) else { continue };
         let Some(fault) = &trace.fault else { continue };
-        let severity = match (routes::verdict(trace, fault, ctx), severity(trace, fault, ctx)) {
-            (RouteVerdict::OfLabels, usual) => usual,
-            _ if is_in_question(trace, &failed, ctx) => Some(Severity::Error),
-            (RouteVerdict::AtLeast(severity), usual) => usual.max(Some(severity)),
-            (RouteVerdict::StoppedOnPurpose(severity), _) => Some(severity),
-            (RouteVerdict::Starting, None) => {
-                let what = format!(
-                    "{} has just started, and does not accept connections from {} yet",
-                    trace.target(),
-                    trace.caller.name
-                );
-                out.inconclusive(
-                    Subject::workload(trace.target()),
-                    trace.caller.gap(GapReason::Starting { what }),
-                );
-                None
-            }
-            (RouteVerdict::Starting | RouteVerdict::NoRoute, usual) => {
-                usual.max(database::severity(trace, &callers, ctx))
-            }
-        };
-        let Some(severity) = severity else { continue };
         // One finding says that a server is deaf or stopped, however many clients it has.
         let (client, to) = match (fault, &trace.server) {
             (
@@ -147,129 +103,4 @@ fn complete(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>
         name_port_setting(finding, server, ports);
     }
     routes::name_route(finding, trace);
-}
-
-/// Whether it is the dependency that stands for the connection in a question.
-fn is_asked(caller: &ClientService<'_>, dependency: &Dependency) -> bool {
-    let asked = caller.dependencies.iter().filter(|other| other.origin == Origin::Asked);
-    asked
-        .filter_map(|asked| caller.dependency(&asked.host, asked.port))
-        .any(|best| std::ptr::eq(best, dependency))
-}
-
-/// Whether the user asks about the connection, or one of the doctor's own requests has failed at it.
-fn is_in_question(trace: &Trace<'_, '_>, failed: &[SentRequest<'_>], ctx: &CheckContext<'_>) -> bool {
-    let (caller, dependency) = (trace.caller, trace.dependency);
-    if matches!(trace.fault, Some(PathFailure::Stray(StrayAddress::JustVacated))) {
-        return false;
-    }
-    if is_asked(caller, dependency) {
-        return true;
-    }
-    // The probes come after the request. By then, a task that was killed has lost its name and its address.
-    let is_gone = matches!(trace.fault, Some(PathFailure::NoRecord | PathFailure::Unanswered(_)));
-    if failed.is_empty() || is_gone && super::serving::blocking_limit(trace.target(), ctx).is_some() {
-        return false;
-    }
-    let is_logged_meanwhile =
-        dependency.failure.as_ref().is_some_and(|failure| failure.at >= Some(ctx.snapshot.taken));
-    let through_caller = failed.iter().filter(|sent| sent.request.service.as_deref() == Some(caller.name));
-    let mut backends = through_caller.flat_map(|sent| &sent.request.backends);
-    trace.is_tried() && is_logged_meanwhile && !trace.is_forwarding()
-        || backends.any(|backend| backend.host == dependency.host && Some(backend.port) == dependency.port)
-}
-
-/// The severity of a fault; `None` where it may be the normal state, or another check has better words for it.
-fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> Option<Severity> {
-    let (caller, tried) = (trace.caller, trace.is_tried());
-    let is_route = trace.dependency.origin == Origin::Label;
-    // The members of a cluster name each other; the checks of applications know their rules.
-    if trace.server.as_ref().is_some_and(|server| server.name == caller.name) {
-        return None;
-    }
-    // A member opens its ports one after the other, and some only while it is the leader.
-    let program = |service: Option<&Service>| Some(Program::of_service(service?, &Default::default())?.name);
-    let is_peer = program(caller.service)
-        .is_some_and(|own| program(trace.server.as_ref().and_then(|it| it.service)) == Some(own));
-    if is_peer
-        && matches!(
-            fault,
-            PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_) | ListenerMismatch::Silent) | None)
-        )
-    {
-        return None;
-    }
-    let started = if tried { START_GRACE_AFTER_FAILURE.as_secs() } else { START_GRACE.as_secs() };
-    let counts = match fault {
-        PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => {
-            !is_route || tried || trace.connects().next().is_some()
-        }
-        // `service/traefik-route` compares the labels with what examined tasks listen on.
-        PathFailure::Refused(task, _) if is_route && task.netns.is_some() => false,
-        PathFailure::Refused(_, Some(ListenerMismatch::Silent) | None)
-            if caller.exits || !(tried || is_route) =>
-        {
-            false
-        }
-        PathFailure::Refused(task, _) | PathFailure::Unanswered(task) => {
-            task.age.map_or(tried, |age| age >= started)
-        }
-        PathFailure::Itself(meant) => tried && (meant.is_some() || !caller.exits && !caller.is_plain()),
-        PathFailure::NoSuchName(Some(_))
-        | PathFailure::DesktopName
-        | PathFailure::Shadowed(..)
-        | PathFailure::OfNode(_)
-            if !is_route =>
-        {
-            tried && !caller.is_plain()
-        }
-        PathFailure::Stray(_) => false,
-        // `service/crash-loop` reads the last lines of a program that exits.
-        _ if caller.exits || is_route => false,
-        // `dns/no-common-network` reads the settings of services.
-        PathFailure::NoSharedNetwork if caller.is_plain() => {
-            tried || trace.server.as_ref().is_some_and(|server| server.name == trace.dependency.host)
-        }
-        PathFailure::NoSharedNetwork => {
-            tried || matches!(trace.dependency.origin, Origin::File { proxy: Some(_), .. })
-        }
-        PathFailure::NoSuchName(_)
-        | PathFailure::DesktopName
-        | PathFailure::Shadowed(..)
-        | PathFailure::Outside(_) => tried && !caller.is_plain(),
-        PathFailure::NoTask
-        | PathFailure::NoRecord
-        | PathFailure::Overridden(_)
-        | PathFailure::Gone(..)
-        | PathFailure::Vip
-        | PathFailure::OfNode(_)
-        | PathFailure::OnlyInHosts(_)
-        | PathFailure::GaveUp(_) => tried,
-    };
-    let is_certain = match fault {
-        _ if may_quote_a_visitor(trace, fault) => false,
-        PathFailure::Outside(_) => is_internal(trace, ctx),
-        PathFailure::Itself(None) => false,
-        PathFailure::GaveUp(_) => caller.container.is_some_and(|(client, _)| client.silent_since.is_some()),
-        // Only the output of the client shows these.
-        PathFailure::Unanswered(_) | PathFailure::Refused(_, None) => trace.connects().next().is_some(),
-        PathFailure::NoSuchName(None) => trace.dependency.origin != Origin::Output,
-        _ => true,
-    };
-    // Traefik logs no failure, and a server that listens elsewhere is a second fact.
-    let is_silent = matches!(trace.dependency.origin, Origin::File { proxy: Some(Proxy::Traefik), .. });
-    let is_served = is_route || is_silent && matches!(fault, PathFailure::Refused(_, Some(_)));
-    counts.then_some(if is_certain && (tried || is_served) { Severity::Error } else { Severity::Warning })
-}
-
-/// Whether only a stray line names the host, in the output of a program that goes on and takes requests.
-fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
-    let (caller, dependency) = (trace.caller, trace.dependency);
-    let is_stray = dependency.failure.as_ref().is_some_and(|failure| failure.earlier < 2);
-    let is_closed = caller.container.is_some_and(|(client, _)| {
-        client.unread_inside.is_none() && sockets(&client.listeners).next().is_none()
-    });
-    // A proxy logs the address that it has cached, and its settings have the name.
-    let is_cached = caller.is_proxy() && matches!(fault, PathFailure::Gone(..));
-    dependency.origin == Origin::Output && is_stray && !(caller.exits || is_closed || is_cached)
 }

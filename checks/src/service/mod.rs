@@ -21,7 +21,6 @@ mod missing_folder;
 mod nifi_interfaces;
 mod not_listening;
 mod not_restarted;
-mod outdated;
 mod port_holder;
 mod port_shadows_program;
 mod port_unreachable;
@@ -45,6 +44,7 @@ mod traefik_route;
 mod traefik_tasks;
 mod unallocated;
 mod unbalanced;
+mod unexplained_failure;
 mod unread_files;
 mod unschedulable;
 mod update_conflict;
@@ -94,9 +94,11 @@ pub const CHECKS: &[&BuiltIn] = &[
     &heap_exceeds_limit::CHECK,
     &unbalanced::CHECK,
     &update_conflict::CHECK,
+    &unexplained_failure::CHECK,
 ];
-
-pub use outdated::drop_outdated;
 
 /// The check of the requests that the user asks for.
 pub static REQUEST_FAILED: &swarm_model::Meta = &request_failed::CHECK.meta;
+
+/// The check that reports each broken vital of a service which no other one explains.
+pub static UNEXPLAINED_FAILURE: &swarm_model::Meta = &unexplained_failure::CHECK.meta;

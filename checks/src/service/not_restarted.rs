@@ -2,7 +2,7 @@ use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::placement::has_to_run;
 use swarm_model::remedies::restart_policy::without_limit;
-use swarm_model::tasks::purpose::{Purpose, purpose, was_meant_to_go_on};
+use swarm_model::tasks::purpose::{Purpose, has_clients, purpose, was_meant_to_go_on};
 use swarm_model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
@@ -19,7 +19,7 @@ check! {
     /// Use the condition `any` without `max_attempts` for each program that has to run permanently.
     ///
     /// ## When it is wrong
-    /// The program is meant to exit, such as a long migration. An exit with 0 is reported only for a service that publishes a port, has
+    /// The program is meant to exit, such as a long migration. An exit with 0 is reported only for a service that has clients, has
     /// the condition `any`, or with `on-failure` has a health check, ran for five minutes or ended with its engine. A job (`--mode replicated-job`) never is.
     ///
     /// Source: swarmkit `manager/orchestrator/restart/restart.go`, `shouldRestart`; moby#38322, moby#32416.
@@ -49,10 +49,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         {
             continue;
         }
+        let is_needed = has_clients(service, ctx);
         let found = not_replaced(service, ctx)
             .into_iter()
             .filter(is_wanted)
-            .filter(|task| was_meant_to_go_on(service, task, ctx))
+            .filter(|task| is_needed || was_meant_to_go_on(service, task, ctx))
             .find_map(|task| Some((task, Reason::of(service, task)?)));
         let Some((task, reason)) = found else { continue };
         let name = &service.name;
@@ -66,7 +67,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             format!("{name}: restart condition {condition}, max attempts {}", service.restart_attempts);
         let finding = out.report(Subject::Service(name.clone()), summary, Evidence::value(tasks, last));
         finding.with(Evidence::value(services, configured)).on_nodes(nodes_of([task], ctx));
-        let may_be_job = service.ports.is_empty() && task.state == TaskState::Complete;
+        let may_be_job = !is_needed && task.state == TaskState::Complete;
         if may_be_job {
             finding.severity(Severity::Warning).confidence(Confidence::Medium);
         }

@@ -1,14 +1,15 @@
 use super::lost_packet::diverted;
 use super::serving::name_port_setting;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use swarm_facts::connection::PortProbe;
-use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
 use swarm_facts::service::{PublishedPort, Service};
-use swarm_facts::{Host, NodeName, SignedDuration, Sourced};
+use swarm_facts::{Host, Sourced};
+use swarm_model::paths::ClientService;
 use swarm_model::paths::listening::{ListenerMismatch, deaf, listen_everywhere};
-use swarm_model::paths::{ClientService, Instance, Server, unseen_reason};
+use swarm_model::paths::startup::SET_UP_TIME;
 use swarm_model::phrase::join_names;
+use swarm_model::vitals::{Health, PortFailure, TriedPort};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Flow, Role, ServiceChange,
     Severity, Step, Subject, Target,
@@ -20,8 +21,9 @@ check! {
     /// ## Why it matters
     /// The task runs, and its clients are turned away. A manager connects to each published TCP port on each node that should serve it,
     /// without ssh, and without a line in the log of the program. For a refusal, it names what the output or the settings of the
-    /// service say about where it listens. A port without any answer may be closed only between the nodes. That is a warning for
-    /// ports 80 and 443, which leaves the check incomplete if no node answers, and an info for other ports.
+    /// service say about where it listens. A firewall between the nodes may turn away the manager and let clients in. So where only
+    /// other nodes fail, it is an error only if they refuse port 80 or 443. If they refuse another port, or do not answer at 80 or 443,
+    /// it is a warning that leaves the check incomplete until you ignore it. No answer at another port is an info.
     /// Where that would take more than 192 connections, each port is tried on only some of its nodes.
     ///
     /// ## How to fix it
@@ -38,13 +40,6 @@ check! {
     for each Cluster: run
 }
 
-/// How long a program may take to open its port.
-const START_GRACE: SignedDuration = SignedDuration::from_mins(1);
-/// How long the nodes may take to set a port up.
-const PUBLISH_GRACE: SignedDuration = SignedDuration::from_secs(8);
-
-type Probes = Sourced<Vec<PortProbe>>;
-
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let Some(manager) = ctx.snapshot.hosts.first() else { return Ok(()) };
@@ -52,21 +47,25 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if services.iter().all(|service| service.ports.is_empty()) {
         return Ok(());
     }
-    let all = manager.port_probes.get()?;
+    let probes = manager.port_probes.get()?;
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
-    let mut by_service: BTreeMap<&str, Vec<&PortProbe>> = BTreeMap::new();
-    for probe in all.iter().filter(|probe| !probe.outcome.is_untested()) {
-        by_service.entry(&probe.service).or_default().push(probe);
-    }
-    for service in services.iter() {
-        let Some(probes) = by_service.get(service.name.as_str()) else { continue };
-        // Its ports usually fail for one reason.
-        let before = out.found.len();
-        for port in service.ports.iter().filter(|port| port.protocol == Some(Protocol::Tcp)) {
-            if out.found.len() == before {
-                judge(service, port, probes, all, ctx, out);
-            }
+    // The ports of a service usually fail for one reason.
+    let mut reported = BTreeSet::new();
+    for TriedPort { vital, failure } in ctx.port_vitals() {
+        // `service/target-port-closed` has seen more.
+        let is_explained = |failure: &PortFailure| {
+            failure.is_seen_inside && !matches!(failure.mismatch, None | Some(ListenerMismatch::Silent))
+        };
+        if failure.as_ref().is_some_and(|failure| is_explained(failure) || !reported.insert(&failure.service))
+        {
+            continue;
+        }
+        if let Some(gap) = vital.gap() {
+            out.inconclusive(vital.part.subject(), gap);
+        }
+        if let Some(failure) = failure {
+            report(failure, vital.health, probes, ctx, out);
         }
     }
     Ok(())
@@ -80,7 +79,7 @@ fn report_plain_proxy(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
             ClientService::called(&probe.service, ctx).filter(ClientService::is_plain)?.container?;
         let inside = *client.published.get(&probe.addr.port())?;
         Some(
-            ctx.age_of(client.started) >= PUBLISH_GRACE
+            ctx.age_of(client.started) >= SET_UP_TIME
                 && deaf(&client.listeners, &[probe.addr.ip()], inside).is_none(),
         )
     };
@@ -104,81 +103,26 @@ fn report_plain_proxy(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
     Some(())
 }
 
-fn judge<'a>(
-    service: &'a Service,
-    port: &PublishedPort,
-    probes: &[&PortProbe],
-    all: &Probes,
-    ctx: &CheckContext<'a>,
+fn report(
+    failure: &PortFailure,
+    health: Health,
+    probes: &Sourced<Vec<PortProbe>>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let own = probes.iter().filter(|probe| probe.addr.port() == port.published);
-    let (open, failed): (Vec<&PortProbe>, Vec<&PortProbe>) =
-        own.partition(|probe| probe.outcome == Outcome::Open);
-    let Some(first) = failed.first() else { return };
-    let server = Server::of(service, &[], ctx);
-    let behind =
-        server.instances.iter().filter(|task| port.ingress || task.node.as_ref() == Some(&first.node));
-    let Some(task) = behind.min_by_key(|task| task.age) else { return };
-    let (name, number) = (&service.name, port.published);
-    let is_refused = matches!(first.outcome, Outcome::Refused { .. });
-    // Any address stands for the one at which the connection arrives.
-    let task = Instance { addrs: vec![first.addr.ip()], ..task.clone() };
-    let sockets = server
-        .instances
-        .iter()
-        .find_map(|task| task.netns)
-        .map(|netns| deaf(&netns.listeners, &task.addrs, port.target));
-    let reason = match sockets.clone() {
-        _ if !is_refused => None,
-        // `service/target-port-closed` has seen more.
-        Some(Some(ListenerMismatch::Elsewhere(_) | ListenerMismatch::OtherPorts(_))) => return,
-        Some(seen) => seen,
-        None => unseen_reason(&server, &task, port.target),
+    let (Some(service), Some(first)) = (ctx.service(&failure.service), failure.probes.first()) else {
+        return;
     };
-    // A proxy may publish a port that it does not use yet, such as 443 before it has a certificate.
-    let serves_another =
-        probes.iter().any(|other| other.node == first.node && other.outcome == Outcome::Open);
-    if is_refused
-        && serves_another
-        && sockets.is_none()
-        && !matches!(reason, Some(ListenerMismatch::Elsewhere(_)))
-    {
+    let (name, port, nodes) = (&service.name, &failure.port, failure.nodes());
+    let verb = if failure.is_refused { "refuses connections" } else { "does not answer" };
+    let summary = format!("port {} of {name} {verb} on {}", port.published, join_names(&nodes));
+    let shown = |probe: &PortProbe| Evidence::value(probes, format!("{}: {}", probe.addr, probe.outcome));
+    let Some(finding) = out.report_all(service, summary, failure.probes.iter().take(3).map(shown)) else {
         return;
-    }
-    let may_be_starting =
-        is_refused && sockets != Some(None) && matches!(reason, None | Some(ListenerMismatch::Silent));
-    let grace = if may_be_starting { START_GRACE } else { PUBLISH_GRACE };
-    if task.age < Some(grace.as_secs())
-        || service.update.as_ref().is_some_and(|update| update.state == "updating") && reason.is_none()
-    {
-        if open.is_empty() {
-            out.inconclusive(
-                service,
-                all.starting(format!(
-                    "{name} has just started, and its port {number} accepts no connection yet"
-                )),
-            );
-        }
-        return;
-    }
-
-    let nodes: BTreeSet<&NodeName> = failed.iter().map(|probe| &probe.node).collect();
-    let verb = if is_refused { "refuses connections" } else { "does not answer" };
-    let summary = format!("port {number} of {name} {verb} on {}", join_names(&Vec::from_iter(&nodes)));
-    let is_web = [80, 443].contains(&number);
-    if !is_refused && is_web && open.is_empty() {
-        out.inconclusive(
-            service,
-            all.undecidable(format!("{summary}, so it is unknown whether clients reach it")),
-        );
-    }
-    let shown =
-        failed.iter().take(3).map(|probe| Evidence::value(all, format!("{}: {}", probe.addr, probe.outcome)));
-    let Some(finding) = out.report_all(service, summary, shown) else { return };
-    finding.severity(match (is_refused, port.ingress && !open.is_empty()) {
-        (true, false) => Severity::Error,
-        _ if is_web || is_refused => Severity::Warning,
+    };
+    finding.severity(match health {
+        Health::Broken => Severity::Error,
+        _ if failure.is_of_web() || failure.is_refused => Severity::Warning,
         _ => Severity::Info,
     });
     if !port.ingress {
@@ -186,12 +130,16 @@ fn judge<'a>(
     }
     finding
         .on_nodes(nodes.into_iter().cloned())
-        .about(Flow::tcp(number))
+        .about(Flow::tcp(port.published))
         .needs_service(name)
         .confidence(Confidence::Medium);
-    finding.remedy(remedy!("paths/examine-published-port", &first.node, port = number, service = name));
-    if let Some(reason) = reason {
-        add_reason(finding, &reason, service, port, ctx);
+    finding.remedy(if ctx.is_examined(&first.node) {
+        remedy!("paths/examine-port", &first.node, port = port.published)
+    } else {
+        remedy!("paths/examine-published-port", &first.node, port = port.published, service = name)
+    });
+    if let Some(mismatch) = &failure.mismatch {
+        add_reason(finding, mismatch, service, port, ctx);
     }
 }
 

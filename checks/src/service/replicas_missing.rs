@@ -3,11 +3,10 @@ use super::unallocated::Unallocated;
 use swarm_facts::TaskState;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_model::phrase::join_names;
-use swarm_model::placement::has_to_run;
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::settling::Settling;
-use swarm_model::tasks::task_slots::{Slot, is_on_down_node, nodes_of, seconds_since, slots};
-use swarm_model::tasks::{Purpose, purpose};
+use swarm_model::tasks::state::Phase;
+use swarm_model::tasks::task_slots::{nodes_of, seconds_since, slots};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, ServiceChange, Step, Subject, Target,
 };
@@ -37,40 +36,22 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let settling = Settling::new(ctx);
-    if let Some(gap) = settling.unfinished(ctx) {
+    if let Some(gap) = Settling::new(ctx).unfinished(ctx) {
         out.inconclusive(Subject::Cluster, gap);
     }
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
-    let nodes = ctx.snapshot.nodes.get()?;
-    for service in services.iter() {
-        let slots = slots(service, ctx);
-        let wanted = match service.replicas {
-            _ if service.job => slots.len(),
-            Some(wanted) => usize::try_from(wanted).unwrap_or(usize::MAX),
-            None => nodes.iter().filter(|node| has_to_run(service, node)).count(),
-        };
-        // Swarm counts a task on a down node as running, and it is unreachable.
-        let running = slots
-            .iter()
-            .filter(|slot| slot.running().is_some_and(|task| !is_on_down_node(task, nodes)))
-            .count();
-        let stuck: Vec<&Task> = slots.iter().filter_map(|slot| stuck(service, slot, ctx)).collect();
+    ctx.snapshot.nodes.get()?;
+    for (service, vital) in services.iter().zip(ctx.service_vitals()) {
+        let state = ctx.state_of(service);
+        if let Some(gap) = vital.gap().filter(|_| state.phase == Phase::Starting) {
+            out.inconclusive(service, gap);
+        }
+        let stuck: Vec<&Task> = state.stuck().iter().filter_map(|id| ctx.task(id)).collect();
+        let Some(first) = stuck.first() else { continue };
+        let (wanted, running, slots) = (state.wanted, state.running.len(), slots(service, ctx));
         let failed =
             || slots.iter().filter(|slot| slot.running().is_none()).find_map(|slot| slot.ended().next());
-        if running >= wanted {
-            continue;
-        }
-        let Some(first) = stuck.first() else {
-            if slots.iter().any(|slot| is_coming_up(service, slot, running, &settling, ctx)) {
-                out.inconclusive(
-                    service,
-                    tasks.starting(format!("{} runs {running} of {wanted} tasks so far", service.name)),
-                );
-            }
-            continue;
-        };
         let at = nodes_of(stuck.iter().copied(), ctx);
         let place = if at.is_empty() { String::new() } else { format!(" on {}", join_names(&at)) };
         let unallocated = if first.state == TaskState::New {
@@ -122,45 +103,6 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         });
     }
     Ok(())
-}
-
-/// Whether the service is down until the next task of this slot runs, or is still recovering from the restart of a node.
-fn is_coming_up(
-    service: &Service,
-    slot: &Slot<'_>,
-    running: usize,
-    settling: &Settling,
-    ctx: &CheckContext<'_>,
-) -> bool {
-    if slot.running().is_some() || purpose(service, ctx) != Purpose::Run {
-        return false;
-    }
-    let nodes = nodes_of(slot.current(), ctx);
-    running == 0 || settling.returns.iter().any(|back| nodes.contains(&back.node))
-}
-
-/// The task that a slot has been waiting for longer than its state should take.
-fn stuck<'a>(service: &Service, slot: &Slot<'a>, ctx: &CheckContext<'_>) -> Option<&'a Task> {
-    if slot.running().is_some() {
-        return None;
-    }
-    let Some(task) = slot.current() else {
-        // Swarm creates the next task at once, or never.
-        let is_given_up = service.restart == RestartCondition::None && !service.ports.is_empty();
-        return slot.ended().next().filter(|task| is_given_up || seconds_since(task.since, ctx) > 30);
-    };
-    let limit = match (&task.desired, &task.state) {
-        // It waits for the restart delay, which is only long where it was set.
-        (TaskState::Ready, _) | (_, TaskState::Ready) => {
-            let failed = slot.ended().next().is_some_and(|last| last.state != TaskState::Complete);
-            return (failed && service.restart_delay > Some(60) && seconds_since(task.since, ctx) > 15)
-                .then_some(task);
-        }
-        (_, TaskState::New | TaskState::Pending | TaskState::Assigned | TaskState::Accepted) => 30,
-        (_, TaskState::Preparing) => 180,
-        _ => 300,
-    };
-    (seconds_since(task.since, ctx) > limit).then_some(task)
 }
 
 /// In which state the missing tasks are.

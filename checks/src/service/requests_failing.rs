@@ -2,6 +2,7 @@ use super::serving::{Symptom, chain, lead, servers};
 use std::collections::BTreeSet;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::access::Requests;
+use swarm_model::paths::startup::SET_UP_TIME;
 use swarm_model::paths::{ClientService, Server, callers};
 use swarm_model::tasks::task_slots::seconds_since;
 use swarm_model::{CheckContext, CheckResult, Findings, Severity, Subject};
@@ -35,8 +36,6 @@ const MIN_BAD_REQUESTS: u32 = 5;
 const MIN_CONFIRMED_FAILURES: u32 = 3;
 /// A route whose last request is older than this says nothing about the present.
 const MAX_REQUEST_AGE: SignedDuration = SignedDuration::from_secs(30);
-/// How long after the start of a task its requests may still fail.
-const START_GRACE: SignedDuration = SignedDuration::from_secs(10);
 const INTERNAL_SERVER_ERROR: u16 = 500;
 const GATEWAY_TIMEOUT: u16 = 504;
 
@@ -160,10 +159,7 @@ fn logs_route(service: &ClientService<'_>, route: &str) -> bool {
 }
 
 fn is_being_deployed(server: &Server<'_>, requests: &Requests, ctx: &CheckContext<'_>) -> bool {
-    if let Some(service) = server.service
-        && let Some(update) = &service.update
-        && update.state == "updating"
-    {
+    if server.service.is_some_and(|service| service.update_state().is_in_progress()) {
         return true;
     }
     let request_age = seconds_since(requests.at, ctx);
@@ -171,7 +167,7 @@ fn is_being_deployed(server: &Server<'_>, requests: &Requests, ctx: &CheckContex
         .instances
         .iter()
         .filter_map(|task| task.age)
-        .any(|task_age| task_age - request_age < START_GRACE.as_secs())
+        .any(|task_age| task_age - request_age < SET_UP_TIME.as_secs())
 }
 
 fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {

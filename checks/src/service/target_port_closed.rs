@@ -4,9 +4,10 @@ use swarm_facts::connection::Client;
 use swarm_facts::container::{Attachment, Container, Netns};
 use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
-use swarm_facts::{Host, SignedDuration, Sourced};
+use swarm_facts::{Host, Sourced};
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets};
+use swarm_model::paths::startup::start_time;
 use swarm_model::port_option::ports_of;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
@@ -28,7 +29,7 @@ check! {
     ///
     /// ## When it is wrong
     /// While a program starts that opens its other ports first. A task that listens on no port at all is taken to be
-    /// starting for five minutes, and is a warning after that. A program may open a UDP port or the ports of a range only on
+    /// starting for a minute, or for ten if its program is known to be slow. A program may open a UDP port or the ports of a range only on
     /// demand, so these are not reported while it serves another published port. SCTP ports are not judged.
     ///
     /// Source: libnetwork `service_linux.go`; apache/nifi, `nifi.web.http.host`.
@@ -38,9 +39,6 @@ check! {
     shows Published;
     for each Host: run
 }
-
-/// How long a task without any socket is taken to be starting.
-const START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
@@ -126,6 +124,13 @@ fn gateway_address(container: &Container, netns: &Netns) -> Option<IpAddr> {
     own.min_by_key(|addr| container.attachments.iter().any(|it| it.addr == Some(*addr)))
 }
 
+fn has_failed_to_connect(container: &Container, ctx: &CheckContext<'_>) -> bool {
+    let clients = ctx.snapshot.hosts.iter().flat_map(|host| host.clients.items());
+    let mut own =
+        clients.filter(|client| client.name == container.name).flat_map(|client| &client.dependencies);
+    own.any(|dependency| dependency.failure.is_some())
+}
+
 /// Whether something was reported.
 fn judge(
     container: &Container,
@@ -145,7 +150,11 @@ fn judge(
     let severity = if why == Some(ListenerMismatch::Silent) { Severity::Warning } else { Severity::Error };
     let (instead, confidence, remedy) = match why {
         None => return false,
-        Some(ListenerMismatch::Silent) if ctx.age_of(container.created) < START_GRACE => return false,
+        Some(ListenerMismatch::Silent) if ctx.age_of(container.created) < start_time(&container.image) => {
+            return false;
+        }
+        // `service/dependency-unreachable` names the server that it waits for.
+        Some(ListenerMismatch::Silent) if has_failed_to_connect(container, ctx) => return false,
         Some(ListenerMismatch::Silent) => {
             let remedy = remedy!("paths/read-server-output", Target::AnyManager, server = service);
             ("listens on no port that others can reach".to_owned(), Confidence::Medium, remedy)
@@ -198,7 +207,7 @@ fn judge(
         }
     };
     let summary = format!(
-        "port {published} of {service} is forwarded to container port {target}, but {name} {instead}"
+        "port {published} of {service} is forwarded to container port {target}, but its task {instead}"
     );
     let all = netns.listeners.iter().map(|l| format!("{}/{}", SocketAddr::new(l.addr, l.port), l.protocol));
     let evidence = Evidence::value(netns, format!("listening in {name}: {}", list(&all.collect::<Vec<_>>())));

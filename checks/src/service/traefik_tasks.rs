@@ -2,17 +2,16 @@
 
 use super::traefik_remedy::set_labels;
 use std::collections::BTreeSet;
+use swarm_facts::TaskState;
 use swarm_facts::host::Protocol;
 use swarm_facts::service::Service;
-use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::paths::listening::ListenerMismatch;
+use swarm_model::paths::startup::time_to_open;
 use swarm_model::phrase::join_names;
 use swarm_model::placement::constrain;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Step, Subject, Target,
 };
-
-/// How long a program may take to open all its ports.
-const START_GRACE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Reports a Traefik that reads services from the socket of a worker.
 pub(super) fn on_worker(proxy: &Service, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -66,7 +65,8 @@ pub(super) fn closed_port(service: &Service, ctx: &CheckContext<'_>, out: &mut F
     }
     let Some((container, netns, open)) = found else { return Ok(()) };
     let task = ctx.snapshot.tasks.get()?.iter().find(|task| task.id == container.task);
-    if task.is_none_or(|task| task.state != TaskState::Running || ctx.age_of(task.since) < START_GRACE) {
+    let time = time_to_open(&service.image, port, Some(&ListenerMismatch::OtherPorts(Vec::new())));
+    if task.is_none_or(|task| task.state != TaskState::Running || ctx.age_of(task.since) < time) {
         return Ok(());
     }
     let (name, list) = (&service.name, join_names(&open));

@@ -2,11 +2,13 @@ use super::start_error::start_step;
 use swarm_catalogue::claim::Writer;
 use swarm_catalogue::{ErrorSource, Kind, shows};
 use swarm_facts::TaskState;
+use swarm_facts::UpdateState;
 use swarm_facts::service::{Service, Task};
 use swarm_model::freshness;
 use swarm_model::remedies::roll_back::{has_way_back, reverts};
 use swarm_model::tasks::exit_output::{exited, explained, is_killed, last_lines};
-use swarm_model::tasks::task_slots::{lacks_image, never_started, nodes_of, slots};
+use swarm_model::tasks::state::Version;
+use swarm_model::tasks::task_slots::{lacks_image, never_started, nodes_of};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
 };
@@ -30,7 +32,7 @@ check! {
     /// Source: swarmkit `manager/orchestrator/update/updater.go`; moby#34245, #37493.
     "service/update-paused": Error, "an update of the service is paused or was rolled back";
     healthy "no update is paused or was rolled back";
-    needs Services, Tasks, Nodes, Apps;
+    needs Services, Tasks, Nodes, Apps, EngineLog;
     shows Update;
     for each Cluster: run
 }
@@ -41,23 +43,24 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     ctx.snapshot.nodes.get()?;
     for service in services.iter() {
         let Some(update) = &service.update else { continue };
-        let paused = matches!(update.state.as_str(), "paused" | "rollback_paused");
-        let rolled_back = matches!(update.state.as_str(), "rollback_started" | "rollback_completed");
+        let update_state = service.update_state();
+        let paused = ctx.state_of(service).version == Version::Paused;
+        let rolled_back = update_state.is_rollback() && !update_state.is_paused();
         let failed = failed_since(service, tasks, update.started);
         let lately = failed.is_some() && ctx.age_of(update.started) < freshness::DAMAGE;
-        if !(paused && !is_complete(service, ctx) || rolled_back && lately) {
+        if !(paused || rolled_back && lately) {
             continue;
         }
-        let what = match update.state.as_str() {
-            "paused"
+        let what = match update_state {
+            UpdateState::Paused
                 if ctx
                     .tasks_of(service)
                     .any(|it| it.state == TaskState::Running && it.template != service.template) =>
             {
                 "is paused, so old and new tasks run side by side"
             }
-            "paused" => "is paused",
-            "rollback_paused" => "failed, and its rollback is paused",
+            UpdateState::Paused => "is paused",
+            UpdateState::RollbackPaused => "failed, and its rollback is paused",
             _ => "failed and was rolled back",
         };
         // Without the containers of its node the task alone is the proof.
@@ -86,12 +89,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let first = first
             .filter(|advice| !advice.is_empty())
             .unwrap_or_else(|| "make sure that the reason for the failure is gone".to_owned());
-        let general = match update.state.as_str() {
-            "paused" if has_way_back(service, ctx) => {
+        let general = match update_state {
+            UpdateState::Paused if has_way_back(service, ctx) => {
                 step!("service/roll-back", Target::AnyManager, first, name, reverts = reverts(service))
             }
-            "paused" => step!("service/deploy-what-worked", Target::AnyManager, first, name),
-            "rollback_paused" => step!("service/update-again", Target::AnyManager, first, name),
+            UpdateState::Paused => step!("service/deploy-what-worked", Target::AnyManager, first, name),
+            UpdateState::RollbackPaused => step!("service/update-again", Target::AnyManager, first, name),
             _ => step!("service/deploy-again", Target::AnyManager, first, name),
         };
         // After a rollback no other check sees the failure.
@@ -132,13 +135,6 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
         volume.source
     );
     overlaps.then(|| Step::update(&service.name, text, [ServiceChange::StopFirst]))
-}
-
-/// Whether every slot runs a task of the service's current specification, so that nothing is left to update.
-fn is_complete(service: &Service, ctx: &CheckContext<'_>) -> bool {
-    let current = |task: &Task| task.template.is_some() && task.template == service.template;
-    let slots = slots(service, ctx);
-    !slots.is_empty() && slots.iter().all(|slot| slot.running().is_some_and(current))
 }
 
 /// The newest task of the service that failed after the update began.

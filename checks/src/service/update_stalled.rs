@@ -34,7 +34,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     for service in services.iter() {
         let Some(update) = &service.update else { continue };
-        if !matches!(update.state.as_str(), "updating" | "rollback_started") {
+        if !service.update_state().is_in_progress() {
             continue;
         }
         let limit = MAX_STANDSTILL.as_secs()

@@ -40,6 +40,7 @@ mod stale_advertise_addr;
 mod stale_manager_entry;
 mod state_damaged;
 mod too_many_managers;
+mod unexplained_outage;
 
 use swarm_model::BuiltIn;
 
@@ -84,4 +85,5 @@ pub const CHECKS: &[&BuiltIn] = &[
     &request_refused::CHECK,
     &already_a_member::CHECK,
     &not_a_manager::CHECK,
+    &unexplained_outage::CHECK,
 ];

@@ -14,6 +14,7 @@ pub static PROGRAMS: LazyLock<Programs> = LazyLock::new(|| super::embedded(inclu
 pub struct Programs {
     pub stateful: Vec<String>,
     pub pooled: Vec<String>,
+    pub slow: Vec<String>,
     pub single: Vec<String>,
     pub replication: Vec<String>,
     pub heap_variables: Vec<String>,

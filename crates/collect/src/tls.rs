@@ -7,7 +7,7 @@ use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, ve
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
-use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, SignatureScheme};
+use tokio_rustls::rustls::{self, CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme};
 
 /// A configuration that takes any certificate and shows none.
 pub(super) fn accepting() -> Result<ClientConfig, rustls::Error> {
@@ -35,6 +35,23 @@ impl Unverified {
     /// One that knows these algorithms.
     pub(super) fn with(provider: Arc<CryptoProvider>) -> Arc<Self> {
         Arc::new(Self { provider, chain: OnceLock::new() })
+    }
+
+    /// The DNS names in the certificate that the server showed, if it is not valid for this host.
+    pub(super) fn names_instead_of(&self, host: &str) -> Vec<String> {
+        let parsed = self.chain.get().and_then(|chain| ParsedCertificate::try_from(chain.first()?).ok());
+        let verdict =
+            parsed.zip(ServerName::try_from(host).ok()).map(|(own, name)| verify_server_name(&own, &name));
+        let Some(Err(rustls::Error::InvalidCertificate(CertificateError::NotValidForNameContext {
+            presented,
+            ..
+        }))) = verdict
+        else {
+            return Vec::new();
+        };
+        // rustls gives them only as `DnsName("shop.example")`.
+        let names = presented.iter().filter_map(|name| name.strip_prefix("DnsName(\"")?.strip_suffix("\")"));
+        names.map(str::to_owned).collect()
     }
 
     /// What a client would think of the certificate that the server showed for this host.

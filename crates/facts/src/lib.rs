@@ -54,7 +54,7 @@ pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
 pub use schema::schema;
 pub use snapshot::declared as artifact;
 pub use snapshot::{FactVisitor, Host, Snapshot};
-pub use states::{Availability, TaskState};
+pub use states::{Availability, TaskState, UpdateState};
 pub use swarm_netfilter as firewall;
 pub use text::Text;
 

@@ -2,7 +2,7 @@
 
 use crate::hidden::Hidden;
 use crate::host::Protocol;
-use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId};
+use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, UpdateState};
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -152,11 +152,15 @@ pub struct Service {
 }
 
 impl Service {
+    /// How far its last update has come. Without one, it is none of the known states.
+    pub fn update_state(&self) -> UpdateState {
+        self.update.as_ref().map(|update| update.state.clone().into()).unwrap_or_default()
+    }
+
     /// Whether it was changed within the last hour, other than by a rollback.
     pub fn was_just_updated(&self, now: Timestamp) -> bool {
-        let is_rollback = self.update.as_ref().is_some_and(|update| update.state.starts_with("rollback"));
         self.previous_image.is_some()
-            && !is_rollback
+            && !self.update_state().is_rollback()
             && self.updated.is_some_and(|at| now.duration_since(at).as_hours() < 1)
     }
 

@@ -82,3 +82,32 @@ words! {
         Drain "drain" "It runs no task.",
     }
 }
+
+words! {
+    /// How far the last update of a service has come.
+    UpdateState {
+        Updating "updating" "Swarm replaces the tasks.",
+        Paused "paused" "A new task failed, and swarm replaces no more.",
+        Completed "completed" "All tasks were replaced.",
+        RollingBack "rollback_started" "Swarm returns to the previous specification.",
+        RollbackPaused "rollback_paused" "A task failed during that return.",
+        RolledBack "rollback_completed" "It has returned.",
+    }
+}
+
+impl UpdateState {
+    /// Whether swarm is replacing tasks now.
+    pub fn is_in_progress(&self) -> bool {
+        matches!(self, Self::Updating | Self::RollingBack)
+    }
+
+    /// Whether swarm has stopped replacing tasks, because one failed.
+    pub fn is_paused(&self) -> bool {
+        matches!(self, Self::Paused | Self::RollbackPaused)
+    }
+
+    /// Whether the service returns, or has returned, to its previous specification.
+    pub fn is_rollback(&self) -> bool {
+        matches!(self, Self::RollingBack | Self::RollbackPaused | Self::RolledBack)
+    }
+}

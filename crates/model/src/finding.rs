@@ -7,6 +7,7 @@ mod evidence;
 mod output;
 mod subject;
 
+use crate::vitals::{Outage, Part};
 use crate::{Condition, Remedy, Role, Str};
 use swarm_catalogue::{ErrorMatch, Row, Severity};
 use swarm_facts::{NodeName, Source, Timestamp};
@@ -87,6 +88,10 @@ pub struct Finding {
     pub peers: Vec<NodeName>,
     /// Limits it to these ports and protocols. Empty means all traffic.
     pub flows: Vec<Flow>,
+    /// What it says does not work, without having tried it. It yields if all of that was seen to work.
+    pub outages: Vec<Outage>,
+    /// The vital that it reports without knowing a reason. It gives way to any finding that explains that vital.
+    pub restates: Option<Part>,
     /// The objects besides the subject that suffer from it.
     also_affected: Vec<Subject>,
 
@@ -178,7 +183,7 @@ impl Finding {
     }
 
     /// The time of its newest log line, if it has no other evidence.
-    pub(crate) fn last_logged(&self) -> Option<Timestamp> {
+    pub fn last_logged(&self) -> Option<Timestamp> {
         let mut newest = None;
         for piece in &self.evidence {
             let Evidence::Line { at: Some(at), .. } = piece else { return None };
@@ -207,6 +212,12 @@ impl Finding {
     /// Names the service that its subject needs, and that may be its cause.
     pub fn needs_service(&mut self, name: &str) -> &mut Self {
         self.needs = Some(Subject::Service(name.to_owned()));
+        self
+    }
+
+    /// Names something that it says does not work, where that is inferred from a table, a file or a log.
+    pub fn predicts(&mut self, outage: Outage) -> &mut Self {
+        self.outages.push(outage);
         self
     }
 

@@ -2,6 +2,9 @@
 
 use crate::CheckContext;
 use crate::engine_history::Restarts;
+use crate::tasks::state::ServiceState;
+use crate::vitals::Measured;
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::OnceLock;
@@ -18,6 +21,8 @@ pub struct Index {
     services_by_name: Table<String>,
     named_servers: OnceLock<Vec<Vec<Dependency>>>,
     pub(crate) restarts: OnceLock<HashMap<NodeId, Restarts>>,
+    service_states: OnceLock<HashMap<ServiceId, OnceLock<ServiceState>>>,
+    pub(crate) vitals: Measured,
     /// The services that run a known clustered program.
     pub programs: OnceLock<Vec<(usize, &'static Program)>>,
 }
@@ -55,7 +60,7 @@ fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
 }
 
 /// The list is sorted by id.
-pub(crate) fn task_in<'a>(tasks: &'a [Task], id: &TaskId) -> Option<&'a Task> {
+fn task_in<'a>(tasks: &'a [Task], id: &TaskId) -> Option<&'a Task> {
     tasks.get(tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
 }
 
@@ -64,6 +69,20 @@ impl<'a> CheckContext<'a> {
     pub fn tasks_of<'v>(&'v self, service: &Service) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
         let tasks = listed(&self.snapshot.tasks);
         look_up(&self.index.tasks_by_service, tasks, |task| [task.service.clone()], &service.id)
+    }
+
+    /// The state of a service of the snapshot. It is worked out once.
+    pub fn state_of(&self, service: &'a Service) -> Cow<'_, ServiceState> {
+        let states = self.index.service_states.get_or_init(|| {
+            listed(&self.snapshot.services)
+                .iter()
+                .map(|listed| (listed.id.clone(), OnceLock::new()))
+                .collect()
+        });
+        match states.get(&service.id) {
+            Some(state) => Cow::Borrowed(state.get_or_init(|| ServiceState::new(service, self))),
+            None => Cow::Owned(ServiceState::new(service, self)),
+        }
     }
 
     /// The task with this id.

@@ -1,6 +1,6 @@
 //! What has to work in a swarm, and the terms in which checks report on it.
 //!
-//! [`conditions`] decides what is a root cause. The modules named after parts of a swarm work out from the facts what several
+//! [`vitals`] says what works, and [`conditions`] what is a root cause. The modules named after parts of a swarm work out from the facts what several
 //! checks need to know. No check is here.
 
 #![expect(missing_docs, reason = "the crate is internal, and a field that its name explains has no comment")]
@@ -40,6 +40,7 @@ pub mod service_change;
 pub mod service_edit;
 pub mod service_value;
 pub mod tasks;
+pub mod vitals;
 pub mod workloads;
 
 pub use check::{BuiltIn, Check, CheckResult, Meta, Run, Str};

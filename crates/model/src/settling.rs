@@ -151,6 +151,11 @@ impl Settling {
         (is_symptom && all_answer).then(|| back.gap())
     }
 
+    /// Whether a node has only just come back, so that its ports and tables may be incomplete.
+    pub fn awaits(&self, node: &NodeName) -> bool {
+        self.within(SETTLE_LIMIT).chain(&self.setting_up).any(|back| back.node == *node)
+    }
+
     fn within(&self, limit: SignedDuration) -> impl Iterator<Item = &Return> {
         self.returns.iter().filter(move |back| back.at.is_none_or(|at| self.now.duration_since(at) < limit))
     }

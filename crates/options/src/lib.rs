@@ -38,7 +38,7 @@ pub use show::{Scope, SheetFormat, Show};
 pub use source::{App, Source};
 pub use timeline::Timeline;
 pub use values::duration;
-pub use why::WhyArgs;
+pub use why::{WhyArgs, WhyCommand};
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]

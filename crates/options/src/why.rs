@@ -53,3 +53,16 @@ pub struct WhyArgs {
     #[command(flatten)]
     pub output: TableOutput,
 }
+
+/// All arguments of `why`.
+#[derive(Clone, Debug, Args)]
+pub struct WhyCommand {
+    /// The question, and how it is asked.
+    #[command(flatten)]
+    pub question: WhyArgs,
+    /// Also write the answer to a file (repeatable)
+    ///
+    /// Such as junit=deploy.xml or sarif=deploy.sarif. It has the findings that bear on the question, and no others.
+    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = crate::values::wanted, hide_short_help = true)]
+    pub reports: Vec<crate::Wanted>,
+}

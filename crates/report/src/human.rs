@@ -5,7 +5,7 @@ use super::head::{self, verdict};
 use super::headline::headline;
 use super::screen::{self, SCREEN};
 use super::summary::{self, go_on};
-use super::{Detail, Format, Page, finding, ignored, names, peers, service_map, timeline, verdicts};
+use super::{Detail, Format, Page, finding, ignored, names, peers, service_map, timeline, verdicts, working};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::FactGroup;
@@ -85,6 +85,11 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
 /// The rest of a report without findings or gaps.
 fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
     verdict(writer, &headline(diagnosis), page.elapsed_ms)?;
+    let is_whole_run =
+        diagnosis.change.is_none() && diagnosis.next.is_empty() && diagnosis.selection.is_none();
+    if is_whole_run {
+        working::write(writer, diagnosis)?;
+    }
     if diagnosis.next.is_empty() {
         service_map::inventory(writer, diagnosis)?;
         service_map::write(writer, diagnosis, SCREEN / 2)?;
@@ -335,7 +340,9 @@ mod tests {
         let shown = shown(PLAIN, &sample::healthy());
         assert!(shown.contains("✓ Healthy: 2 checks passed (84 ms)."), "{shown}");
         assert!(shown.contains("Peers: 2 of 2 reachable on every tested path"), "{shown}");
-        assert!(shown.lines().count() <= 5, "{shown}");
+        assert!(shown.contains("✓ Swarm ports: 2377/tcp on 2 of 2 links; 7946/tcp on 2 of 2"), "{shown}");
+        assert!(shown.contains("? Not tried: 7946/udp to m2 and m3"), "{shown}");
+        assert!(shown.lines().count() <= 6, "{shown}");
     }
 
     #[test]

@@ -14,6 +14,7 @@ use std::io::{self, Write};
 use swarm_diagnosis::judge::{Diagnosis, Status};
 use swarm_diagnosis::matrix::{Path, State};
 use swarm_facts::{NodeName, Timestamp};
+use swarm_model::vitals::{self, Health};
 use verdict::CheckEnd;
 
 pub(super) use escape::write;
@@ -45,6 +46,7 @@ pub(super) struct Report<'a> {
     findings: Vec<OneFinding<'a>>,
     ignored: Vec<finding::Excused<'a>>,
     checks: Vec<CheckEnd<'a>>,
+    vitals: Vec<Vital<'a>>,
     peers: Vec<Peer<'a>>,
     notes: &'a [String],
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -101,6 +103,14 @@ struct CheckCounts {
     passed: usize,
     incomplete: usize,
     skipped: usize,
+}
+
+#[derive(Serialize)]
+struct Vital<'a> {
+    kind: &'static str,
+    name: String,
+    state: &'static str,
+    evidence: &'a str,
 }
 
 #[derive(Serialize)]
@@ -173,12 +183,23 @@ impl<'a> Report<'a> {
             findings: diagnosis.findings.iter().map(finding::top).collect(),
             ignored: diagnosis.ignored.iter().map(finding::excused).collect(),
             checks: diagnosis.verdicts.iter().map(verdict::end).collect(),
+            vitals: diagnosis.vitals.iter().map(vital).collect(),
             peers: peers.collect(),
             notes: &diagnosis.notes,
             next: diagnosis.next.iter().map(finding::action).collect(),
             open_steps: diagnosis.open_steps.iter().map(finding::action).collect(),
         }
     }
+}
+
+fn vital(vital: &vitals::Vital) -> Vital<'_> {
+    let state = match vital.health {
+        Health::Holds => "holds",
+        Health::NotTried => "not-tried",
+        Health::Starting => "starting",
+        Health::Broken => "broken",
+    };
+    Vital { kind: vital.part.kind(), name: vital.part.to_string(), state, evidence: &vital.evidence }
 }
 
 /// Words with spaces are for people.

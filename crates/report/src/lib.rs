@@ -39,6 +39,7 @@ mod tally;
 mod timeline;
 mod verdicts;
 mod why;
+mod working;
 
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED};

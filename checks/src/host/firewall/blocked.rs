@@ -15,6 +15,7 @@ use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::phrase::{counted, joined};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::remedy::shell_quote;
+use swarm_model::vitals::{Channel, Outage};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Severity, Step,
     Subject, Target,
@@ -211,6 +212,17 @@ fn report<'out>(
     }
     let peers: BTreeSet<NodeName> =
         blocked.flows.values().flatten().map(|peer| ctx.name_of_peer(peer)).collect();
+    // An echo over an overlay passes the rules of both nodes. No probe from here passes this node's rules for the other ports.
+    let is_data = |port: &Port| {
+        port.protocol == swarm_facts::host::Protocol::Udp && port.number == host.data_path_port()
+    };
+    if matches!(effect, Effect::Block) && blocked.flows.keys().all(|(_, port)| is_data(port)) {
+        finding.outages.extend(peers.iter().map(|peer| Outage::Link {
+            node: host.name.clone(),
+            peers: vec![peer.clone()],
+            channel: Channel::Overlay,
+        }));
+    }
     finding.also_affects_all(peers.iter().cloned().map(Subject::Node)).between(peers);
     for (_, Port { number, protocol }) in blocked.flows.keys() {
         finding.about(Flow { protocol: *protocol, port: *number });

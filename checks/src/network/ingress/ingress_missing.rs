@@ -6,6 +6,7 @@ use swarm_facts::swarm::LocalState;
 use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
 use swarm_model::members::join_evidence::{message, progress};
 use swarm_model::phrase::joined;
+use swarm_model::vitals::Outage;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
 };
@@ -101,6 +102,7 @@ fn without_endpoint(
     let summary = format!("this node has no endpoint on the ingress network: {}", message(line));
     let shown = format!("{}: no endpoint on this node", ingress.name);
     out.report(host, summary, Evidence::absent(networks, shown))
+        .predicts(Outage::Mesh { node: host.name.clone(), port: None })
         .with(Evidence::log(log, line))
         .remedy(remedy(host, &message(line)));
     Ok(())

@@ -3,6 +3,7 @@ use swarm_facts::log::{Line, Log, has_part};
 use swarm_facts::network::Network;
 use swarm_facts::{Host, Sourced};
 use swarm_model::freshness;
+use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
@@ -87,6 +88,7 @@ fn report<'f>(
     );
     let endpoints = ingress.endpoints.join(", ");
     out.report(host, summary, first)
+        .predicts(Outage::Mesh { node: host.name.clone(), port: None })
         .with(Evidence::value(networks, format!("{}: endpoints {endpoints}", ingress.name)))
         .remedy(remedy!("network/restore-ingress-sandbox", host))
 }

@@ -1,8 +1,10 @@
 use super::{at_rest, inside};
 use swarm_facts::balancer::{Difference, Sandbox};
 use swarm_facts::{Gap, Host};
+use swarm_model::Subject;
 use swarm_model::networks::mesh_ports::{PortHolder, PortInMesh, mesh_ports};
 use swarm_model::phrase::join_names;
+use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -63,7 +65,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             ));
         }
         let commands = differences.iter().flat_map(|it| correction(sandbox, it));
-        out.report(network, summary, Evidence::value(sandboxes, table.join("; ")))
+        let finding = out.report(network, summary, Evidence::value(sandboxes, table.join("; ")));
+        // A stale backend takes only a share of the connections, so one probe that passes says nothing about it.
+        if differences.iter().all(|it| it.stale.is_empty()) {
+            finding.outages.extend(differences.iter().map(|it| match network.ingress {
+                true => Outage::Mesh { node: host.name.clone(), port: None },
+                false => Outage::Vip { node: host.name.clone(), service: Some(it.server.service.clone()) },
+            }));
+        }
+        finding
+            .also_affects_all(differences.iter().map(|it| Subject::workload(&it.server.service)))
             .with(Evidence::value(networks, records.join("; ")))
             .on_nodes([host.name.clone()])
             .remedy(

@@ -3,6 +3,7 @@ use swarm_facts::balancer::{Rules, Sandbox};
 use swarm_facts::network::{Network, VirtualServer};
 use swarm_facts::{Gap, Host};
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
+use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
@@ -38,15 +39,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let (sandboxes, networks) = (host.sandboxes.get()?, host.networks.get()?);
     for (sandbox, network) in at_rest(sandboxes, networks) {
         let Some(rules) = &sandbox.rules else { continue };
-        let mut lacks = Vec::new();
+        let (mut lacks, mut outages) = (Vec::new(), Vec::new());
+        let outage = |service: Option<&String>| match network.ingress {
+            true => Outage::Mesh { node: host.name.clone(), port: None },
+            false => Outage::Vip { node: host.name.clone(), service: service.cloned() },
+        };
         let ports = if network.ingress { published(host, ctx)? } else { Vec::new() };
         for server in network.servers.iter().filter(|it| sandbox.backends_of(it).next().is_some()) {
-            lacks.extend(match network.ingress {
+            let own = match network.ingress {
                 true => of_ports(server, &ports, rules),
                 false => of_vip(server, sandbox, rules),
-            });
+            };
+            outages.extend((!own.is_empty()).then(|| outage(Some(&server.service))));
+            lacks.extend(own);
         }
-        lacks.extend(of_answers(sandbox, network, rules));
+        let for_all = Vec::from_iter(of_answers(sandbox, network, rules));
+        outages.extend((!for_all.is_empty()).then(|| outage(None)));
+        lacks.extend(for_all);
         let Some(first) = lacks.first() else { continue };
         let more = if lacks.len() > 1 { format!(", and {} more", lacks.len() - 1) } else { String::new() };
         let summary =
@@ -54,7 +63,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let all: Vec<&str> = lacks.iter().map(|it| it.what.as_str()).collect();
         let evidence = Evidence::absent(sandboxes, format!("in {}: {}", sandbox.name, all.join("; ")));
         let commands = lacks.iter().map(|it| format!("{} {}", inside(sandbox), it.command));
-        out.report(host, summary, evidence).also_affects(network).remedy(
+        let finding = out.report(host, summary, evidence);
+        finding.outages = outages;
+        finding.also_affects(network).remedy(
             remedy!("network/complete-balancer", host, network = network.name)
                 .running(commands)
                 .then([step!("network/or-restart-balancers", host)]),

@@ -4,11 +4,12 @@ use swarm_facts::balancer::Sandbox;
 use swarm_facts::container::Connect;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
-use swarm_facts::{Host, SignedDuration, TaskState};
+use swarm_facts::{Host, TaskState};
 use swarm_model::links::gossip::service_discovery::lasted;
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{ListenerMismatch, deaf};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
+use swarm_model::paths::startup::start_time;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
 check! {
     /// A task refuses the connections that the routing mesh makes for a published port.
@@ -22,8 +23,8 @@ check! {
     /// For a task on another node, run swarm-doctor there: it sees the sockets. A lost rule comes back with a new task.
     ///
     /// ## When it is wrong
-    /// While a program without a health check starts. A task is not judged in its first two minutes, and is a warning
-    /// in its first five.
+    /// While a program without a health check starts. A task is not judged in its first minute, or in its first ten if its
+    /// program is known to be slow.
     ///
     /// Source: moby `libnetwork/service_linux.go` (`addRedirectRules`).
     "network/mesh-connection-refused": Error, "a task refuses the connections of the routing mesh";
@@ -32,10 +33,6 @@ check! {
     shows Published;
     for each Cluster: run
 }
-
-/// How long a program is taken to be starting, and how long it may be.
-const START_GRACE: SignedDuration = SignedDuration::from_mins(2);
-const SLOW_START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 
 /// A refused connection from the load balancer of a node.
 struct Refusal<'a> {
@@ -103,17 +100,18 @@ fn judge(
         return Ok(false);
     };
     let age = lasted(task.since, host);
-    if task.desired != TaskState::Running || age < START_GRACE.as_secs() {
+    let image =
+        ctx.known_services().iter().find(|listed| listed.id == task.service).map_or("", |own| &own.image);
+    if task.desired != TaskState::Running || age < start_time(image).as_secs() {
         return Ok(false);
     }
     let subject = Subject::Service(service.to_owned());
-    let severity = if age < SLOW_START_GRACE.as_secs() { Severity::Warning } else { Severity::Error };
     let Some(examined) = ctx.snapshot.hosts.iter().find(|it| it.name == node.name) else {
         let summary = format!(
             "the task of {service} on {} refuses connections to port {target}, the target of its published port {published}",
             node.name
         );
-        out.report(subject, summary, evidence).severity(severity).remedy(remedy!(
+        out.report(subject, summary, evidence).remedy(remedy!(
             "network/see-sockets",
             node.name.clone(),
             service
@@ -131,7 +129,7 @@ fn judge(
                 node.name
             );
             let remedy = remedy!("network/see-start", Target::AnyManager, service);
-            out.report(subject, summary, evidence).severity(severity).remedy(remedy);
+            out.report(subject, summary, evidence).remedy(remedy);
             return Ok(true);
         }
         // `service/target-port-closed` reports a program that listens elsewhere.

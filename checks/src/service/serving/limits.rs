@@ -2,20 +2,10 @@
 
 use super::{Hypothesis, Symptom};
 use swarm_catalogue::quote::field;
-use swarm_facts::NodeName;
 use swarm_facts::usage::{Gauge, Resource, Usage};
 use swarm_model::phrase::bytes;
+use swarm_model::tasks::usage::{blocking_gauge, usage_of};
 use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target, shell_quote};
-
-/// What the examined tasks of a service use, each with its node.
-pub fn usage_of<'a>(
-    service: &str,
-    ctx: &CheckContext<'a>,
-) -> impl Iterator<Item = (&'a NodeName, &'a Usage)> {
-    let all =
-        ctx.snapshot.hosts.iter().flat_map(|host| host.usage.items().iter().map(|usage| (&host.name, usage)));
-    all.filter(move |(_, usage)| usage.service == service)
-}
 
 /// A stopped process or a limit that fits the symptom, or the error of the C library that the program logs.
 pub(super) fn lead(
@@ -71,12 +61,7 @@ pub(super) fn lead(
 
 /// A limit that has killed the program, or that leaves it too little CPU time to start.
 pub fn blocking_limit(name: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
-    let gauge =
-        usage_of(name, ctx).flat_map(|(_, usage)| &usage.gauges).find(|gauge| match gauge.resource {
-            Resource::Memory => gauge.was_reached(),
-            Resource::Cpu => gauge.is_reached(),
-            Resource::Processes | Resource::Files | Resource::Space(_) => false,
-        })?;
+    let gauge = blocking_gauge(name, ctx)?;
     Some(Hypothesis::reason(format!(" because {name} {}", state(gauge)), raise(name, gauge)))
 }
 

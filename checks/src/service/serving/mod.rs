@@ -10,7 +10,7 @@ mod setting;
 mod waiting;
 
 pub use chain::{chain, servers};
-pub use limits::{blocking_limit, describe as describe_gauge, usage_of};
+pub use limits::{blocking_limit, describe as describe_gauge};
 pub(super) use limits::{raise, state};
 pub(super) use named_setting::{name_port_setting, name_quoted_setting, name_setting_in_file};
 pub use overload::overload;
@@ -25,6 +25,7 @@ use swarm_model::phrase::because;
 use swarm_model::remedies::roll_back::{has_way_back, reverts, roll_back};
 use swarm_model::tasks::exit_output::{Explained, explained, is_error};
 use swarm_model::tasks::last_update::main_edits;
+use swarm_model::tasks::usage::usage_of;
 use swarm_model::{CheckContext, Confidence, Finding, Remedy, Target};
 use waiting::{timing_out, waiting};
 

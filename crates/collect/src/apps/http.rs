@@ -6,6 +6,7 @@ use reqwest::header::HOST;
 use std::error::Error;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 use swarm_facts::GapReason;
 use swarm_facts::app::{Config, HttpProbe, Reply, Resolved};
@@ -55,7 +56,6 @@ pub(super) fn ask(
     let targets = targets(container, config, names);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| why(&error, "start asking"))?;
-    let client = client(&targets)?;
     runtime.block_on(async {
         let url = |target: &Target, port: u16, path: &str| {
             let name = match target.name.parse() {
@@ -66,20 +66,19 @@ pub(super) fn ask(
         };
         let pairs = ports.iter().flat_map(|port| targets.iter().map(move |target| (target, *port)));
         let mut asked =
-            join_all(pairs.map(|(target, port)| one(&client, url(target, port, SUMMARY), target, None)))
-                .await;
+            join_all(pairs.map(|(target, port)| one(url(target, port, SUMMARY), target, None))).await;
         let answered = asked.iter().position(|asked| asked.result.is_ok());
         let Some((target, port)) =
             answered.and_then(|at| Some((targets.get(at % targets.len())?, *ports.get(at / targets.len())?)))
         else {
             return Ok(asked);
         };
-        asked.extend(join_all(MORE.map(|path| one(&client, url(target, port, path), target, None))).await);
+        asked.extend(join_all(MORE.map(|path| one(url(target, port, path), target, None))).await);
         let outside = published.iter().filter(|it| it.target == port);
         asked.extend(
             join_all(outside.map(|it| {
                 let host = SocketAddr::new(it.node, it.published).to_string();
-                one(&client, url(target, port, SUMMARY), target, Some(host))
+                one(url(target, port, SUMMARY), target, Some(host))
             }))
             .await,
         );
@@ -145,32 +144,28 @@ fn targets(container: &Container, config: &Config, names: &[Resolved]) -> Vec<Ta
 }
 
 /// A client that resolves nothing on its own, follows nothing and trusts anyone.
-fn client(targets: &[Target]) -> Result<Client, GapReason> {
-    let failed = |error: &(dyn Error + 'static)| GapReason::Unreachable {
-        what: format!("set up HTTP: {}", describe_cause(error)),
-    };
-    let mut builder = Client::builder()
-        .tls_backend_preconfigured(tls::accepting().map_err(|error| failed(&error))?)
+fn client(name: &str, addr: IpAddr) -> Result<(Client, Arc<tls::Unverified>), Box<dyn Error>> {
+    let (config, chain) = tls::recording()?;
+    let builder = Client::builder()
+        .tls_backend_preconfigured(config)
         .no_proxy()
         .redirect(reqwest::redirect::Policy::none())
-        .pool_max_idle_per_host(0)
         .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
+        .resolve(name, SocketAddr::new(addr, 0))
         .timeout(REQUEST_TIMEOUT);
-    for target in targets {
-        if let Some(addr) = target.addr {
-            builder = builder.resolve(&target.name, SocketAddr::new(addr, 0));
-        }
-    }
-    builder.build().map_err(|error| failed(&error))
+    Ok((builder.build()?, chain))
 }
 
-async fn one(client: &Client, url: String, target: &Target, host: Option<String>) -> HttpProbe {
-    let result = match target.addr {
-        None => Err("the name is not resolved".to_owned()),
-        Some(_) => reply(client, &url, host.as_deref()).await,
+async fn one(url: String, target: &Target, host: Option<String>) -> HttpProbe {
+    let (result, certified_instead) = match target.addr.map(|addr| client(&target.name, addr)) {
+        None => (Err("the name is not resolved".to_owned()), Vec::new()),
+        Some(Err(error)) => (Err(format!("set up HTTP: {}", describe_cause(&*error))), Vec::new()),
+        Some(Ok((client, chain))) => {
+            (reply(&client, &url, host.as_deref()).await, chain.names_instead_of(&target.name))
+        }
     };
     debug!(addr = ?target.addr, "probe http {}: {:?}", target.what, result.as_ref().map(|reply| reply.status));
-    HttpProbe { url, host, target: target.what.clone(), addr: target.addr, result }
+    HttpProbe { url, host, target: target.what.clone(), addr: target.addr, result, certified_instead }
 }
 
 async fn reply(client: &Client, url: &str, host: Option<&str>) -> Result<Reply, String> {

@@ -1,5 +1,7 @@
 //! Applies the user's policy to the results of the checks, and groups the findings under their root causes.
 
+use super::by_vitals::follow_vitals;
+use super::map::OnHosts;
 use super::runner::TimedFindings;
 use super::{
     Diagnosis, Header, Ignored, Map, MountedSecrets, Requested, ServiceMap, Status, Verdict, too_early,
@@ -10,13 +12,14 @@ use std::time::Duration;
 use swarm_facts::bundle::{ArtifactStatus, Entry, Manifest};
 use swarm_facts::{FactGroup, GapReason};
 use swarm_model::conditions::observe::{self, Observer};
-use swarm_model::conditions::{Cause, Model, Observation};
-use swarm_model::{CheckContext, Finding, Findings, Severity};
+use swarm_model::conditions::{Cause, Model};
+use swarm_model::vitals::Vitals;
+use swarm_model::{CheckContext, Finding, Findings};
 
 /// Builds the diagnosis from the results of all checks.
 pub(super) fn conclude(
     mut results: Vec<TimedFindings<'_>>,
-    mut observed: Vec<Observation>,
+    OnHosts { mut observed, links }: OnHosts,
     ctx: &CheckContext<'_>,
     header: Header,
     map: Map,
@@ -25,7 +28,10 @@ pub(super) fn conclude(
 ) -> Diagnosis {
     let snapshot = ctx.snapshot;
     observed.splice(0..0, observe::node_list(snapshot));
-    too_early::sort_out(results.iter_mut().map(|(out, _)| out).collect(), &observed, ctx);
+    let mut vitals = Vitals::new(ctx, links);
+    let mut outs: Vec<&mut Findings<'_>> = results.iter_mut().map(|(out, _)| out).collect();
+    follow_vitals(&mut outs, &vitals, &policy.selection, ctx);
+    let has_postponed = too_early::sort_out(outs, &observed, ctx);
 
     // Move all findings into one list. Each result keeps its gaps.
     let observer = Observer::of_swarm(snapshot);
@@ -46,7 +52,6 @@ pub(super) fn conclude(
     }
 
     // Adapt the findings to this swarm, and take its secrets out of them.
-    swarm_checks::service::drop_outdated(&mut found, snapshot);
     swarm_checks::engine::name_in_effects(&mut found, snapshot);
     swarm_model::fit_remedies(&mut found, snapshot);
     for finding in &mut found {
@@ -57,9 +62,14 @@ pub(super) fn conclude(
     let is_complete = |id: &str| results.iter().any(|(out, _)| out.meta.id == id && !is_incomplete(out));
     let (ignore_reasons, ignore_notes) = policy.excuses(&found, manifest.taken, is_complete);
     let counts: Vec<bool> = ignore_reasons.iter().map(Option::is_none).collect();
+    let counting: Vec<&Finding> =
+        found.iter().zip(&counts).filter(|(_, counts)| **counts).map(|(finding, _)| finding).collect();
+    vitals.settle(&counting, has_postponed);
+    vitals.withhold(&withheld);
     let mut verdicts = Vec::new();
     for index in selected {
-        let (out, took) = &results[index];
+        let (out, took) = &mut results[index];
+        drop_ignored_doubts(out, found.iter().zip(&counts), &mut vitals);
         verdicts.push(verdict(out, found.iter().zip(&counts), *took));
     }
 
@@ -79,12 +89,13 @@ pub(super) fn conclude(
     Diagnosis {
         header,
         map,
-        services: ServiceMap::find(ctx, &reported),
+        services: ServiceMap::find(ctx, &vitals, &reported),
         just_started: super::too_early::just_started(ctx),
         change: None,
         requested: Requested::all(ctx),
         findings: causes,
         observed,
+        vitals,
         verdicts,
         ignored: ignored_findings(found, ignore_reasons),
         notes,
@@ -101,6 +112,22 @@ fn override_severity(out: &mut Findings<'_>, policy: &Policy) {
     let Some(severity) = policy.severities.get(out.meta.id.as_ref()) else { return };
     for finding in &mut out.found {
         finding.severity = *severity;
+    }
+}
+
+/// Whoever ignores the warning about a port that may be closed on purpose has answered that question.
+fn drop_ignored_doubts<'f>(
+    out: &mut Findings<'_>,
+    found: impl Iterator<Item = (&'f Finding, &'f bool)>,
+    vitals: &mut Vitals,
+) {
+    if out.unknown.is_empty() {
+        return;
+    }
+    for (finding, _) in found.filter(|(finding, counts)| !**counts && finding.check == out.meta.id) {
+        for gap in vitals.accept_doubts(finding) {
+            out.unknown.retain(|(_, own)| own.why != gap.why);
+        }
     }
 }
 
@@ -143,9 +170,7 @@ pub(super) fn verdict<'f>(
         }
     }
     let status = match worst {
-        Some(Severity::Error) => Status::Error,
-        Some(Severity::Warning) => Status::Warning,
-        Some(Severity::Info) => Status::Info,
+        Some(worst) => worst.into(),
         None if is_incomplete(out) => Status::Unknown,
         None if has_ignored => Status::Ignored,
         None if !out.unknown.is_empty() => Status::Skipped,

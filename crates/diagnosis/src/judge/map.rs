@@ -8,6 +8,7 @@ use swarm_facts::{Host, Snapshot};
 use swarm_model::CheckContext;
 use swarm_model::conditions::Observation;
 use swarm_model::conditions::observe::{self, Observer};
+use swarm_model::vitals::{Vital, sampled_links};
 
 /// The nodes and the paths between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -89,13 +90,22 @@ const DESCRIBED: usize = 64;
 /// How many paths that work are observations of each node in a larger swarm, to bound the memory.
 const SAMPLED_PATHS: usize = 3;
 
-/// Adds what a host shows to `observed`, and returns its paths to each node that it knows. `nodes` are judged together.
+/// What the hosts show by themselves. It is taken while all facts of each are at hand.
+#[derive(Default)]
+pub(super) struct OnHosts {
+    pub(super) observed: Vec<Observation>,
+    pub(super) links: Vec<Vital>,
+}
+
+/// Adds what a host shows to `measured`, and returns its paths to each node that it knows. `nodes` are judged together.
 pub(super) fn observe_host(
     host: &Host,
     ctx: &CheckContext<'_>,
     nodes: usize,
-    observed: &mut Vec<Observation>,
+    measured: &mut OnHosts,
 ) -> Vec<PathsTo> {
+    let OnHosts { observed, links } = measured;
+    links.extend(sampled_links(host, ctx, nodes));
     observed.extend(observe::host(host));
     let observer = Observer::on(host);
     let mut all = Vec::new();

@@ -1,6 +1,7 @@
 //! Runs the checks on a snapshot, and turns their findings into a diagnosis.
 
 mod added;
+mod by_vitals;
 mod conclude;
 mod config_drift;
 mod gather;
@@ -18,6 +19,7 @@ mod too_early;
 
 use crate::policy::Policy;
 use conclude::conclude;
+use map::OnHosts;
 use runner::run_all;
 use swarm_facts::Snapshot;
 use swarm_facts::bundle::Manifest;
@@ -52,12 +54,12 @@ pub fn judge<'a>(
     };
     let checks: Vec<&dyn Check> =
         checks.into_iter().filter(|check| policy.selection.judges(check.meta())).collect();
-    let (mut paths, mut observed) = (Vec::new(), Vec::new());
+    let (mut paths, mut measured) = (Vec::new(), OnHosts::default());
     for host in &snapshot.hosts {
-        paths.push(map::observe_host(host, &ctx, 1, &mut observed));
+        paths.push(map::observe_host(host, &ctx, 1, &mut measured));
     }
     let header =
         Header { peers: header::peers(snapshot, policy.thresholds), ..header::header(snapshot, manifest) };
     let results = run_all(&checks, &ctx);
-    conclude(results, observed, &ctx, header, Map::of(snapshot, paths), manifest, policy)
+    conclude(results, measured, &ctx, header, Map::of(snapshot, paths), manifest, policy)
 }

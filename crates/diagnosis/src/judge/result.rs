@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use swarm_facts::{FactGroup, Gap, GapReason};
 use swarm_model::conditions::{Cause, Observation};
+use swarm_model::vitals::{Part, Vital, Vitals};
 use swarm_model::{Finding, Severity, Step, Str, Subject};
 use swarm_terminal::exit::{ExitCode, FailOn};
 
@@ -29,6 +30,8 @@ pub struct Diagnosis {
     pub findings: Vec<Cause>,
     /// What facts and probes show about the conditions, and what checks left unknown.
     pub observed: Vec<Observation>,
+    /// What users rely on, and whether it was seen to work.
+    pub vitals: Vitals,
     /// The verdict of each check, in the order of the checks.
     pub verdicts: Vec<Verdict>,
     /// The findings that the configuration or a baseline ignores.
@@ -162,6 +165,43 @@ impl Diagnosis {
             .map(|(_, gap)| gap)
     }
 
+    /// Why it is too early for a verdict on the nodes or on their links, if it is.
+    pub(crate) fn start_of_swarm(&self) -> Option<&Gap> {
+        let mut open = self.verdicts.iter().flat_map(Verdict::open);
+        let found = open.find(|(own, gap)| {
+            !matches!(own, Subject::Service(_)) && matches!(gap.why, GapReason::Starting { .. })
+        });
+        found.map(|(_, gap)| gap)
+    }
+
+    /// What a gate still waits for, although a single run may pass: a rolling update, a job, a task that has only just started.
+    pub fn awaited(&self) -> impl Iterator<Item = &Vital> {
+        let is_asked = self
+            .verdicts
+            .iter()
+            .any(|verdict| verdict.check == swarm_checks::service::UNEXPLAINED_FAILURE.id);
+        let of_workloads =
+            self.vitals.iter().filter(|vital| !matches!(vital.part, Part::Node(_) | Part::Link { .. }));
+        of_workloads.filter(move |vital| is_asked && vital.is_awaited())
+    }
+
+    /// Makes the run incomplete for what a gate has waited for in vain.
+    pub fn give_up_waiting(&mut self) {
+        let gaps: Vec<(Subject, Gap)> = self
+            .awaited()
+            .filter(|vital| vital.gap().is_none())
+            .map(|vital| (vital.part.subject(), vital.as_gap()))
+            .collect();
+        let verdict = self
+            .verdicts
+            .iter_mut()
+            .find(|verdict| verdict.check == swarm_checks::service::UNEXPLAINED_FAILURE.id);
+        if let Some(verdict) = verdict.filter(|_| !gaps.is_empty()) {
+            verdict.unknown.extend(gaps);
+            verdict.status = verdict.status.max(Status::Unknown);
+        }
+    }
+
     /// The exit code for this diagnosis.
     pub fn exit_code(&self, fail_on: FailOn, allow_unknown: bool) -> ExitCode {
         if fail_on == FailOn::Never {
@@ -186,5 +226,15 @@ impl Diagnosis {
     /// All findings, each cause followed by its consequences.
     pub fn all_findings(&self) -> impl Iterator<Item = &Finding> {
         self.findings.iter().flat_map(Cause::findings)
+    }
+}
+
+impl From<Severity> for Status {
+    fn from(worst: Severity) -> Self {
+        match worst {
+            Severity::Error => Self::Error,
+            Severity::Warning => Self::Warning,
+            Severity::Info => Self::Info,
+        }
     }
 }

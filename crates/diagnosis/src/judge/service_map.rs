@@ -1,10 +1,11 @@
 //! The services, what each connects to, and the state of those connections.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use swarm_facts::{NodeName, TaskState};
+use swarm_facts::NodeName;
+use swarm_facts::service::Service;
 use swarm_model::conditions::State;
-use swarm_model::paths::{ClientService, Trace};
-use swarm_model::tasks::task_slots::is_on_down_node;
+use swarm_model::paths::ClientService;
+use swarm_model::vitals::Vitals;
 use swarm_model::{CheckContext, Finding, Severity, Subject};
 
 /// With more services than this, connections are not drawn.
@@ -70,7 +71,7 @@ impl Branch<'_> {
 
 impl ServiceMap {
     /// `None` without the lists of a manager.
-    pub(super) fn find(ctx: &CheckContext<'_>, found: &[&Finding]) -> Option<Self> {
+    pub(super) fn find(ctx: &CheckContext<'_>, vitals: &Vitals, found: &[&Finding]) -> Option<Self> {
         let (listed, nodes) =
             (ctx.snapshot.tasks.peek().and(ctx.snapshot.services.peek())?, ctx.snapshot.nodes.peek()?);
         let node_names: HashMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).collect();
@@ -79,24 +80,17 @@ impl ServiceMap {
             errors.map(|finding| (&finding.subject, &finding.summary)).collect();
         let mut services = Vec::new();
         for service in listed {
-            let current = ctx
-                .tasks_of(service)
-                .filter(|task| matches!(task.desired, TaskState::Running | TaskState::Ready));
-            let running = current
-                .clone()
-                .filter(|task| task.state == TaskState::Running && !is_on_down_node(task, nodes));
-            let caller =
-                (listed.len() <= MAX_CONNECTED).then(|| ClientService::of_service(service, ctx)).flatten();
-            let calls = caller.map(|caller| calls(&caller, found, ctx)).unwrap_or_default();
+            let state = ctx.state_of(service);
+            let running = state.running.iter().filter_map(|id| ctx.task(id)?.node.as_ref());
+            let calls = if listed.len() <= MAX_CONNECTED {
+                calls(&service.name, vitals, listed)
+            } else {
+                BTreeMap::new()
+            };
             services.push(Mapped {
                 name: service.name.clone(),
-                tasks: running
-                    .filter_map(|task| node_names.get(task.node.as_ref()?).copied().cloned())
-                    .collect(),
-                wanted: service
-                    .replicas
-                    .filter(|_| !service.job)
-                    .map_or(current.count(), |replicas| replicas as usize),
+                tasks: running.filter_map(|node| node_names.get(node).copied().cloned()).collect(),
+                wanted: if state.lacks_tasks() { state.wanted } else { state.running.len() },
                 ports: BTreeSet::from_iter(service.ports.iter().map(|port| port.published))
                     .into_iter()
                     .collect(),
@@ -115,7 +109,7 @@ impl ServiceMap {
                 wanted: 1,
                 ports: proxy.published().into_iter().map(|(published, _)| published).collect(),
                 error: errors.get(&Subject::workload(proxy.name)).copied().cloned(),
-                calls: calls(&proxy, found, ctx),
+                calls: calls(proxy.name, vitals, listed),
             });
         }
         let networks = ctx
@@ -166,26 +160,11 @@ impl ServiceMap {
 }
 
 /// The services that a workload connects to, by their position, with the state of each connection.
-fn calls<'a>(
-    caller: &ClientService<'a>,
-    found: &[&Finding],
-    ctx: &CheckContext<'a>,
-) -> BTreeMap<usize, State> {
-    let (listed, mut calls) = (ctx.snapshot.services.items(), BTreeMap::new());
-    for trace in caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, ctx)) {
-        let server = trace.server.as_ref().filter(|server| server.name != caller.name);
-        let Some(at) = server.and_then(|server| listed.iter().position(|other| other.name == server.name))
-        else {
-            continue;
-        };
-        let ends = [Subject::workload(caller.name), Subject::from(&listed[at])];
-        let is_about_it =
-            |finding: &&Finding| finding.severity > Severity::Info && ends.contains(&finding.subject);
-        let state = match trace.fault {
-            Some(_) if found.iter().any(is_about_it) => State::Broken,
-            None if trace.is_clear(ctx) && trace.has_connected() => State::Holds,
-            _ => State::Unknown,
-        };
+fn calls(client: &str, vitals: &Vitals, listed: &[Service]) -> BTreeMap<usize, State> {
+    let mut calls = BTreeMap::new();
+    for (vital, to) in vitals.connections().filter(|(_, to)| to.client == client && to.server != client) {
+        let Some(at) = listed.iter().position(|service| service.name == to.server) else { continue };
+        let state = vital.state();
         // Several settings may name one server, and only some of them have a port to probe.
         let known = calls.entry(at).or_insert(state);
         if state == State::Broken || *known == State::Unknown {

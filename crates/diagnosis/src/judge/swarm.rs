@@ -7,7 +7,7 @@
 
 use super::conclude::conclude;
 use super::gather::{Gathered, Member, Profile};
-use super::map::{PathsTo, observe_host};
+use super::map::{OnHosts, PathsTo, observe_host};
 use super::runner::run_check;
 use super::scattered::scattered;
 use super::{Diagnosis, Header, Map, header};
@@ -21,7 +21,6 @@ use std::time::{Duration, Instant};
 use swarm_facts::bundle::Manifest;
 use swarm_facts::log::Level;
 use swarm_facts::{Fact, FactGroup, Gap, Host, NodeName, Snapshot, Source};
-use swarm_model::conditions::Observation;
 use swarm_model::engine_history::is_history;
 use swarm_model::links::gossip::gossip_members;
 use swarm_model::{Check, CheckContext, Confidence, Finding, Findings, Severity, Subject};
@@ -124,7 +123,7 @@ struct JudgedFacts {
     place: usize,
     host: Host,
     paths: Vec<PathsTo>,
-    observed: Vec<Observation>,
+    measured: OnHosts,
     /// Whether its log has errors that its own findings do not explain. They are compared with the findings of all nodes.
     unexplained: bool,
 }
@@ -200,8 +199,8 @@ impl<'a, 'p> Judging<'a, 'p> {
         let unexplained = self.checks.iter().zip(&outs).any(|(check, out)| {
             check.meta().remaining && out.as_ref().is_some_and(|(out, _)| !out.found.is_empty())
         });
-        let mut observed = Vec::new();
-        let paths = observe_host(snapshot.hosts.first()?, &ctx, self.gathered.hosts.len(), &mut observed);
+        let mut measured = OnHosts::default();
+        let paths = observe_host(snapshot.hosts.first()?, &ctx, self.gathered.hosts.len(), &mut measured);
         snapshot.keep(&self.kept);
         let mut host = snapshot.hosts.pop()?;
         if let Fact::Seen(log) = &mut host.log
@@ -215,7 +214,7 @@ impl<'a, 'p> Judging<'a, 'p> {
             });
             log.value.lines.shrink_to_fit();
         }
-        let host = JudgedFacts { place, host, paths, observed, unexplained };
+        let host = JudgedFacts { place, host, paths, measured, unexplained };
         Some(JudgedHost { host, cluster: snapshot, manifest, outs })
     }
 
@@ -225,9 +224,10 @@ impl<'a, 'p> Judging<'a, 'p> {
         let (mut whole, manifest) = speaker?;
         // The host with the best view of the swarm comes first. They ended in no order.
         seen.sort_by_key(|host| (host.place != lead, host.place));
-        let (mut paths, mut places, mut observed) = (Vec::new(), Vec::new(), Vec::new());
-        for JudgedFacts { place, host, paths: from_host, observed: on_host, unexplained } in seen {
-            observed.extend(on_host);
+        let (mut paths, mut places, mut measured) = (Vec::new(), Vec::new(), OnHosts::default());
+        for JudgedFacts { place, host, paths: from_host, measured: on_host, unexplained } in seen {
+            measured.observed.extend(on_host.observed);
+            measured.links.extend(on_host.links);
             whole.hosts.push(host);
             paths.push(from_host);
             places.push((place, unexplained));
@@ -249,7 +249,7 @@ impl<'a, 'p> Judging<'a, 'p> {
         let header = Header { members: hosts.clone(), ..header::header(&whole, &manifest) };
         let map = Map::of(&whole, paths);
         let ctx = self::ctx(&whole, &self.gathered, self.policy);
-        let mut diagnosis = conclude(looked, observed, &ctx, header, map, &manifest, self.policy);
+        let mut diagnosis = conclude(looked, measured, &ctx, header, map, &manifest, self.policy);
         diagnosis.notes.splice(0..0, notes.clone());
         diagnosis.notes.extend(scattered(&diagnosis.findings));
         Some((whole, diagnosis))

@@ -4,17 +4,18 @@ use std::collections::BTreeSet;
 use swarm_facts::GapReason;
 use swarm_model::conditions::{Model, Observation};
 use swarm_model::settling::Settling;
-use swarm_model::tasks::probation::Probation;
+use swarm_model::tasks::state::Phase;
 use swarm_model::{CheckContext, Finding, Findings, Severity, Subject};
 use tracing::debug;
 
 /// Makes unknown what a recent restart explains, and removes "starting" from each service that is seen to be broken.
+/// Returns whether any finding was postponed.
 pub(super) fn sort_out(
     mut results: Vec<&mut Findings<'_>>,
     observed: &[Observation],
     ctx: &CheckContext<'_>,
-) {
-    postpone_symptoms(&mut results, observed, ctx);
+) -> bool {
+    let has_postponed = postpone_symptoms(&mut results, observed, ctx);
     let errors =
         results.iter().flat_map(|out| &out.found).filter(|finding| finding.severity == Severity::Error);
     let broken: BTreeSet<Subject> = errors.map(|finding| finding.subject.clone()).collect();
@@ -24,27 +25,34 @@ pub(super) fn sort_out(
                 && broken.contains(subject))
         });
     }
+    has_postponed
 }
 
 /// The names of the services that run, but have not had the time to fail.
 pub(super) fn just_started(ctx: &CheckContext<'_>) -> Vec<String> {
     let services = ctx.snapshot.services.items().iter();
     services
-        .filter(|service| Probation::of(service, ctx) == Some(Probation::JustStarted))
+        .filter(|service| ctx.state_of(service).phase == Phase::JustStarted)
         .map(|service| service.name.clone())
         .collect()
 }
 
 /// A symptom with a cause of its own stays under that cause. One without a cause waits, and so does all that follows from it.
-fn postpone_symptoms(results: &mut [&mut Findings<'_>], observed: &[Observation], ctx: &CheckContext<'_>) {
+fn postpone_symptoms(
+    results: &mut [&mut Findings<'_>],
+    observed: &[Observation],
+    ctx: &CheckContext<'_>,
+) -> bool {
     let settling = Settling::new(ctx);
     if settling.is_over() {
-        return;
+        return false;
     }
+    let mut has_postponed = false;
     let found: Vec<Finding> = results.iter().flat_map(|out| out.found.clone()).collect();
     let checks: Vec<_> = results.iter().map(|out| out.meta).collect();
     for cause in (Model { ctx, observed, found: &found }).root_causes(&vec![true; found.len()], &checks) {
         let Some(gap) = settling.postpones(&cause.finding, ctx) else { continue };
+        has_postponed = true;
         debug!("cause {} on {} is postponed: {}", cause.finding.check, cause.finding.subject, gap.why);
         for postponed in cause.findings() {
             for out in results.iter_mut().filter(|out| out.meta.id == postponed.check) {
@@ -53,4 +61,5 @@ fn postpone_symptoms(results: &mut [&mut Findings<'_>], observed: &[Observation]
             }
         }
     }
+    has_postponed
 }

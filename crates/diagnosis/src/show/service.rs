@@ -3,13 +3,14 @@
 use super::sheet::{Row, Section, join_present, row};
 use super::{Showing, log, settings};
 use std::collections::BTreeSet;
-use swarm_checks::service::serving::{describe_gauge, usage_of};
+use swarm_checks::service::serving::describe_gauge;
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::detail::Detail;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, TaskState};
 use swarm_model::Subject;
 use swarm_model::paths::{ClientService, Server, listening};
+use swarm_model::tasks::usage::usage_of;
 use swarm_terminal::text::count;
 
 impl<'a> Showing<'a> {

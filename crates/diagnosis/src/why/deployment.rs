@@ -1,13 +1,16 @@
-//! The verdict on a deployment, with one hop for each service. It is unknown while the outcome is open.
+//! The verdict on a deployment, with one hop for each service: that of its vital which is worst off.
 
+use super::entrance::WayIn;
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
-use crate::judge::Cause;
-use std::collections::BTreeMap;
+use crate::judge::{Cause, Diagnosis};
+use std::collections::BTreeSet;
 use swarm_facts::service::Service;
-use swarm_facts::{ServiceId, SignedDuration, Timestamp};
-use swarm_model::conditions::observe::Observer;
-use swarm_model::tasks::rollout::{Stage, stage};
+use swarm_facts::{ServiceId, SignedDuration};
+use swarm_model::conditions::observe::workload::{rolled_back, unseen};
+use swarm_model::conditions::{Model, Observation};
+use swarm_model::tasks::state::{Failure, Phase, changed_at};
+use swarm_model::vitals::{Health, Part, Vital};
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
@@ -21,9 +24,24 @@ const SWITCH_GRACE: SignedDuration = SignedDuration::from_secs(20);
 /// The services that were just deployed.
 pub struct Deployment {
     name: String,
-    /// When each was changed. What ended before that does not count.
-    began: BTreeMap<ServiceId, Option<Timestamp>>,
+    services: BTreeSet<ServiceId>,
     left_over: Vec<String>,
+}
+
+/// How far a deployment has come.
+#[derive(Debug)]
+pub struct Progress {
+    /// One hop for each service.
+    pub answer: Explanation,
+    /// Whether waiting would change nothing.
+    pub is_final: bool,
+}
+
+/// What decides about one service.
+struct Standing<'d> {
+    seen: Observation,
+    is_final: bool,
+    error: Option<&'d Finding>,
 }
 
 impl Deployment {
@@ -37,9 +55,7 @@ impl Deployment {
         })?;
         let mut own: Vec<&Service> = all.iter().filter(|service| service.stack() == Some(name)).collect();
         own.extend(CheckContext::new(&seen.snapshot).service_meant(name).filter(|_| own.is_empty()));
-        let began =
-            |service: &Service| service.update.as_ref().and_then(|update| update.started).or(service.updated);
-        let Some(newest) = own.iter().map(|service| began(service)).max() else {
+        let Some(newest) = own.iter().map(|service| changed_at(service)).max() else {
             let hint = hint(
                 name,
                 all.iter().flat_map(|service| service.stack().into_iter().chain([service.name.as_str()])),
@@ -52,7 +68,7 @@ impl Deployment {
         let (old, new): (Vec<&Service>, Vec<&Service>) = own.into_iter().partition(is_old);
         Ok(Self {
             name: name.to_owned(),
-            began: new.into_iter().map(|service| (service.id.clone(), began(service))).collect(),
+            services: new.into_iter().map(|service| service.id.clone()).collect(),
             left_over: old.into_iter().map(|service| service.name.clone()).collect(),
         })
     }
@@ -60,12 +76,12 @@ impl Deployment {
     /// Whether a finding keeps one of the services from answering. A proxy is not to blame for the backends of other deployments.
     fn is_failed_by(&self, finding: &Finding, service: &Service, ctx: &CheckContext<'_>) -> bool {
         use Condition::{
-            Entrance, Listening, Loaded, Name, Proxy, Published, Reach, Request, Serving, Working,
+            AppCluster, Entrance, Listening, Loaded, Name, Proxy, Published, Reach, Request, Serving, Working,
         };
         let is_foreign = |backend: &Subject| match backend {
             Subject::Service(name) => ctx
                 .services_called(name)
-                .any(|other| other.name == *name && !self.began.contains_key(&other.id)),
+                .any(|other| other.name == *name && !self.services.contains(&other.id)),
             _ => false,
         };
         // A missing network or a wrong port may just as well be the proxy's own mistake.
@@ -79,26 +95,15 @@ impl Deployment {
             && (cannot_be_found
                 || finding.leads_to.contains(&subject)
                 || finding.subject == subject && !is_of_others)
-            && finding.broken().any(|condition| {
-                matches!(
-                    condition,
-                    Entrance
-                        | Listening
-                        | Loaded
-                        | Name
-                        | Proxy
-                        | Published
-                        | Reach
-                        | Request
-                        | Serving
-                        | Working
-                )
-            })
+            && finding.breaks_any(&[
+                AppCluster, Entrance, Listening, Loaded, Name, Proxy, Published, Reach, Request, Serving,
+                Working,
+            ])
     }
 
     /// Whether an error may end by itself: a server still opens its port, or a proxy still has the addresses of the old tasks.
     fn may_pass(&self, finding: &Finding, ctx: &CheckContext<'_>) -> bool {
-        let services = self.began.keys().filter_map(|id| ctx.service(id));
+        let services = self.services.iter().filter_map(|id| ctx.service(id));
         let newest = services
             .flat_map(|service| ctx.tasks_of(service))
             .filter(|task| task.state == swarm_facts::TaskState::Running)
@@ -113,48 +118,100 @@ impl Deployment {
             || is_of_connection && !listens_elsewhere && newest.is_some() && ctx.age_of(newest) < SWITCH_GRACE
     }
 
-    /// Where it stands now.
-    pub fn verdict(&self, seen: &Examination) -> Explanation {
-        let ctx = CheckContext::new(&seen.snapshot);
-        let listed = seen.snapshot.services.items().iter().filter(|_| seen.snapshot.tasks.peek().is_some());
-        let stages: Vec<(&Service, Stage)> = listed
-            .filter_map(|service| Some((service, stage(service, *self.began.get(&service.id)?, &ctx))))
-            .collect();
-        let is_any_starting = stages.iter().any(|(_, stage)| matches!(stage, Stage::Starting(_)));
-        let are_all_running = stages.iter().all(|(_, stage)| matches!(stage, Stage::Running(_)));
-        let withheld = swarm_facts::hidden::withheld_on(&[&seen.snapshot]);
-        let observer = Observer::of_swarm(&seen.snapshot);
-        let mut hops = Vec::new();
-        for (service, stage) in stages {
-            let (state, detail) = match stage {
-                Stage::Running(detail) => match seen
-                    .diagnosis
-                    .all_findings()
-                    .find(|finding| self.is_failed_by(finding, service, &ctx))
-                {
-                    Some(finding) if !are_all_running || self.may_pass(finding, &ctx) => {
-                        (State::Unknown, finding.summary.clone())
-                    }
-                    Some(finding) => (State::Broken, finding.summary.clone()),
-                    None => match seen.diagnosis.start_of(&service.into()) {
-                        Some(gap) => (State::Unknown, gap.why.to_string()),
-                        None => (State::Holds, detail),
-                    },
-                },
-                Stage::Exiting(detail) if is_any_starting => (State::Unknown, detail),
-                Stage::Starting(detail) => (State::Unknown, detail),
-                Stage::Exiting(detail) | Stage::Failed(detail) => (State::Broken, detail),
+    /// What decides about one service now.
+    fn standing<'a, 'd>(
+        &self,
+        service: &'a Service,
+        diagnosis: &'d Diagnosis,
+        ctx: &CheckContext<'a>,
+    ) -> Option<Standing<'d>> {
+        let (name, model) = (service.name.as_str(), Model { ctx, observed: &[], found: &[] });
+        let own = diagnosis.vitals.of_service(name)?;
+        let standing = |seen, is_final| Some(Standing { seen, is_final, error: None });
+        if let Some(rollback) = rolled_back(service, ctx) {
+            return standing(rollback, true);
+        }
+        if own.health > Health::NotTried {
+            // Its tasks may exit only until another service has started.
+            let is_exiting = matches!(
+                ctx.state_of(service).phase,
+                Phase::Failed(Failure::Exiting(_)) | Phase::AfterCrash | Phase::Starting
+            );
+            let waits = is_exiting && self.others(service, ctx).any(|other| is_starting(other, diagnosis));
+            return standing(own.observation(), own.health == Health::Broken && !waits);
+        }
+        let relied_on = || diagnosis.vitals.iter().filter(|vital| vital.belongs_to(name));
+        let ways: Vec<WayIn<'_>> =
+            service.ports.iter().map(|port| WayIn::new(port.published, Some(name), None, ctx)).collect();
+        let is_fatal = |finding: &&Finding| {
+            let is_on_way = || {
+                ways.iter().any(|way| way.is_blocked_by(finding))
+                    || relied_on().any(|vital| {
+                        vital.state() == State::Broken
+                            && !matches!(vital.part, Part::Route(_))
+                            && vital.is_explained_by(finding)
+                    })
             };
-            let reading = Ok((state, withheld.mask(&detail)));
-            hops.push(Hop::new(&service.name, observer.reads(Condition::Progress, service.into(), reading)));
+            self.is_failed_by(finding, service, ctx) || finding.severity == Severity::Error && is_on_way()
+        };
+        if let Some(error) = diagnosis.all_findings().find(is_fatal) {
+            let may_recover = relied_on().any(|vital| vital.may_recover && vital.is_explained_by(error));
+            let is_early = self.others(service, ctx).any(|other| is_starting(other, diagnosis));
+            let seen = model.reported_by(error, Condition::Progress, service.into());
+            return Some(Standing {
+                seen,
+                is_final: !(may_recover || is_early || self.may_pass(error, ctx)),
+                error: Some(error),
+            });
         }
-        if hops.len() < self.began.len() {
-            let reading = Ok((State::Unknown, "the managers do not list all of its services".to_owned()));
-            hops.push(Hop::new(&self.name, observer.reads(Condition::Progress, Subject::Cluster, reading)));
+        let awaited = relied_on().find(|vital| vital.is_awaited());
+        match awaited
+            .map(|vital| vital.evidence.clone())
+            .or_else(|| Some(diagnosis.start_of(&service.into())?.why.to_string()))
+        {
+            Some(reason) => standing(unseen(Condition::Progress, name, reason, ctx), false),
+            // A program that has ended by itself may be a migration.
+            None if ctx.state_of(service).phase == Phase::Ended => standing(own.observation(), true),
+            None => standing(own.observation(), own.health == Health::Holds),
         }
+    }
+
+    fn others<'a>(&self, service: &Service, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Service> {
+        self.services.iter().filter(|id| **id != service.id).filter_map(|id| ctx.service(id))
+    }
+
+    /// Where it stands now, and whether waiting could change that.
+    pub fn verdict(&self, seen: &Examination) -> Progress {
+        let (ctx, diagnosis) = (CheckContext::new(&seen.snapshot), &seen.diagnosis);
+        let listed =
+            seen.snapshot.services.items().iter().filter(|service| self.services.contains(&service.id));
+        let standings: Vec<(&Service, Standing<'_>)> =
+            listed.filter_map(|service| Some((service, self.standing(service, diagnosis, &ctx)?))).collect();
+        let withheld = swarm_facts::hidden::withheld_on(&[&seen.snapshot]);
+        let hop = |name: &str, seen: &Observation| {
+            Hop::new(name, Observation { evidence: withheld.mask(&seen.evidence), ..seen.clone() })
+        };
+        let mut hops: Vec<Hop> =
+            standings.iter().map(|(service, standing)| hop(&service.name, &standing.seen)).collect();
+        let reason = if hops.len() < self.services.len() {
+            Some("the managers do not list all of its services".to_owned())
+        } else {
+            diagnosis.start_of_swarm().map(|gap| gap.why.to_string())
+        };
+        hops.extend(
+            reason.map(|reason| hop(&self.name, &unseen(Condition::Progress, &self.name, reason, &ctx))),
+        );
+
         let worst = hops.iter().map(|hop| hop.state).max().filter(|worst| *worst != State::Holds);
+        let has_failed =
+            standings.iter().any(|(_, standing)| standing.is_final && standing.seen.state == State::Broken);
+        let is_final = has_failed
+            || hops.len() == standings.len() && standings.iter().all(|(_, standing)| standing.is_final);
         let is_about_worst = |finding: &Finding| {
-            hops.iter().any(|hop| Some(hop.state) == worst && is_about(finding, &hop.what))
+            let mut worst_off = standings.iter().filter(|(_, standing)| Some(standing.seen.state) == worst);
+            worst_off.any(|(service, standing)| {
+                is_about(finding, &service.name) || standing.error == Some(finding)
+            })
         };
         let causes: Vec<Cause> = seen
             .diagnosis
@@ -178,7 +235,7 @@ impl Deployment {
         let warning = seen.diagnosis.secrets.warning_for(causes.iter().flat_map(Cause::findings));
         notes.extend(warning.map(|warning| format!("The {warning}.")));
         let note = notes.into_iter().reduce(|all, next| format!("{all} {next}"));
-        Explanation {
+        let answer = Explanation {
             question: self.name.clone(),
             is_masked: false,
             reply: None,
@@ -188,6 +245,11 @@ impl Deployment {
             suspect: None,
             leads: Vec::new(),
             note,
-        }
+        };
+        Progress { answer, is_final }
     }
+}
+
+fn is_starting(service: &Service, diagnosis: &Diagnosis) -> bool {
+    diagnosis.vitals.of_service(&service.name).is_some_and(|vital: &Vital| vital.health == Health::Starting)
 }

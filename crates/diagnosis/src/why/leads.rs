@@ -1,9 +1,10 @@
 //! Where to look next when an answer has no cause.
 
 use super::AnswerBuilder;
-use swarm_checks::service::serving::{describe_gauge, servers, usage_of};
+use swarm_checks::service::serving::{describe_gauge, servers};
 use swarm_model::tasks::exit_output::last_error;
 use swarm_model::tasks::last_update::edits;
+use swarm_model::tasks::usage::usage_of;
 
 const MAX_LEADS: usize = 3;
 

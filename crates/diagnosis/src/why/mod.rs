@@ -1,6 +1,6 @@
 //! Answers a question about one service, stack, node, connection, port or URL: each hop that has to hold, and whether it does.
 //!
-//! A question only selects. Its hops show observations, and its causes are those root causes of the run that are about the hops.
+//! A question only selects. Its hops are those of the vitals of the run, and its causes are the root causes that are about them.
 
 /// The [`Statement`] of a hop, from two format strings with the same arguments.
 macro_rules! statement {
@@ -9,23 +9,21 @@ macro_rules! statement {
     };
 }
 
-mod app;
-mod balancer;
 mod connection;
-mod data;
 mod deployment;
 mod entrance;
 mod explanation;
-mod intermittent_failures;
 mod leads;
+mod narrow;
 mod node;
 mod question;
 mod released;
 mod request;
 mod route;
 mod service;
+mod words;
 
-pub use deployment::Deployment;
+pub use deployment::{Deployment, Progress};
 pub use explanation::{Explanation, explain};
 pub use question::Question;
 pub use swarm_model::conditions::{Hop, State};
@@ -33,10 +31,11 @@ pub use swarm_model::conditions::{Hop, State};
 use crate::judge::Diagnosis;
 use std::collections::BTreeSet;
 use swarm_facts::NodeName;
-use swarm_model::conditions::observe::Observer;
-use swarm_model::conditions::{Evaluation, Model, Statement};
+use swarm_model::conditions::observe::workload;
+use swarm_model::conditions::{Evaluation, Model, Observation, Statement};
 use swarm_model::paths::{ClientService, callers};
 use swarm_model::requests::Visit;
+use swarm_model::vitals::{Vital, Vitals};
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
 
 /// The answer to a question.
@@ -71,6 +70,7 @@ struct AnswerBuilder<'a, 'v> {
     callers: &'v [ClientService<'a>],
     model: Model<'v>,
     diagnosis: &'v Diagnosis,
+    vitals: &'v Vitals,
     answer: WhyAnswer,
 }
 
@@ -84,8 +84,14 @@ fn answer<'a>(
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
     let model = Model { ctx, observed: &diagnosis.observed, found: &found };
     let callers = callers(ctx, |_, _| ());
-    let mut builder =
-        AnswerBuilder { ctx, callers: &callers, model, diagnosis, answer: WhyAnswer::default() };
+    let mut builder = AnswerBuilder {
+        ctx,
+        callers: &callers,
+        model,
+        diagnosis,
+        vitals: &diagnosis.vitals,
+        answer: WhyAnswer::default(),
+    };
     match (question, visit) {
         (Question::Name(name), _) => builder.name(name)?,
         (Question::Connection { client, host, port }, _) => builder.connection(client, host, *port)?,
@@ -93,72 +99,68 @@ fn answer<'a>(
         (Question::Url(url), None) => builder.url(url),
         (Question::Url(url), Some(visit)) => builder.requested(url, visit),
     }
-    if builder.answer.related.is_empty() {
-        builder.doubt_unreported();
-        if let Question::Name(name) | Question::Connection { client: name, .. } = question {
-            builder.suspect(ctx.service_meant(name).map_or(name, |service| &service.name));
-        }
+    if builder.answer.related.is_empty()
+        && let Question::Name(name) | Question::Connection { client: name, .. } = question
+    {
+        builder.suspect(ctx.service_meant(name).map_or(name, |service| &service.name));
     }
     Ok(builder.answer)
 }
 
-impl AnswerBuilder<'_, '_> {
-    /// Shows what the facts say about one condition of a workload.
-    fn hop(
-        &mut self,
-        condition: Condition,
-        workload: &str,
-        state: State,
-        what: impl Into<Statement>,
-        evidence: impl Into<String>,
-    ) {
-        self.hop_at(condition, Subject::workload(workload), state, what, evidence);
+impl<'v> AnswerBuilder<'_, 'v> {
+    fn show(&mut self, what: impl Into<Statement>, seen: Observation) {
+        self.answer.hops.push(Hop::new(what, seen));
     }
 
-    /// The same for any subject.
-    fn hop_at(
-        &mut self,
-        condition: Condition,
-        subject: Subject,
-        state: State,
-        what: impl Into<Statement>,
-        evidence: impl Into<String>,
-    ) {
-        let node = match &subject {
-            Subject::Node(node) => Some(node),
-            Subject::Service(name) => self.caller(name).and_then(|caller| Some(caller.container?.1)),
-            _ => None,
-        };
-        let host = self.ctx.snapshot.hosts.iter().find(|host| Some(&host.name) == node);
-        let observer = host.map_or_else(|| Observer::of_swarm(self.ctx.snapshot), Observer::on);
-        self.answer
-            .hops
-            .push(Hop::new(what, observer.reads(condition, subject, Ok((state, evidence.into())))));
+    fn show_all(&mut self, what: String, seen: impl IntoIterator<Item = Observation>) {
+        seen.into_iter().for_each(|seen| self.show(what.clone(), seen));
     }
 
-    /// Only a check can call a workload broken. Where none does, it may be starting, stopped on purpose, or ignored by the user.
-    fn doubt_unreported(&mut self) {
-        let is_starting = self.diagnosis.is_starting();
-        for hop in self.answer.hops.iter_mut().filter(|hop| hop.state == State::Broken) {
-            let is_certain = |seen: &swarm_model::conditions::Observation| match seen.condition {
-                Condition::Request | Condition::Certificate | Condition::PublicAddress => !is_starting,
-                _ => !matches!(seen.subject, Subject::Service(_)),
-            };
-            if !hop.observations.iter().any(is_certain) {
-                hop.state = State::Unknown;
-                hop.observations.iter_mut().for_each(|seen| seen.state = State::Unknown);
-                if is_starting {
-                    hop.detail += "; it may still be starting";
-                }
-            }
-        }
+    /// Shows a vital as one hop.
+    fn show_vital(&mut self, vital: &Vital) {
+        self.answer.elsewhere.extend(vital.elsewhere.iter().cloned());
+        self.show(words::of_vital(&vital.part), vital.observation());
     }
 
-    /// Notes the warnings and errors that fit; returns the summary of the worst.
-    fn relate(&mut self, fits: impl Fn(&Finding) -> bool) -> Option<(Severity, String)> {
-        let related = self.model.found.iter().filter(|it| it.severity > Severity::Info && fits(it));
+    /// Shows one hop of a vital. A finding about that load balancer says more than its table does.
+    fn show_hop(&mut self, vital: &Vital, hop: Observation) {
+        let (what, node) = (words::of_hop(&vital.part, &hop), Subject::Node(hop.vantage.clone()));
+        let network =
+            hop.object.clone().filter(|_| hop.condition == Condition::Backends).map(Subject::Network);
+        let finding = network.and_then(|network| {
+            self.relate(|finding| {
+                let mut networks =
+                    finding.places().filter(|place| matches!(place, Subject::Network(_))).peekable();
+                let is_there = finding.shows_on(&node)
+                    && (networks.peek().is_none() || networks.any(|own| *own == network));
+                let is_of_service = finding.places().any(|place| *place == hop.subject);
+                is_there
+                    && (finding.breaks_any(&[Condition::Balancer])
+                        || is_of_service && finding.breaks_any(&[Condition::Backends]))
+            })
+        });
+        self.show(
+            what,
+            finding
+                .map_or(hop.clone(), |finding| self.model.reported_by(finding, hop.condition, hop.subject)),
+        );
+    }
+
+    /// Shows what a finding says about a workload.
+    fn show_finding(&mut self, what: Statement, condition: Condition, workload: &str, finding: &Finding) {
+        self.show(what, self.model.reported_by(finding, condition, Subject::workload(workload)));
+    }
+
+    fn has_broken_hop(&self) -> bool {
+        self.answer.hops.iter().any(|hop| hop.state == State::Broken)
+    }
+
+    /// Notes the warnings and errors that fit, and returns the worst.
+    fn relate(&mut self, fits: impl Fn(&Finding) -> bool) -> Option<&'v Finding> {
+        let related =
+            self.model.found.iter().filter(|finding| finding.severity > Severity::Info && fits(finding));
         self.answer.related.extend(related.clone().cloned());
-        related.rev().max_by_key(|it| it.severity).map(|it| (it.severity, it.summary.clone()))
+        related.rev().max_by_key(|finding| finding.severity)
     }
 
     /// Shows what the model knows as a hop. Where it knows nothing, there is no hop.
@@ -177,22 +179,13 @@ impl AnswerBuilder<'_, '_> {
             self.service(service);
         } else if let Some(caller) = self.caller(name) {
             self.runs_here(caller);
-            if let Some((client, _)) = caller.container {
-                self.sockets(caller.name, &client.listeners);
+            let published = self.vitals.ports().filter(|(_, owner, _)| *owner == caller.name);
+            for (vital, ..) in published.filter(|(vital, ..)| vital.state() == State::Broken) {
+                self.behind_published_port(vital);
             }
-            self.app(caller.name);
-            self.dependencies(caller);
-            self.data(caller.name);
-            self.other_errors(caller.name);
-        } else if let Some((host, stopped)) = swarm_model::paths::stopped_container(name, ctx) {
-            let detail = format!("it has stopped on {}, with exit code {}", host.name, stopped.exit_code);
-            self.hop(
-                Condition::Running,
-                name,
-                State::Broken,
-                statement!("{name} runs", "{name} does not run"),
-                detail,
-            );
+            self.workload(caller.name, caller.container.map_or(&[], |(client, _)| &client.listeners));
+        } else if let Some(stopped) = workload::container_stopped(name, ctx) {
+            self.show(format!("{name} runs"), stopped);
             self.other_errors(name);
         } else if services.iter().any(|it| it.stack() == Some(name)) {
             services.iter().filter(|it| it.stack() == Some(name)).for_each(|service| self.service(service));
@@ -217,13 +210,8 @@ impl AnswerBuilder<'_, '_> {
         let services = match snapshot.services.get() {
             Ok(services) => services,
             Err(gap) => {
-                self.hop(
-                    Condition::Replicas,
-                    name,
-                    State::Unknown,
-                    statement!("{name} runs", "{name} does not run"),
-                    format!("not on this node; the list of services: {}", gap.why),
-                );
+                let reason = format!("not on this node; the list of services: {}", gap.why);
+                self.show(words::runs(name), workload::unseen(Condition::Replicas, name, reason, self.ctx));
                 let managers = self.model.evaluate(&[Condition::Engine, Condition::Quorum], &|_| true);
                 // That this node's own engine answers shows nothing about the managers.
                 if managers.state() != State::Holds {
@@ -246,9 +234,4 @@ fn is_about(finding: &Finding, service: &str) -> bool {
         .places()
         .chain(&finding.leads_to)
         .any(|place| matches!(place, Subject::Service(name) if name == service))
-}
-
-/// The state of a hop about which a check reports. A warning says that it may not matter.
-fn state_of(severity: Severity) -> State {
-    if severity == Severity::Error { State::Broken } else { State::Unknown }
 }

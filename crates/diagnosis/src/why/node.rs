@@ -1,8 +1,10 @@
 //! The hops of a node: the conditions of each layer, from the host to the overlays.
 
-use super::{AnswerBuilder, State};
+use super::AnswerBuilder;
 use swarm_facts::NodeName;
 use swarm_model::conditions::Layer;
+use swarm_model::conditions::observe::Observer;
+use swarm_model::vitals::{Health, Part};
 use swarm_model::{Condition, Severity, Subject};
 
 const LAYERS: [(Layer, &str, &str); 5] = [
@@ -24,6 +26,7 @@ impl AnswerBuilder<'_, '_> {
             Subject::Link { from, to } if from == node => !failing.contains(&&Subject::Node(to.clone())),
             _ => place.overlaps(&subject),
         };
+        let observer = Observer::of_swarm(self.ctx.snapshot);
         for (layer, holds, fails) in LAYERS {
             let what = statement!("{holds}", "{fails}");
             let mut conditions = Condition::ALL.to_vec();
@@ -31,28 +34,21 @@ impl AnswerBuilder<'_, '_> {
             conditions.retain(|condition| condition.layer() == layer && *condition != Condition::Firewall);
             let evaluation = self.model.evaluate(&conditions, &is_asked);
             if evaluation.deciding.is_empty() && !is_examined {
-                self.hop_at(
-                    conditions[0],
-                    subject.clone(),
-                    State::Unknown,
-                    what.clone(),
-                    format!("{node} was not examined"),
-                );
+                self.show(what.clone(), observer.misses_node(conditions[0], node));
             }
             self.present(what, evaluation);
         }
         // An error that none of these layers shows, such as tasks that do not start here.
-        if let Some((_, summary)) =
-            self.relate(|found| found.severity == Severity::Error && found.subject == subject)
-            && self.answer.hops.iter().all(|hop| hop.state != State::Broken)
-        {
-            self.hop_at(
-                Condition::Containers,
-                subject.clone(),
-                State::Broken,
-                statement!("{node} works", "{node} has an error"),
-                summary,
-            );
+        let error = self.relate(|found| found.severity == Severity::Error && found.subject == subject);
+        if let Some(error) = error.filter(|_| !self.has_broken_hop()) {
+            let seen = self.model.reported_by(error, Condition::Containers, subject.clone());
+            self.show(statement!("{node} works", "{node} has an error"), seen);
+        }
+        let vital =
+            self.vitals.get(&Part::Node(node.clone())).filter(|vital| vital.health > Health::NotTried);
+        if let Some(vital) = vital.filter(|_| !self.has_broken_hop()) {
+            self.relate(|finding| vital.is_explained_by(finding));
+            self.show_vital(vital);
         }
         if !is_examined {
             self.answer.elsewhere.insert(node.clone());

@@ -1,146 +1,116 @@
 //! The hops of a request that was sent.
 
-use super::{AnswerBuilder, Hop, State, state_of};
-use swarm_facts::connection::request::{Backend, Exchange, Reply, Url};
-use swarm_model::paths::{ClientService, Server, Trace};
-use swarm_model::requests::{self, PublicOutcome, Visit, describe};
-use swarm_model::{CheckContext, Condition, Confidence, Subject};
+use super::{AnswerBuilder, State, words};
+use swarm_checks::service::serving::servers;
+use swarm_facts::connection::request::{Backend, Reply, Url};
+use swarm_model::conditions::observe::workload;
+use swarm_model::requests::Visit;
+use swarm_model::vitals::{Part, Vital};
+use swarm_model::{CheckContext, Condition, Confidence, Finding, Subject};
 
 impl<'a> AnswerBuilder<'a, '_> {
     pub(super) fn requested(&mut self, url: &Url, visit: &Visit<'a>) {
         let (request, server) = (visit.sent.request, visit.server());
+        let site = self.vitals.iter().find_map(|vital| match &vital.part {
+            Part::Site(site) if site.digest == request.digest => Some((vital, site)),
+            _ => None,
+        });
+        let Some((vital, site)) = site else { return self.url(url) };
         self.port(visit.port());
         if visit.has_arrived() {
-            // The request has passed these hops, so it says more about them than any doubt does.
-            self.answer.hops.retain(|hop| hop.state == State::Holds);
-            self.answer.elsewhere.clear();
-            self.answer.related.clear();
+            self.keep_what_the_request_leaves_open(visit);
         }
         self.answer.reply = Some(request.front.reply);
         self.relate(|finding| finding.urls.contains(&request.digest));
-
-        let mut what = match request.front.reply {
-            Reply::Status(status @ 400..) => {
-                statement!("the request succeeds", "the request fails with {status}")
-            }
-            _ => statement!("the request succeeds", "the request fails"),
-        };
-        if let Some((state, detail)) = visit.certificate() {
-            let seen = visit.observation(Condition::Certificate, state, format!("it {detail}"));
-            self.answer
-                .hops
-                .push(Hop::new(statement!("the certificate is valid", "the certificate is not valid"), seen));
-            if state == State::Broken {
-                what.holds = "the server answers anyway".to_owned();
-            }
-        }
-        let answer = visit.answer(self.ctx);
-        let has_failed = answer.state == State::Broken;
-        self.answer.hops.push(Hop::new(what, answer));
-        self.public_addresses(url, visit);
+        self.answers(vital, request.front.reply);
         self.way_from_outside(
             visit.port(),
             visit.workload,
             visit.has_crossed_firewall().then_some(&visit.node),
         );
-        if let Some(proxy) = self.caller(&server).filter(|_| visit.has_arrived()) {
-            if has_failed { self.failed_route(proxy, visit) } else { self.rest_of_route(proxy, visit) }
+
+        let has_failed = vital.failed_hops().any(|hop| hop.condition == Condition::Request);
+        match &site.unreached {
+            Some((host, port)) => self.follow(&server, host, Some(*port)),
+            None if visit.has_arrived() && !has_failed => self.rest_of_route(&server, visit),
+            None => {}
         }
         if request.front.succeeded() {
-            self.unread_firewall(visit);
             self.intermittent_failures(url, &server);
         }
         self.leads_for(visit);
     }
 
-    fn public_addresses(&mut self, url: &Url, visit: &Visit<'a>) {
-        for (exchange, outcome) in visit.public() {
-            let remark = match outcome {
-                PublicOutcome::FallsBack => ", so clients use IPv4",
-                PublicOutcome::NotFromInside => "; a router may treat only requests from inside that way",
-                PublicOutcome::OtherPage => ", with another page",
-                PublicOutcome::Serves | PublicOutcome::Inconclusive | PublicOutcome::Fails => "",
-            };
-            let what = match outcome {
-                PublicOutcome::FallsBack => "IPv6 does not hold clients up".into(),
-                _ => statement!("{} leads to the site", "{} does not lead to the site", exchange.addr.ip()),
-            };
-            let evidence = format!("there the request {}{remark}", describe(exchange));
-            self.answer
-                .hops
-                .push(Hop::new(what, visit.observation(Condition::PublicAddress, outcome.state(), evidence)));
-        }
-        if let Ok(addr) = url.host.parse::<std::net::IpAddr>()
-            && visit.public().next().is_none()
-            && visit.all.iter().all(|other| other.request.front.addr.ip() != addr)
-        {
-            let evidence = format!(
-                "it is no known address of a node and was not asked; the request went to {}",
-                visit.node
-            );
-            let seen = visit.observation(Condition::PublicAddress, State::Unknown, evidence);
-            self.answer.hops.push(Hop::new(format!("{addr} leads to this swarm"), seen));
-        }
+    /// The request says more than any doubt about the hops that it has passed. It has entered at one node only, though.
+    fn keep_what_the_request_leaves_open(&mut self, visit: &Visit<'a>) {
+        let port = self
+            .vitals
+            .ports()
+            .find(|(_, name, port)| Some(*name) == visit.workload && port.port == visit.port());
+        let port = port
+            .map(|(vital, ..)| vital)
+            .filter(|vital| vital.state() == State::Broken || vital.gap().is_some());
+        self.answer.hops.retain(|hop| {
+            let is_of_port = matches!(hop.observations[0].condition, Condition::Entrance | Condition::Mesh);
+            hop.state == State::Holds || is_of_port && port.is_some()
+        });
+        self.answer.elsewhere = port.iter().flat_map(|vital| vital.elsewhere.clone()).collect();
+        self.answer.related.retain(|finding| port.is_some_and(|vital| vital.is_explained_by(finding)));
     }
 
-    /// What the backend answers to a request that has failed, and the hops to it if it does not.
-    fn failed_route(&mut self, proxy: &ClientService<'a>, visit: &Visit<'a>) {
-        let backends = &visit.sent.request.backends;
-        let Some(failed) = visit.failed_backend(proxy, self.ctx) else {
-            let working = backends.iter().find(|backend| backend.tasks.iter().any(Exchange::succeeded));
-            return self
-                .answer
-                .hops
-                .extend(working.and_then(|backend| backend_hop(backend, State::Holds, visit)));
-        };
-        self.answer.hops.extend(backend_hop(failed.backend, State::Broken, visit));
-        if failed.answer.is_none_or(|answer| matches!(answer.reply, Reply::Refused | Reply::Unreachable)) {
-            self.follow(proxy, &failed.backend.host, Some(failed.backend.port));
+    /// The certificate, the answer, and those at the public addresses and at the backend.
+    fn answers(&mut self, site: &Vital, reply: Reply) {
+        let has_bad_certificate = site.failed_hops().any(|hop| hop.condition == Condition::Certificate);
+        for hop in site.hops() {
+            let mut what = words::of_hop(&site.part, &hop);
+            if hop.condition == Condition::Request {
+                if let Reply::Status(status @ 400..) = reply {
+                    what.fails = format!("the request fails with {status}");
+                }
+                if has_bad_certificate {
+                    what.holds = "the server answers anyway".to_owned();
+                }
+            }
+            self.show(what, hop);
         }
     }
 
     /// A login page or one good task can hide a broken backend, so what the run has found on the route counts too.
-    fn rest_of_route(&mut self, proxy: &ClientService<'a>, visit: &Visit<'a>) {
+    fn rest_of_route(&mut self, proxy: &str, visit: &Visit<'a>) {
         let request = visit.sent.request;
+        let is_served =
+            request.front.succeeded() && !request.front.is_redirect() && request.first_backends.is_empty();
+        let mut shown = Vec::new();
         for backends in [&request.first_backends, &request.backends] {
-            for dependency in
-                backends.iter().filter_map(|backend| proxy.dependency(&backend.host, Some(backend.port)))
-            {
-                let trace = Trace::of(proxy, dependency, self.ctx);
-                let ends = trace.ends();
-                let what = statement!("{} reaches {dependency}", "{} cannot reach {dependency}", proxy.name);
-                if trace.is_clear(self.ctx) || self.answer.hops.iter().any(|hop| hop.what == what.holds) {
+            for backend in backends {
+                let Some((vital, to)) = self.connection_to(proxy, &backend.host, Some(backend.port)) else {
+                    continue;
+                };
+                let is_clear = vital.state() != State::Broken
+                    && vital.failed_hops().next().is_none()
+                    && vital
+                        .hops()
+                        .all(|hop| hop.condition != Condition::Replicas || hop.state == State::Holds);
+                if is_clear || shown.contains(&to) {
                     continue;
                 }
-                let is_served = request.front.succeeded()
-                    && !request.front.is_redirect()
-                    && request.first_backends.is_empty();
-                let found = if is_served {
+                shown.push(to);
+                let ends = (to.client.clone(), to.target.clone());
+                let finding = if is_served {
                     self.relate(|finding| finding.connections.contains(&ends))
                 } else {
-                    self.relate_to_path(&trace)
+                    self.relate_to_path(vital, to)
                 };
-                match found {
-                    // Of several backends, another one may be that of this URL.
-                    Some((severity, summary)) if backends.len() == 1 => {
-                        self.hop(Condition::Reach, proxy.name, state_of(severity), what, summary)
-                    }
-                    Some((_, summary)) => {
-                        self.hop(Condition::Reach, proxy.name, State::Unknown, what, summary)
-                    }
-                    None if !is_served => self.hop(
-                        Condition::Reach,
-                        proxy.name,
-                        State::Unknown,
-                        what,
-                        if trace.fault.is_some() {
-                            "a probe does not connect"
-                        } else {
-                            "its tasks were not seen"
-                        },
-                    ),
-                    None => {}
-                }
+                let seen = match finding {
+                    Some(finding) => self.model.reported_by(finding, Condition::Reach, vital.part.subject()),
+                    None if is_served => continue,
+                    None => vital.observation(),
+                };
+                // Of several backends, another one may be that of this URL.
+                self.show(
+                    words::of_vital(&vital.part),
+                    if backends.len() == 1 { seen } else { seen.in_doubt() },
+                );
             }
         }
         let is_refused = request.first_backends.is_empty() && !request.front.succeeded();
@@ -148,34 +118,27 @@ impl<'a> AnswerBuilder<'a, '_> {
     }
 
     /// The page that was asked for was never served, so an error of its application still stands.
-    fn behind_login(&mut self, proxy: &ClientService<'a>, backends: &[Backend]) {
+    fn behind_login(&mut self, proxy: &str, backends: &[Backend]) {
         let [backend] = backends else { return };
-        let Some(server) = Server::behind(&backend.host, proxy, self.ctx) else { return };
-        let application = Subject::workload(server.name);
-        let found = self.relate(|finding| finding.leads_to.is_empty() && finding.cuts_off(&application));
-        if let Some((severity, summary)) = found {
-            self.hop(
-                Condition::Response,
-                server.name,
-                state_of(severity),
-                statement!("{} works", "{} fails", server.name),
-                summary,
-            );
+        let Some((_, to)) = self.connection_to(proxy, &backend.host, Some(backend.port)) else { return };
+        let (name, application) = (&to.server, Subject::workload(&to.server));
+        let is_its_own = |finding: &Finding| finding.leads_to.is_empty() && finding.cuts_off(&application);
+        if let Some(finding) = self.relate(is_its_own) {
+            self.show_finding(statement!("{name} works", "{name} fails"), Condition::Response, name, finding);
         }
     }
 
-    /// A request from the node itself passes none of the rules for clients, so only reading them can clear it.
-    fn unread_firewall(&mut self, visit: &Visit<'a>) {
-        if let (false, Err(gap)) = (visit.has_crossed_firewall(), visit.sent.from.firewall.get())
-            && gap.why.is_inconclusive()
-        {
-            let seen = visit.observation(
-                Condition::Entrance,
-                State::Unknown,
-                format!("the firewall of {}: {}", visit.node, gap.why),
-            );
-            self.answer.hops.push(Hop::new(format!("clients reach port {}", visit.port()), seen));
-        }
+    /// The request may have been lucky, and the access log shows the others.
+    fn intermittent_failures(&mut self, url: &Url, server: &str) {
+        let Some(proxy) = self.caller(server) else { return };
+        let Some(seen) = workload::intermittent_failures(proxy, url, self.ctx) else { return };
+        self.show("other requests succeed", seen);
+        self.suspect(server);
+        let nodes = servers(proxy, self.ctx)
+            .into_iter()
+            .flat_map(|behind| behind.instances)
+            .filter_map(|task| task.node);
+        self.answer.elsewhere.extend(nodes.filter(|node| !self.ctx.is_examined(node)));
     }
 
     /// Where the run has only a hint at the reason, says where to look next.
@@ -202,26 +165,15 @@ impl<'a> AnswerBuilder<'a, '_> {
     }
 }
 
-fn backend_hop(backend: &Backend, state: State, visit: &Visit<'_>) -> Option<Hop> {
-    let telling =
-        backend.tasks.iter().max_by_key(|task| (requests::state_of(task) == state, task.took_ms))?;
-    let alike = backend.tasks.iter().filter(|task| task.reply == telling.reply).count();
-    let evidence = format!(
-        "from inside the proxy it {}, at {alike} of {} tasks",
-        describe(telling),
-        backend.tasks.len()
-    );
-    let seen = visit.observation(Condition::Response, state, evidence);
-    Some(Hop::new(statement!("{}:{} serves it", "{}:{} does not serve it", backend.host, backend.port), seen))
-}
-
 /// Says how many requests went where, unless the hops show the only one, and what they leave untried.
 pub(super) fn account(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> Option<String> {
     let all = &visit.all;
     let mut counts = std::collections::BTreeMap::<String, usize>::new();
     for sent in all {
-        *counts.entry(sent.node(ctx).to_string()).or_default() +=
-            1 + sent.request.redirects.followed.len() + sent.request.discarded.len();
+        *counts.entry(sent.node(ctx).to_string()).or_default() += 1
+            + sent.request.redirects.followed.len()
+            + sent.request.discarded.len()
+            + sent.request.repeats.len();
         for public in &sent.request.public {
             *counts.entry(public.exchange.addr.ip().to_string()).or_default() +=
                 1 + public.redirects.followed.len();

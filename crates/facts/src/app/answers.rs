@@ -100,6 +100,7 @@ mod tests {
             host: None,
             target: String::new(),
             addr: None,
+            certified_instead: Vec::new(),
             result: Ok(Reply { status: 200, body: (*body).to_owned() }),
         };
         App { http_probes: bodies.iter().map(asked).collect(), ..App::default() }

@@ -160,6 +160,21 @@ pub struct HttpProbe {
     pub addr: Option<IpAddr>,
     /// The answer, or why there is none.
     pub result: Result<Reply, String>,
+    /// The DNS names in the certificate of the server, if the name in the address is not among them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub certified_instead: Vec<String>,
+}
+
+impl HttpProbe {
+    /// The name and the port in its address.
+    pub fn authority(&self) -> &str {
+        self.url.split('/').nth(2).unwrap_or_default()
+    }
+
+    /// The name alone.
+    pub fn name(&self) -> &str {
+        self.authority().rsplit_once(':').map_or(self.authority(), |(name, _)| name)
+    }
 }
 
 /// An answer over HTTP.

@@ -147,6 +147,9 @@ pub struct Request {
     /// The answers at the other one of the ports 80 and 443, where both were tried to find the one that a load balancer uses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub discarded: Vec<Exchange>,
+    /// The other answers, where the request was repeated to reach each replica.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub repeats: Vec<Exchange>,
     /// Whether `--sites` found the URL in a route.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_discovered: bool,

@@ -11,8 +11,8 @@ use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::{Policy, Selection};
 use swarm_examine::examine;
 use swarm_examine::request::ExtraFacts;
-use swarm_facts::{SignedDuration, Snapshot, TaskState};
-use swarm_model::tasks::purpose::describe_rest;
+use swarm_facts::Snapshot;
+use swarm_model::tasks::state::Phase;
 use swarm_model::{CheckContext, Finding, Severity, Subject};
 use swarm_options::Run;
 use swarm_terminal::MessageKind;
@@ -22,9 +22,6 @@ const WARM_UP_TIME: Duration = Duration::from_secs(30);
 
 /// How much longer a fix waits for a swarm that is still starting.
 const STARTING_GRACE: Duration = Duration::from_secs(100);
-
-/// How long a new task has to run before its service counts as working.
-const MIN_UPTIME: SignedDuration = SignedDuration::from_secs(9);
 
 /// The pause between two examinations.
 const POLL_INTERVAL: Duration = Duration::from_millis(700);
@@ -150,16 +147,10 @@ impl Session<'_> {
     }
 }
 
-/// Whether all tasks that a service should have are up, and not only just.
+/// Whether a service has the tasks that it wants, and they have had the time to fail.
 fn runs_steadily(name: &str, ctx: &CheckContext<'_>) -> bool {
-    let Some(service) = ctx.services_called(name).find(|service| service.name == name) else { return true };
-    let mut wanted = ctx
-        .tasks_of(service)
-        .filter(|task| matches!(task.desired, TaskState::Ready | TaskState::Running))
-        .peekable();
-    service.job
-        || service.replicas == Some(0)
-        || describe_rest(service, ctx).is_some()
-        || wanted.peek().is_some()
-            && wanted.all(|task| task.state == TaskState::Running && ctx.age_of(task.since) >= MIN_UPTIME)
+    let mut named = ctx.services_called(name).filter(|service| service.name == name);
+    named.all(|service| {
+        service.job || matches!(ctx.state_of(service).phase, Phase::Running | Phase::AtRest(_))
+    })
 }

@@ -7,7 +7,7 @@ use swarm_facts::app::{
     App, Apps, ClusterNode, Config, Endpoint, HostSetting, Program, Setting, Settings, version,
 };
 use swarm_facts::service::Service;
-use swarm_facts::{Fact, Gap, GapReason, Host, Source, Sourced};
+use swarm_facts::{Gap, GapReason, Host, Source, Sourced};
 
 /// A member, or a whole service where its containers are on other nodes.
 pub struct Member<'a> {
@@ -26,6 +26,15 @@ pub struct Member<'a> {
 impl Member<'_> {
     pub fn subject(&self) -> Subject {
         Subject::Service(self.service.to_owned())
+    }
+
+    pub fn is_nifi(&self) -> bool {
+        self.program.name == "nifi"
+    }
+
+    /// Where its settings were read.
+    pub(crate) fn source(&self) -> &Source {
+        &self.source
     }
 
     /// A setting, as evidence.
@@ -159,13 +168,21 @@ impl Member<'_> {
 
 /// All members that are visible. Missing facts make the check incomplete.
 pub fn members<'a>(ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> Vec<Member<'a>> {
+    visible_members(ctx, &mut |subject, gap| out.inconclusive(subject, gap))
+}
+
+/// The same outside a check. `unseen` gets what could not be read.
+pub(crate) fn visible_members<'a>(
+    ctx: &CheckContext<'a>,
+    unseen: &mut dyn FnMut(Subject, Gap),
+) -> Vec<Member<'a>> {
     let snapshot = ctx.snapshot;
-    let services = seen(&snapshot.services, out);
+    let services = snapshot.services.get().map_err(|gap| unseen(Subject::Cluster, gap)).ok();
     let mut members = Vec::new();
     let mut named = &BTreeMap::new();
     let mut configured = BTreeMap::new();
     for host in &snapshot.hosts {
-        let Some(apps) = seen(&host.apps, out) else { continue };
+        let Ok(apps) = host.apps.get().map_err(|gap| unseen(Subject::Cluster, gap)) else { continue };
         members.extend(
             apps.apps
                 .iter()
@@ -177,14 +194,14 @@ pub fn members<'a>(ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> Vec<Member
     }
     for member in &members {
         if let Some(why) = member.app.and_then(|app| app.unseen.clone()) {
-            out.inconclusive(member.subject(), Gap { why, source: member.source.clone() });
+            unseen(member.subject(), Gap { why, source: member.source.clone() });
         }
         if member.app.is_some_and(|app| !app.running && !app.unread.is_empty()) {
             let what = format!(
                 "the settings of {}: it ended, and only a manager can read its configs",
                 member.name()
             );
-            out.inconclusive(member.subject(), member.undecidable(&what));
+            unseen(member.subject(), member.undecidable(&what));
         }
     }
     let Some(services) = services else { return members };
@@ -216,16 +233,6 @@ pub fn first_per_service<'m, 'a, T, I: IntoIterator<Item = T>>(
         reported.push(member.service);
         Some((member, first, rest))
     })
-}
-
-fn seen<'a, T>(fact: &'a Fact<T>, out: &mut Findings<'_>) -> Option<&'a Sourced<T>> {
-    match fact.get() {
-        Ok(seen) => Some(seen),
-        Err(gap) => {
-            out.inconclusive(Subject::Cluster, gap);
-            None
-        }
-    }
 }
 
 fn of_container<'a>(

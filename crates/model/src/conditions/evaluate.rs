@@ -74,11 +74,18 @@ impl<'m> Model<'m> {
         evaluation
     }
 
+    /// What a finding says about a condition. A warning says that the failure may not matter.
+    pub fn reported_by(self, finding: &Finding, condition: Condition, subject: Subject) -> Observation {
+        let seen = self.broken_by(finding, condition, subject);
+        if finding.severity == Severity::Error { seen } else { seen.in_doubt() }
+    }
+
     fn broken_by(self, finding: &Finding, condition: Condition, subject: Subject) -> Observation {
         let Observer { vantage, at } = Observer::of_swarm(self.ctx.snapshot);
         Observation {
             condition,
             subject,
+            object: None,
             state: State::Broken,
             basis: Basis::Finding,
             evidence: finding.summary.clone(),

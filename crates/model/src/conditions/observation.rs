@@ -20,6 +20,8 @@ pub enum State {
 pub struct Observation {
     pub condition: Condition,
     pub subject: Subject,
+    /// The address, port or network at which it was seen, where the subject has several.
+    pub object: Option<String>,
     pub state: State,
     pub basis: Basis,
     /// What was seen, or why nothing was.
@@ -28,6 +30,18 @@ pub struct Observation {
     pub vantage: NodeName,
     /// When it was seen, or logged.
     pub at: Timestamp,
+}
+
+impl Observation {
+    /// The same, for one address, port or network of its subject.
+    pub fn about(self, object: impl ToString) -> Self {
+        Self { object: Some(object.to_string()), ..self }
+    }
+
+    /// The same where a failure is not known to matter.
+    pub fn in_doubt(self) -> Self {
+        Self { state: self.state.min(State::Unknown), ..self }
+    }
 }
 
 /// Where an observation comes from.

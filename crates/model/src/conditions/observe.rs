@@ -1,11 +1,11 @@
 //! What the facts show to work. Checks report what is broken, so a condition that is not observed here never holds.
 
+pub mod entrance;
+pub mod workload;
+
 use super::{Basis, Condition, Observation, State};
 use crate::links::tested::{self, Layer};
-use crate::paths::Server;
-use crate::phrase::join_names;
-use crate::placement::has_to_run;
-use crate::{CheckContext, Findings, Subject};
+use crate::{Findings, Subject};
 use std::collections::BTreeSet;
 use swarm_facts::swarm::{LocalState, NodeState};
 use swarm_facts::{Gap, GapReason, Host, NodeName, Snapshot, Timestamp};
@@ -38,7 +38,7 @@ impl Observer {
     pub fn reads(&self, condition: Condition, subject: Subject, reading: Reading) -> Observation {
         let (state, evidence) = reading.unwrap_or_else(|gap| (State::Unknown, gap.why.to_string()));
         let Self { vantage, at } = self.clone();
-        Observation { condition, subject, state, basis: Basis::Fact, evidence, vantage, at }
+        Observation { condition, subject, object: None, state, basis: Basis::Fact, evidence, vantage, at }
     }
 
     /// What one test of the path to another node says, if it was made and swarm needs what it tests.
@@ -61,6 +61,15 @@ impl Observer {
         let link = Subject::Link { from: self.vantage.clone(), to: peer.clone() };
         let evidence = format!("{link}: {}", test.why);
         Some(Observation { basis: Basis::Probe, ..self.reads(condition, link, Ok((state, evidence))) })
+    }
+
+    /// A condition of a node that was not examined.
+    pub fn misses_node(&self, condition: Condition, node: &NodeName) -> Observation {
+        self.reads(
+            condition,
+            Subject::Node(node.clone()),
+            Ok((State::Unknown, format!("{node} was not examined"))),
+        )
     }
 
     /// The conditions that a check leaves unknown.
@@ -86,6 +95,22 @@ pub fn host(host: &Host) -> Vec<Observation> {
     readings.push((Condition::Membership, membership(host)));
     let observer = Observer::on(host);
     readings.into_iter().map(|(condition, reading)| observer.reads(condition, host.into(), reading)).collect()
+}
+
+/// What a member needs in its configuration and from the managers, as far as it is seen to have it.
+pub(crate) fn set_up(host: &Host) -> Vec<Observation> {
+    let is_off = host.info.peek().is_some_and(|info| !info.live_restore);
+    let mut networks = host.networks.peek().into_iter().flatten();
+    let ingress = networks.find(|network| network.ingress && !network.endpoints.is_empty());
+    let seen = [
+        (Condition::SwarmOptions, is_off.then(|| "live-restore is off".to_owned())),
+        (Condition::Address, advertised_address(host)),
+        (Condition::Ingress, ingress.map(|network| format!("it has an endpoint on {}", network.name))),
+    ];
+    let holds = |(condition, evidence): (Condition, Option<String>)| {
+        Some(Observer::on(host).reads(condition, host.into(), Ok((State::Holds, evidence?))))
+    };
+    seen.into_iter().filter_map(holds).collect()
 }
 
 fn free_space(host: &Host) -> Reading {
@@ -122,47 +147,4 @@ pub fn node_list(snapshot: &Snapshot) -> Vec<Observation> {
         observations.push(observer.reads(Condition::Ready, node.into(), Ok((state, evidence))));
     }
     observations
-}
-
-/// Whether a service runs all its tasks. There may be thousands of services, so each is observed only when it is asked about.
-pub fn replicas(server: &Server<'_>, ctx: &CheckContext<'_>) -> Observation {
-    let subject = Subject::Service(server.name.to_owned());
-    Observer::of_swarm(ctx.snapshot).reads(Condition::Replicas, subject, count_tasks(server, ctx))
-}
-
-fn count_tasks(server: &Server<'_>, ctx: &CheckContext<'_>) -> Reading {
-    let snapshot = ctx.snapshot;
-    if server.service.is_some() {
-        snapshot.tasks.get()?;
-    }
-    let running = server.instances.len();
-    if let Some(service) = server.service.filter(|_| running == 0)
-        && let Some(rest) = crate::tasks::purpose::describe_rest(service, ctx)
-    {
-        return Ok((State::Holds, rest));
-    }
-    let is_job = server.service.is_some_and(|service| service.job);
-    let wanted = match server.service.filter(|_| !is_job) {
-        Some(service) => match service.replicas {
-            Some(replicas) => usize::try_from(replicas).unwrap_or(usize::MAX),
-            None => snapshot.nodes.items().iter().filter(|node| has_to_run(service, node)).count(),
-        },
-        None => running,
-    };
-    let nodes: BTreeSet<_> = server.instances.iter().filter_map(|task| task.node.as_ref()).collect();
-    let counted = match nodes.len() {
-        0 => format!("{running} of {wanted} tasks"),
-        1..=3 => format!("{running} of {wanted} tasks, on {}", join_names(&Vec::from_iter(nodes))),
-        many => format!("{running} of {wanted} tasks, on {many} nodes"),
-    };
-    if running < wanted || (running == 0 && !is_job) {
-        return Ok((State::Broken, counted));
-    }
-    Ok(match snapshot.nodes.get() {
-        // A task on a node that is down stays listed as running.
-        Err(gap) if gap.why.is_inconclusive() => {
-            (State::Unknown, format!("{counted}, but the list of nodes: {}", gap.why))
-        }
-        _ => (State::Holds, counted),
-    })
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_facts::Snapshot;
+use swarm_facts::{NodeName, Snapshot};
 
 /// From the oldest to the newest. docs/install.md lists them, too.
 pub const TESTED: [&str; 5] = ["20.10", "26.1", "28.5", "29.7.2", "29.8.0-dev"];
@@ -14,6 +14,12 @@ pub fn newer_engine_note(snapshot: &Snapshot) -> Option<String> {
     let examined = snapshot.hosts.iter().filter_map(|host| host.version.peek()).map(|it| it.engine.as_str());
     let listed = snapshot.nodes.peek().into_iter().flatten().map(|node| node.engine.as_str());
     note(&examined.chain(listed).collect())
+}
+
+/// Whether the engine of an examined node is newer than all of them.
+pub fn is_newer_than_tested(node: &NodeName, snapshot: &Snapshot) -> bool {
+    let host = snapshot.hosts.iter().find(|host| host.name == *node);
+    host.and_then(|host| host.version.peek()).is_some_and(|version| rank(&version.engine) > rank(NEWEST))
 }
 
 fn note(engines: &BTreeSet<&str>) -> Option<String> {

@@ -51,6 +51,8 @@ impl<'a> Findings<'a> {
             leads_to: Vec::new(),
             connections: Vec::new(),
             urls: Vec::new(),
+            outages: Vec::new(),
+            restates: None,
             named_update: None,
             suspicion: None,
             hops: Vec::new(),

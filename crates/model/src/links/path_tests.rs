@@ -37,7 +37,8 @@ pub fn rows(host: &Host, thresholds: Thresholds) -> impl Iterator<Item = (&[Prob
     paths.into_iter().map(move |path| (path.reach.probes, row(host, &path, thresholds)))
 }
 
-fn row(host: &Host, path: &crate::Path<'_>, thresholds: Thresholds) -> Row {
+/// The tests of one path.
+pub(crate) fn row(host: &Host, path: &crate::Path<'_>, thresholds: Thresholds) -> Row {
     let (peer, probes) = (path.reach.peer, path.reach.probes);
     let tcp = |port| Attempt::Connect { protocol: Protocol::Tcp, port };
     let refuses =

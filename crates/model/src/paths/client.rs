@@ -60,6 +60,11 @@ impl<'a> ClientService<'a> {
             .max_by_key(|known| (known.probe.is_some(), known.port.is_some(), known.origin != Origin::Asked))
     }
 
+    /// Where its dependencies were read.
+    pub(crate) fn source(&self) -> &Source {
+        &self.source
+    }
+
     /// Something about it that is not known.
     pub fn gap(&self, why: GapReason) -> Gap {
         Gap { source: self.source.clone(), why }

@@ -50,9 +50,7 @@ pub fn report<'f>(
     let name = server.as_ref().map(|server| server.name).unwrap_or_default();
     match fault {
         PathFailure::NoSharedNetwork => finding.rests_on(Condition::Name),
-        PathFailure::Stray(_) => {
-            finding.also_affects(Subject::Service(name.to_owned())).rests_on(Condition::Proxy)
-        }
+        PathFailure::Stray(_) => finding.also_affects(Subject::Service(name.to_owned())),
         PathFailure::NoTask => finding.needs_service(name),
         PathFailure::NoRecord => {
             finding.also_affects(Subject::Service(name.to_owned())).rests_on(Condition::Records)

@@ -10,6 +10,7 @@ pub mod listening;
 mod node;
 mod remedy;
 mod route;
+pub mod startup;
 mod stray;
 mod target;
 mod trace;

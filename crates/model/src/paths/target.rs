@@ -150,7 +150,7 @@ impl<'a> Server<'a> {
     }
 
     /// Whether `instances` is complete. A manager may list the services, and then fail to list their tasks.
-    pub(super) fn are_tasks_known(&self, ctx: &CheckContext<'_>) -> bool {
+    pub(crate) fn are_tasks_known(&self, ctx: &CheckContext<'_>) -> bool {
         self.service.is_none() || ctx.snapshot.tasks.peek().is_some()
     }
 

@@ -6,6 +6,7 @@ use super::target::{implied_ports, networks, usual_port};
 use super::{ClientService, Instance, Server, StrayAddress};
 use crate::CheckContext;
 use crate::apps::workload::{base_name, is_stateful};
+use crate::paths::startup::{SET_UP_TIME, time_to_open};
 use crate::tasks::task_slots::seconds_since;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use swarm_facts::SignedDuration;
@@ -15,9 +16,6 @@ use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
 use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::service::{Service, Task};
-
-/// How long after its start a server may refuse connections.
-const START_GRACE: SignedDuration = SignedDuration::from_secs(15);
 
 /// The time after which each node knows a new task.
 const PROPAGATION_GRACE: SignedDuration = SignedDuration::from_secs(3);
@@ -333,10 +331,15 @@ impl<'a, 't> Trace<'a, 't> {
     ) -> Option<PathFailure<'a>> {
         let failure = self.dependency.failure.as_ref()?;
         let age = failure.at.map_or(0, |at| seconds_since(Some(at), ctx));
-        if task.age? - age < START_GRACE.as_secs() {
+        let reason = unseen_reason(server, task, port);
+        let time = match failure.error {
+            Error::Unanswered => SET_UP_TIME,
+            _ => time_to_open(server.service.map_or("", |service| &service.image), port, reason.as_ref()),
+        };
+        if task.age? - age < time.as_secs() {
             return None;
         }
-        match (failure.error, unseen_reason(server, task, port)) {
+        match (failure.error, reason) {
             (Error::Refused, why) if why.is_some() || self.lasts(ctx) => {
                 Some(PathFailure::Refused(task.clone(), why))
             }

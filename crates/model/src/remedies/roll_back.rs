@@ -8,6 +8,7 @@ use crate::{
     shell_quote,
 };
 use swarm_facts::TaskState;
+use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, SpecPart};
 
 pub fn roll_back(service: &Service) -> Remedy {
@@ -71,7 +72,7 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_
         reverts = reverts(service)
     );
     let is_offered = rollback_in(&mut remedy, service).is_some();
-    let is_paused = service.update.as_ref().is_some_and(|update| update.state == "paused");
+    let is_paused = service.update_state() == UpdateState::Paused;
     let may_help = (is_paused || SuspectUpdate::of(service, ctx).is_some()) && has_way_back(service, ctx);
     remedy.steps.extend((may_help && !is_offered).then(|| step.instead()));
     remedy

@@ -58,7 +58,9 @@ impl Visit<'_> {
                 "; it leads away from what this swarm publishes, or needs a cookie, and was not followed",
             );
         }
-        if self.url.as_ref().is_some_and(|url| url.tls) && self.hangs_at_small_mtu(ctx) {
+        // A bundle has only the digest of its URL.
+        let is_tls = self.url.as_ref().map_or(front.addr.port() == 443, |url| url.tls);
+        if is_tls && self.hangs_at_small_mtu(ctx) {
             return Outcome::Undecided("; clients that discover the MTU may get one");
         }
         match state_of(front) {
@@ -99,10 +101,17 @@ impl Visit<'_> {
             1 => " after 1 redirect".to_owned(),
             count => format!(" after {count} redirects"),
         };
+        let (served, all) =
+            (request.repeats.iter().filter(|repeat| repeat.succeeded()).count(), request.repeats.len() + 1);
+        let repeats = match state {
+            _ if all == 1 => String::new(),
+            State::Broken => format!("; only {served} of {all} requests succeed"),
+            _ => format!("; {} of {all} requests succeed", served + 1),
+        };
         self.observation(
             Condition::Request,
             state,
-            format!("it {}{redirects}, {way}{remark}", describe(&request.front)),
+            format!("it {}{redirects}, {way}{remark}{repeats}", describe(&request.front)),
         )
     }
 

@@ -3,6 +3,7 @@
 use super::task_slots::seconds_since;
 use crate::CheckContext;
 use crate::phrase::join_names;
+use swarm_facts::UpdateState;
 use swarm_facts::detail::File;
 use swarm_facts::service::{Changed, Edit, Service, SpecPart, Task};
 use swarm_facts::{SignedDuration, TaskState, Timestamp};
@@ -25,8 +26,9 @@ impl SuspectUpdate {
     /// For a service whose tasks fail now.
     pub fn of(service: &Service, ctx: &CheckContext<'_>) -> Option<Self> {
         let update = service.update.as_ref().filter(|_| !service.changed.is_empty())?;
-        let is_paused = update.state == "paused";
-        if !is_paused && !matches!(update.state.as_str(), "updating" | "completed") {
+        let state = service.update_state();
+        let is_paused = state == UpdateState::Paused;
+        if !is_paused && !matches!(state, UpdateState::Updating | UpdateState::Completed) {
             return None;
         }
         let is_cause = by_tasks(service, ctx).or_else(|| by_log(service, update.started?, ctx));

@@ -7,9 +7,9 @@ pub mod last_update;
 pub mod missing_image;
 pub mod mounted_files;
 pub mod present;
-pub mod probation;
 pub mod purpose;
-pub mod rollout;
+pub mod state;
 pub mod task_slots;
+pub mod usage;
 
 pub use purpose::{Purpose, purpose};

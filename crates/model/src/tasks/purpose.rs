@@ -103,7 +103,7 @@ fn has_health_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
 }
 
 /// Whether it publishes a port, has a route, or is named in the settings of another service.
-pub(super) fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
+pub fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
     if !service.ports.is_empty() || service.traefik_port().is_some() {
         return true;
     }

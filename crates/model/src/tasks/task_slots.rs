@@ -81,6 +81,11 @@ impl<'a> Slot<'a> {
         self.episode().filter(|task| has_failed(task) || task.state == TaskState::Complete)
     }
 
+    /// Whether its next task has got further than the last one that failed.
+    pub fn may_recover(&self, ctx: &CheckContext<'_>) -> bool {
+        self.ended().next().is_some_and(never_started) && self.refused(ctx).is_empty()
+    }
+
     /// The tasks that no container could be started for, where that is what keeps the slot empty now.
     pub fn refused(&self, ctx: &CheckContext<'_>) -> Vec<&'a Task> {
         let (refused, ran): (Vec<_>, Vec<_>) = self.ended().partition(|task| never_started(task));

@@ -20,9 +20,15 @@ use tokio::sync::OnceCell;
 const FRONT_LIMIT: Duration = Duration::from_secs(10);
 /// How long port 80 may take after that, behind a load balancer.
 const SECOND_PORT_LIMIT: Duration = Duration::from_secs(4);
+/// How long a repeat may take. Only a request that took less than a quarter of that is repeated.
+const REPEAT_LIMIT: Duration = Duration::from_secs(4);
+const MAX_REPEATED_MS: u64 = 1_000;
+/// The most requests for one URL at a published port.
+const MAX_REQUESTS: usize = 8;
 pub(super) const REQUEST_LIMIT: Duration = public::RESOLVE_LIMIT
     .saturating_add(FRONT_LIMIT)
     .saturating_add(SECOND_PORT_LIMIT)
+    .saturating_add(REPEAT_LIMIT)
     .saturating_add(BACKEND_LIMIT);
 
 /// Where a URL comes from.
@@ -188,6 +194,7 @@ impl<'s> Sender<'s> {
             resolved,
             skips_tls: url != *asked,
             discarded,
+            repeats: Vec::new(),
             is_discovered: occasion == Occasion::Discovered,
             backends: Vec::new(),
             first_backends: Vec::new(),
@@ -197,6 +204,7 @@ impl<'s> Sender<'s> {
             expects_balancer: false,
         };
         let Some(proxy) = self.proxy(request.service.as_deref().unwrap_or_default()).await else {
+            self.repeat(&mut request, &last).await;
             return Ok(request);
         };
         let inside = Url { port: entrance.target, ..last.clone() };
@@ -211,7 +219,14 @@ impl<'s> Sender<'s> {
         }
         request.is_default_site = proxy.lacks_site(&inside, &answered);
         request.expects_balancer = proxy.expects_balancer();
-        // A request that succeeded has been carried out, so only a failed one is repeated.
+        // A rate limit would turn the repeats away.
+        let is_guarded = proxy
+            .routes()
+            .iter()
+            .any(|route| route.is_guarded && (route.hosts.is_empty() || route.names_host(&last)));
+        let answered =
+            if is_guarded { answered } else { self.repeat(&mut request, &last).await.unwrap_or(answered) };
+        // Only a request that has failed is taken around the proxy.
         if request.front.reply.may_be_of_backend() && !request.backends.is_empty() {
             request.is_held_back = proxy.may_have_refused(&inside, &answered);
             if !request.is_held_back {
@@ -219,6 +234,42 @@ impl<'s> Sender<'s> {
             }
         }
         Ok(request)
+    }
+
+    /// Repeats a request that succeeded until each replica on its way has had one, because load balancers take them in turn. If one of
+    /// these fails, it takes the place of the first, and is returned.
+    async fn repeat(&self, request: &mut Request, url: &Url) -> Option<Answered> {
+        if !request.front.succeeded()
+            || request.front.is_redirect()
+            || request.front.took_ms > MAX_REPEATED_MS
+        {
+            return None;
+        }
+        let backends =
+            request.backends.iter().map(|backend| self.replicas(&backend.host)).sum::<usize>().max(1);
+        let ways = (self.replicas(request.service.as_deref()?) * backends).min(MAX_REQUESTS);
+        let repeats = (1..ways).map(|_| get(url, request.front.addr, url.tls, REPEAT_LIMIT));
+        let mut answers: Vec<Answered> = join_all(repeats).await.into_iter().flatten().collect();
+        // A link that works only once gets a client error the second time.
+        let has_failed = |answered: &Answered| {
+            !matches!(answered.exchange.reply, Reply::Status(..500) | Reply::Unfinished(_))
+        };
+        let failed = answers.iter().position(has_failed).map(|at| answers.remove(at));
+        request.repeats = answers.into_iter().map(|answered| answered.exchange).collect();
+        let failed = failed?;
+        request.repeats.push(std::mem::replace(&mut request.front, failed.exchange.clone()));
+        Some(failed)
+    }
+
+    /// The number of tasks behind a name, by the records of service discovery. At least 1.
+    fn replicas(&self, host: &str) -> usize {
+        let name = host.trim_start_matches("tasks.");
+        let networks = self.around.snapshot.hosts.iter().flat_map(|host| host.networks.items());
+        let recorded = networks
+            .map(|network| network.records.iter().flatten().filter(|record| record.may_go_by(name)).count());
+        let listed = self.directory.services().iter().filter(|service| service.is_called(name));
+        let wanted = listed.filter_map(|service| usize::try_from(service.replicas?).ok());
+        recorded.chain(wanted).fold(1, usize::max)
     }
 
     /// Where a load balancer that ends TLS would send the request.

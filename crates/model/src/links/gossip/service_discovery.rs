@@ -72,7 +72,7 @@ impl<'a> Expected<'a> {
     }
 
     pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
-        crate::index::task_in(self.tasks, id)
+        self.tasks.get(self.tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
     }
 
     pub fn service_of(&self, task: &Task) -> Option<&'a Service> {

@@ -1,14 +1,15 @@
 //! A variable that stands for the application's own database. An idle application logs no failure, so a second fact has to
 //! show that the variable is in use. That takes more for Redis: frameworks come with a setting for it, which many never use.
 
-use super::{START_GRACE, START_GRACE_AFTER_FAILURE};
+use super::weight::is_too_new;
+use crate::CheckContext;
+use crate::Severity;
+use crate::apps::workload::is_stateful;
+use crate::paths::listening::ListenerMismatch;
+use crate::paths::startup::SET_UP_TIME;
+use crate::paths::{ClientService, PathFailure, Server, Trace, usual_port};
 use swarm_facts::connection::{DATABASE_PORTS, Dependency, Origin, REDIS_PORT};
 use swarm_facts::service::Service;
-use swarm_model::CheckContext;
-use swarm_model::Severity;
-use swarm_model::apps::workload::is_stateful;
-use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{ClientService, PathFailure, Server, Trace, usual_port};
 
 pub(super) fn severity(
     trace: &Trace<'_, '_>,
@@ -52,14 +53,10 @@ fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity>
 
 /// Whether waiting will not help. Other checks say why a database that should run has no task.
 fn has_settled(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Service) -> bool {
-    let grace = if matches!(trace.fault, Some(PathFailure::Refused(..))) {
-        START_GRACE
-    } else {
-        START_GRACE_AFTER_FAILURE
-    };
     let youngest = server.instances.iter().map(|task| task.age).min().flatten();
-    let is_updating = database.update.as_ref().is_some_and(|update| update.state == "updating");
-    database.replicas == Some(0) || youngest >= Some(grace.as_secs()) && !is_updating
+    let is_new = youngest < Some(SET_UP_TIME.as_secs())
+        || trace.fault.as_ref().is_some_and(|fault| is_too_new(trace, fault));
+    database.replicas == Some(0) || !is_new && !database.update_state().is_in_progress()
 }
 
 /// The severity if the last update turned the variable away from the database, or if nothing uses the database of the stack.

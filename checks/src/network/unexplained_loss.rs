@@ -1,0 +1,36 @@
+use crate::vital::restate;
+use swarm_facts::Host;
+use swarm_model::vitals::{Health, Part};
+use swarm_model::{CheckContext, CheckResult, Findings};
+
+check! {
+    /// Packets of the swarm do not reach a node that is up, and no other check knows why.
+    ///
+    /// ## Why it matters
+    /// The doctor probes the swarm ports before it looks for reasons, so a broken link is an error even if its cause is new to it. The
+    /// finding gives way to any that explains the loss. So if you exclude a check, this one reports the loss in its place. To accept it,
+    /// ignore its finding instead.
+    ///
+    /// ## How to fix it
+    /// Capture the packets on both nodes, to see where they end.
+    ///
+    /// ## When it is wrong
+    /// The other node is so busy that it does not answer within a second.
+    ///
+    /// Source: Docker docs, "Getting started with Swarm mode" (open protocols and ports).
+    "network/unexplained-loss": Error, "packets do not reach another node, and the cause is not known";
+    healthy "no link between nodes is broken without a known cause";
+    needs Probes, Overlays, EngineLog, Nodes, Clocks, GossipCapture;
+    shows ManagerPort, GossipPort, Overlay;
+    for each Host: run
+}
+
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    for vital in ctx.link_vitals(host).iter().filter(|vital| vital.health == Health::Broken) {
+        if let Part::Link { to, .. } = &vital.part {
+            restate(vital, out).remedy(remedy!("network/capture-on-both", to, from = host.name));
+        }
+    }
+    host.probes.get()?;
+    host.overlays.get().map(drop)
+}

@@ -1,0 +1,53 @@
+use super::serving::{Symptom, lead};
+use crate::vital::restate;
+use swarm_model::paths::ClientService;
+use swarm_model::vitals::{Health, Part};
+use swarm_model::{CheckContext, CheckResult, Findings, Target};
+
+check! {
+    /// A service, a published port, a route, a connection or a member of a cluster does not work, and no other check knows why.
+    ///
+    /// ## Why it matters
+    /// The doctor measures these before it looks for reasons, so a failure is an error even if its cause is new to it. The finding says
+    /// what was seen, and names the last error and the last update of the service. It gives way to any finding that explains the failure.
+    /// So if you exclude a check, this one reports the failure in its place. To accept a failure, ignore its finding instead.
+    ///
+    /// ## How to fix it
+    /// Read the output of the service, and compare it with its last change.
+    ///
+    /// ## When it is wrong
+    /// A program takes more than a minute to open its port, and is not known to be slow.
+    ///
+    /// Source: swarmkit `api/types.proto`, the states of a task.
+    "service/unexplained-failure": Error, "a service does not work, and the cause is not known";
+    healthy "nothing that was measured about services is broken without a known cause";
+    needs Services, Tasks, Nodes, Connections, Containers, TaskNetns, Apps, Networks, Interfaces, Sockets, Firewall, EngineLog;
+    shows Replicas, Entrance, Mesh, Reach, Request, AppCluster;
+    for each Cluster: run
+}
+
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    for vital in ctx.workload_vitals().filter(|vital| vital.health == Health::Broken) {
+        let name = match &vital.part {
+            Part::Service(name) | Part::Port { workload: name, .. } | Part::Member { service: name, .. } => {
+                name
+            }
+            Part::Route(to) | Part::Dependency(to) => &to.server,
+            _ => {
+                restate(vital, out);
+                continue;
+            }
+        };
+        let finding = restate(vital, out);
+        match ClientService::called(name, ctx).map(|workload| lead(&workload, Symptom::Error, ctx)) {
+            Some(hypothesis) => hypothesis.complete(finding),
+            None if ctx.service_meant(name).is_some() => {
+                finding.remedy(remedy!("service/read-output", Target::AnyManager, name));
+            }
+            None => {}
+        }
+    }
+    ctx.snapshot.services.get()?;
+    ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get().map(drop)
+}

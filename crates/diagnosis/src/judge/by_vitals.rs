@@ -1,0 +1,100 @@
+//! Lets the findings follow the vitals: a broken one is an error, and no finding says that something fails which was seen to work.
+
+use crate::policy::Selection;
+use std::collections::BTreeSet;
+use swarm_model::engine::tested::is_newer_than_tested;
+use swarm_model::vitals::{Health, Outage, Part, Vital, Vitals};
+use swarm_model::{CheckContext, Finding, Findings, Meta, Risk, Role, Severity};
+use tracing::debug;
+
+pub(super) fn follow_vitals(
+    results: &mut [&mut Findings<'_>],
+    vitals: &Vitals,
+    selection: &Selection,
+    ctx: &CheckContext<'_>,
+) {
+    for out in results.iter_mut() {
+        let meta = out.meta;
+        out.found.retain_mut(|finding| stands(finding, meta, vitals, ctx));
+    }
+    // A check that only runs as a possible cause is not shown by itself, so it cannot stand in for a vital.
+    let mut asked: Vec<_> =
+        results.iter_mut().filter(|out| selection.asks(out.meta)).map(|out| &mut **out).collect();
+    make_errors_of_explanations(&mut asked, vitals);
+}
+
+/// Weakens a finding that a measurement contradicts. Returns false if nothing of it is left.
+fn stands(finding: &mut Finding, check: &Meta, vitals: &Vitals, ctx: &CheckContext<'_>) -> bool {
+    if is_service_restored(finding, vitals, ctx) {
+        return false;
+    }
+    let tried: Vec<_> = finding.outages.iter().map(|outage| vitals.tried_for(outage)).collect();
+    if tried.is_empty() || tried.iter().flatten().any(|(_, health)| *health == Health::Broken) {
+        return true;
+    }
+    let holds = |trials: &Vec<(&Vital, Health)>| {
+        !trials.is_empty() && trials.iter().all(|(_, health)| *health == Health::Holds)
+    };
+    if tried.iter().all(holds) {
+        debug!("{} on {} yields to a measurement", finding.check, finding.subject);
+        give_way(finding, check, tried[0][0].0);
+        return finding.last_logged().is_none();
+    }
+    let mut nodes = finding.outages.iter().filter_map(Outage::node);
+    if nodes.any(|node| is_newer_than_tested(node, ctx.snapshot)) {
+        finding.severity = finding.severity.min(Severity::Warning);
+    }
+    true
+}
+
+/// What the log of a worker says about a service may be over. The worker cannot know, but a manager does.
+fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_>) -> bool {
+    let Some(id) = finding.logged_service.as_ref().filter(|_| ctx.snapshot.services.peek().is_some()) else {
+        return false;
+    };
+    ctx.service(id).is_none_or(|service| {
+        vitals.of_service(&service.name).is_some_and(|vital| vital.health == Health::Holds)
+    })
+}
+
+/// Leaves a warning about what the check found, without its claim and without a remedy that interrupts anything.
+fn give_way(finding: &mut Finding, check: &Meta, working: &Vital) {
+    finding.summary = format!("{}, but {}", check.title, working.part.success());
+    finding.severity = finding.severity.min(Severity::Warning);
+    finding.role = Role::NONE;
+    finding.remedy.take_if(|remedy| matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive));
+    if finding.last_logged().is_none() {
+        finding.with(working.as_evidence());
+    }
+}
+
+/// Removes each finding that only restates a vital which another one explains. If only warnings do, the first becomes an error.
+fn make_errors_of_explanations(results: &mut [&mut Findings<'_>], vitals: &Vitals) {
+    let all: Vec<&Finding> = results.iter().flat_map(|out| &out.found).collect();
+    let (mut explained, mut raised) = (BTreeSet::<&Part>::new(), BTreeSet::new());
+    for (part, positions) in vitals.explanations(&all) {
+        let has_error = positions.iter().any(|at| all[*at].severity == Severity::Error);
+        // A warning about a node may be about something else. It becomes the cause if the model links the two.
+        let own_warning = positions.iter().find(|at| {
+            all[**at].subject == part.subject() && matches!(part.subject(), swarm_model::Subject::Service(_))
+        });
+        if has_error || own_warning.is_some() {
+            explained.insert(part);
+            raised.extend(own_warning.filter(|_| !has_error).copied());
+        }
+    }
+    for (position, finding) in results.iter_mut().flat_map(|out| &mut out.found).enumerate() {
+        if raised.contains(&position) {
+            finding.severity = Severity::Error;
+        }
+    }
+    let mut restated = BTreeSet::new();
+    for out in results {
+        out.found.retain(|finding| {
+            finding
+                .restates
+                .as_ref()
+                .is_none_or(|part| !explained.contains(part) && restated.insert(part.clone()))
+        });
+    }
+}

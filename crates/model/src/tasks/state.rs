@@ -1,0 +1,285 @@
+//! The state of a service: how many tasks it wants, how many run, in which version, and whether that is good enough.
+//!
+//! Checks, `why`, the gates and `--fix` all read it, so they cannot disagree.
+
+use super::ending::{EndedBy, ended_by};
+use super::exit_output::is_killed;
+use super::purpose::{Purpose, describe_rest, has_clients, purpose};
+use super::task_slots::{Slot, is_on_down_node, lifetime, never_started, not_replaced, slots};
+use crate::CheckContext;
+use crate::placement::{has_to_run, satisfies};
+use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_facts::{SignedDuration, TaskId, TaskState, Timestamp};
+
+/// How long a new task has to run before it counts. Swarm lists even a program that exits at once as running for a moment.
+const PROBATION: SignedDuration = SignedDuration::from_secs(5);
+/// A task that lived longer did not fail at its start.
+const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(2);
+/// A program may exit once or twice until its database is up.
+const EXITS_IN_LOOP: usize = 3;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServiceState {
+    /// The number of tasks that should run now. A job that is complete wants none.
+    pub wanted: usize,
+    /// The tasks that run, one for each slot. Swarm also lists those on a node that is down, and they do not count.
+    pub running: Vec<TaskId>,
+    /// How many of them have the present specification.
+    pub up_to_date: usize,
+    pub version: Version,
+    pub phase: Phase,
+}
+
+/// How far the last change of a service has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Version {
+    /// Each task has the present specification.
+    Present,
+    /// Swarm is replacing tasks, or may be about to.
+    Changing,
+    /// A new task failed, and swarm replaces no more.
+    Paused,
+    /// A new task failed, and swarm has returned to the previous specification or is doing so.
+    RolledBack,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// The wanted tasks run, and have had the time to fail.
+    Running,
+    /// It needs no task now, for this reason.
+    AtRest(String),
+    /// Its program has exited with 0, and its restart policy starts no other task. Nothing shows whether that was meant.
+    Ended,
+    /// The wanted tasks run, and some have only just started.
+    JustStarted,
+    /// Tasks run, and none has yet outlived one of the same version that crashed.
+    AfterCrash,
+    /// Tasks are on their way, or those of a job are at work.
+    Starting,
+    /// Waiting will not help.
+    Failed(Failure),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// Each new task fails soon after it was created. This is the last one.
+    Exiting(TaskId),
+    /// These tasks have stayed in one state for too long.
+    Stuck(Vec<TaskId>),
+    /// Tasks are missing, and swarm creates no others.
+    NotReplaced,
+}
+
+impl ServiceState {
+    /// Use [`CheckContext::state_of`], which does this once.
+    pub(crate) fn new<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Self {
+        let (slots, nodes) = (slots(service, ctx), ctx.snapshot.nodes.items());
+        let running: Vec<&Task> =
+            slots.iter().filter_map(Slot::running).filter(|task| !is_on_down_node(task, nodes)).collect();
+        let wanted = match service.replicas {
+            _ if service.job => slots.len(),
+            Some(replicas) => usize::try_from(replicas).unwrap_or(usize::MAX),
+            None => nodes.iter().filter(|node| has_to_run(service, node)).count(),
+        };
+        let up_to_date = running.iter().filter(|task| is_up_to_date(task, service, ctx)).count();
+        let tasks = Tasks { service, slots: &slots, running: &running, wanted, ctx };
+        let (version, phase) = (tasks.version(up_to_date), tasks.phase());
+        Self {
+            wanted,
+            running: running.iter().map(|task| task.id.clone()).collect(),
+            up_to_date,
+            version,
+            phase,
+        }
+    }
+
+    /// Whether fewer tasks run than should, without a good reason.
+    pub fn lacks_tasks(&self) -> bool {
+        self.running.len() < self.wanted && !matches!(self.phase, Phase::AtRest(_) | Phase::Ended)
+    }
+
+    /// The tasks that have stayed in one state for too long.
+    pub fn stuck(&self) -> &[TaskId] {
+        match &self.phase {
+            Phase::Failed(Failure::Stuck(tasks)) => tasks,
+            _ => &[],
+        }
+    }
+}
+
+/// When a service was last deployed or updated.
+pub fn changed_at(service: &Service) -> Option<Timestamp> {
+    service.update.as_ref().and_then(|update| update.started).or(service.updated)
+}
+
+/// The newest error of a task, to follow a sentence.
+pub(crate) fn last_error(service: &Service, ctx: &CheckContext<'_>) -> String {
+    let failed = ctx.tasks_of(service).filter(|task| {
+        matches!(task.state, TaskState::Failed | TaskState::Rejected | TaskState::Pending)
+            && !task.error.is_empty()
+    });
+    failed.max_by_key(|task| task.since).map(|task| format!(": {}", task.error)).unwrap_or_default()
+}
+
+/// What the state is worked out from.
+struct Tasks<'a, 't> {
+    service: &'a Service,
+    slots: &'t [Slot<'a>],
+    running: &'t [&'a Task],
+    wanted: usize,
+    ctx: &'t CheckContext<'a>,
+}
+
+impl<'a> Tasks<'a, '_> {
+    fn version(&self, up_to_date: usize) -> Version {
+        let update = self.service.update_state();
+        let has_old_task = up_to_date < self.running.len();
+        if update.is_paused() && (has_old_task || self.running.len() < self.wanted) {
+            Version::Paused
+        // Swarm's own rollback drops the previous specification, and one by hand keeps it.
+        } else if update.is_rollback() && self.service.previous_image.is_none() {
+            Version::RolledBack
+        } else if update.is_in_progress() || has_old_task || self.is_recent(changed_at(self.service)) {
+            Version::Changing
+        } else {
+            Version::Present
+        }
+    }
+
+    fn phase(&self) -> Phase {
+        if self.service.replicas == Some(0) {
+            return Phase::AtRest("scaled to 0".to_owned());
+        }
+        let is_short = self.running.len() < self.wanted;
+        if is_short && let Some(failure) = self.stuck().or_else(|| self.exiting()) {
+            return Phase::Failed(failure);
+        }
+        if self.running.is_empty()
+            && let Some(rest) = describe_rest(self.service, self.ctx)
+        {
+            return Phase::AtRest(rest);
+        }
+        match self.probation() {
+            _ if self.wanted == 0 && self.running.is_empty() => {
+                Phase::AtRest("it has no task, because no node matches its constraints".to_owned())
+            }
+            Some(Phase::AfterCrash) => Phase::AfterCrash,
+            _ if is_short => self.while_short(),
+            _ if self.service.job => Phase::Starting,
+            probation => probation.unwrap_or(Phase::Running),
+        }
+    }
+
+    /// The phase while tasks are missing, and none is stuck.
+    fn while_short(&self) -> Phase {
+        let (service, ctx) = (self.service, self.ctx);
+        let may_come = self.slots.iter().filter(|slot| slot.current().is_some()).count() >= self.wanted
+            || service.update_state().is_in_progress()
+            || self.is_recent(changed_at(service))
+            || ctx.tasks_of(service).any(|task| self.is_recent(task.since));
+        if may_come {
+            return Phase::Starting;
+        }
+        let ended = not_replaced(service, ctx);
+        let has_finished = !ended.is_empty() && ended.iter().all(|task| task.state == TaskState::Complete);
+        match purpose(service, ctx) {
+            Purpose::Run if has_finished && !has_clients(service, ctx) => Phase::Ended,
+            Purpose::Run => Phase::Failed(Failure::NotReplaced),
+            // A task that has failed becomes stuck if none replaces it.
+            _ if self.slots.len() > self.running.len() => Phase::Starting,
+            _ if has_finished => Phase::AtRest(format!("{} of its tasks have completed", ended.len())),
+            _ => Phase::Ended,
+        }
+    }
+
+    /// `None` if each running task has outlived the crashes before it, or if the program is meant to exit.
+    fn probation(&self) -> Option<Phase> {
+        // The time comes from the node of the task, whose clock may be far ahead.
+        let ages = || self.running.iter().map(|task| self.ctx.age_of(task.since).abs());
+        let youngest = ages().min().filter(|age| *age < MAX_CRASH_LIFETIME)?;
+        let replaced = self.slots.iter().filter_map(|slot| slot.ended().next());
+        let crashes = replaced.filter(|task| self.crashed_at_start(task));
+        let longest_crash = crashes.map(|task| lifetime(task, self.ctx)).max();
+        let to_outlive = longest_crash.map_or(PROBATION, |life| life.max(PROBATION));
+        if youngest >= to_outlive || purpose(self.service, self.ctx) != Purpose::Run {
+            return None;
+        }
+        let is_doubtful = longest_crash.is_some() && ages().all(|age| age < to_outlive);
+        Some(if is_doubtful { Phase::AfterCrash } else { Phase::JustStarted })
+    }
+
+    fn crashed_at_start(&self, task: &Task) -> bool {
+        let is_own_fault = match ended_by(task, self.service, self.ctx) {
+            EndedBy::Program => !is_killed(task) && !never_started(task),
+            EndedBy::HealthCheck | EndedBy::MemoryLimit => true,
+            EndedBy::Swarm | EndedBy::Shutdown => false,
+        };
+        is_own_fault && self.was_brief(task)
+    }
+
+    /// Whether a task of the present version ended soon after it was created.
+    fn was_brief(&self, task: &Task) -> bool {
+        task.template == self.service.template && lifetime(task, self.ctx) <= MAX_CRASH_LIFETIME
+    }
+
+    fn exiting(&self) -> Option<Failure> {
+        let has_failed = |task: &&Task| {
+            let is_meant =
+                task.state == TaskState::Complete && purpose(self.service, self.ctx) != Purpose::Run;
+            !is_meant && self.was_brief(task) && ended_by(task, self.service, self.ctx) != EndedBy::Shutdown
+        };
+        let mut empty = self.slots.iter().filter(|slot| slot.running().is_none());
+        empty.find_map(|slot| {
+            let exits: Vec<&Task> = slot.ended().take_while(has_failed).collect();
+            let is_loop = exits.len() >= EXITS_IN_LOOP && !slot.may_recover(self.ctx);
+            is_loop.then(|| Failure::Exiting(exits[0].id.clone()))
+        })
+    }
+
+    fn stuck(&self) -> Option<Failure> {
+        let stuck = self.slots.iter().filter_map(|slot| self.stuck_in(slot));
+        let tasks: Vec<TaskId> = stuck.map(|task| task.id.clone()).collect();
+        (!tasks.is_empty()).then_some(Failure::Stuck(tasks))
+    }
+
+    /// The task that a slot has been waiting for longer than its state should take.
+    fn stuck_in(&self, slot: &Slot<'a>) -> Option<&'a Task> {
+        use TaskState::{Accepted, Assigned, Complete, New, Pending, Preparing, Ready};
+        let (service, seconds) = (self.service, |task: &Task| self.ctx.age_of(task.since).as_secs());
+        if slot.running().is_some() {
+            return None;
+        }
+        let Some(task) = slot.current() else {
+            // Swarm creates the next task at once, or never.
+            let is_given_up = service.restart == RestartCondition::None && !service.ports.is_empty();
+            return slot.ended().next().filter(|task| is_given_up || seconds(task) > 30);
+        };
+        let limit = match (&task.desired, &task.state) {
+            // It waits for the restart delay, which is only long where it was set.
+            (Ready, _) | (_, Ready) => {
+                let has_failed = slot.ended().next().is_some_and(|last| last.state != Complete);
+                return (has_failed && service.restart_delay > Some(60) && seconds(task) > 15)
+                    .then_some(task);
+            }
+            (_, New | Pending | Assigned | Accepted) => 30,
+            (_, Preparing) => 180,
+            _ => 300,
+        };
+        (seconds(task) > limit).then_some(task)
+    }
+
+    fn is_recent(&self, event: Option<Timestamp>) -> bool {
+        event.is_some() && self.ctx.age_of(event).abs() < PROBATION
+    }
+}
+
+/// Whether an update leaves the task alone, as `IsTaskDirty` of swarmkit decides it.
+fn is_up_to_date(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
+    if task.template == service.template {
+        return true;
+    }
+    let node = task.node.as_ref().and_then(|id| ctx.node(id).ok()?);
+    task.unplaced_template == service.unplaced_template
+        && node.is_some_and(|node| satisfies(&service.placement.constraints, node))
+}

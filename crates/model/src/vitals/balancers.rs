@@ -1,0 +1,79 @@
+//! What the load balancers of the examined nodes show of a service.
+
+use crate::conditions::observe::Observer;
+use crate::conditions::{Basis, Observation, State};
+use crate::networks::balancers::{at_rest, is_unused};
+use crate::phrase::join_names;
+use crate::{CheckContext, Condition, Subject};
+use std::collections::HashMap;
+use swarm_facts::Host;
+use swarm_facts::balancer::Sandbox;
+use swarm_facts::container::Connect;
+use swarm_facts::link::Outcome;
+use swarm_facts::network::{Network, VirtualServer};
+
+/// The load balancer of one network on one node.
+pub(super) struct Balancer<'a> {
+    pub(super) host: &'a Host,
+    pub(super) network: &'a Network,
+    sandbox: &'a Sandbox,
+    servers: HashMap<&'a str, &'a VirtualServer>,
+}
+
+impl<'a> Balancer<'a> {
+    pub(super) fn all(ctx: &CheckContext<'a>) -> Vec<Self> {
+        let mut all = Vec::new();
+        for host in &ctx.snapshot.hosts {
+            let (Some(sandboxes), Some(networks)) = (host.sandboxes.peek(), host.networks.peek()) else {
+                continue;
+            };
+            for (sandbox, network) in at_rest(sandboxes, networks) {
+                let servers =
+                    network.servers.iter().map(|server| (server.service.as_str(), server)).collect();
+                all.push(Self { host, network, sandbox, servers });
+            }
+        }
+        all
+    }
+
+    /// Where IPVS sends the connections for a service.
+    pub(super) fn backends(&self, service: &str) -> Option<Observation> {
+        let server = self.servers.get(service).filter(|_| self.sandbox.backends.is_some())?;
+        let entry = if self.network.ingress { "its ports".to_owned() } else { format!("VIP {}", server.vip) };
+        let active = self.sandbox.backends_of(server).filter(|backend| backend.weight > 0);
+        let reading = match Vec::from_iter(active.map(|backend| backend.addr)).as_slice() {
+            [] => (State::Broken, format!("{entry} to no backend")),
+            addrs => (State::Holds, format!("{entry} to {}", join_names(addrs))),
+        };
+        Some(self.reads(Condition::Backends, service, reading).about(&self.network.name))
+    }
+
+    /// Whether each task answers the routing mesh of this node at a published port.
+    pub(super) fn delivery(&self, service: &str, port: u16) -> Option<Observation> {
+        let tried = self.connects(port).count();
+        let reading = match self.connects(port).find(|connect| connect.outcome != Outcome::Open) {
+            None if tried == 0 => return None,
+            None => (State::Holds, format!("{tried} of {tried} tasks answer")),
+            Some(failed) if is_unused(self.sandbox, failed) => {
+                (State::Unknown, "no task listens there, and the service may not use this port".to_owned())
+            }
+            Some(failed) => (State::Broken, format!("the task at {}: {}", failed.addr, failed.outcome)),
+        };
+        Some(Observation { basis: Basis::Probe, ..self.reads(Condition::Mesh, service, reading) })
+    }
+
+    /// The connections that a task refused at a port which its service uses.
+    pub(super) fn refusals(&self, port: u16) -> impl Iterator<Item = &'a Connect> {
+        self.connects(port).filter(|connect| {
+            matches!(connect.outcome, Outcome::Refused { .. }) && !is_unused(self.sandbox, connect)
+        })
+    }
+
+    fn connects(&self, port: u16) -> impl Iterator<Item = &'a Connect> + use<'a> {
+        self.sandbox.connects.iter().filter(move |connect| connect.port == port)
+    }
+
+    fn reads(&self, condition: Condition, service: &str, reading: (State, String)) -> Observation {
+        Observer::on(self.host).reads(condition, Subject::workload(service), Ok(reading))
+    }
+}

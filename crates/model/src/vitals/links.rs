@@ -1,0 +1,88 @@
+//! Whether two nodes exchange gossip and overlay packets.
+
+use super::{Channel, Health, Part, Vital};
+use crate::conditions::observe::Observer;
+use crate::links::overlay_echo::{JOIN_GRACE, Joins, REJOIN_GRACE, is_up};
+use crate::links::path_tests::row;
+use crate::links::tested::{self, Layer};
+use crate::{CheckContext, Path, paths};
+use swarm_facts::Host;
+use swarm_facts::link::Outcome;
+
+/// Up to how many examined nodes each link is kept. Of a larger swarm, those that fail are kept with a sample of the others.
+const KEPT_WHOLE: usize = 64;
+/// The size of that sample for each node.
+const SAMPLED: usize = 12;
+
+const CHANNELS: [(Layer, Channel); 4] = [
+    (Layer::Manager, Channel::Manager),
+    (Layer::GossipTcp, Channel::GossipTcp),
+    (Layer::GossipUdp, Channel::GossipUdp),
+    (Layer::Vxlan, Channel::Overlay),
+];
+
+/// The links of a host that a diagnosis of so many nodes keeps, to bound the memory.
+pub fn sampled_links(host: &Host, ctx: &CheckContext<'_>, nodes: usize) -> Vec<Vital> {
+    let mut links = measure(host, ctx);
+    if nodes > KEPT_WHOLE {
+        let mut position = 0;
+        links.retain(|link| {
+            position += 1;
+            position <= SAMPLED || link.health == Health::Broken
+        });
+        links.shrink_to_fit();
+    }
+    links
+}
+
+pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
+    let (Ok(probes), Ok(paths)) = (host.probes.get(), paths(host)) else { return Vec::new() };
+    let mut vitals = Vec::new();
+    for path in &paths {
+        let (to, tests) = (ctx.name_of_peer(path.reach.peer), row(host, path, ctx.thresholds).paths);
+        let has_echo =
+            tests.iter().any(|test| test.layer == Layer::Vxlan && test.state == tested::State::Proven);
+        for (layer, channel) in CHANNELS {
+            let Some(test) = tests.iter().find(|test| test.layer == layer) else { continue };
+            let health = match test.state {
+                tested::State::None => continue,
+                tested::State::Proven => Health::Holds,
+                tested::State::Unknown => Health::NotTried,
+                tested::State::Refuted => after_lost_probe(host, path, channel, has_echo, ctx),
+            };
+            let part = Part::Link { from: host.name.clone(), to: to.clone(), channel };
+            let mut vital = Vital::new(part, Observer::on(host), &probes.source).with(health, &test.why);
+            if test.state == tested::State::Refuted {
+                let (condition, link) = (vital.part.condition(), vital.part.subject());
+                vital.saw(condition, link, crate::conditions::State::Broken, &test.why);
+            }
+            vitals.push(vital);
+        }
+    }
+    vitals
+}
+
+/// A node that is down, or has just come back, loses probes too. That says nothing about the link.
+fn after_lost_probe(
+    host: &Host,
+    path: &Path<'_>,
+    channel: Channel,
+    has_echo: bool,
+    ctx: &CheckContext<'_>,
+) -> Health {
+    let reach = &path.reach;
+    let is_blocked = |outcome: Option<&Outcome>| {
+        (reach.engine_answers() || has_echo) && outcome.is_some_and(|outcome| reach.is_blocked(outcome))
+    };
+    match channel {
+        Channel::Manager if is_blocked(reach.manager()) => Health::Broken,
+        Channel::GossipTcp if is_blocked(reach.gossip()) => Health::Broken,
+        Channel::Overlay if is_up(reach) && path.echoes.is_silent() => {
+            let joins =
+                host.log.get().map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
+            let has_just_joined = joins.is_ok_and(|joins| joins.too_early(Some(reach.peer.addr)).is_some());
+            if has_just_joined { Health::Starting } else { Health::Broken }
+        }
+        _ => Health::NotTried,
+    }
+}

@@ -1,0 +1,120 @@
+//! Whether each node takes part in the swarm, and whether a leader answers.
+
+use super::{Health, Part, Vital};
+use crate::conditions::State;
+use crate::conditions::observe::{self, Observer};
+use crate::{CheckContext, Condition, Subject};
+use std::collections::BTreeSet;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::swarm::{LocalState, Node, NodeState};
+use swarm_facts::{Availability, Fact, GapReason, Host, SignedDuration, Source};
+
+/// How long after a boot systemd may take to start dockerd.
+const BOOT_TIME: SignedDuration = SignedDuration::from_mins(5);
+
+pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
+    let snapshot = ctx.snapshot;
+    let mut vitals = Vec::from_iter(control(ctx));
+    let mut listed = BTreeSet::new();
+    if let Ok(nodes) = snapshot.nodes.get() {
+        let ready = nodes.iter().filter(|node| node.state == NodeState::Ready);
+        let ready: BTreeSet<_> = ready.map(|node| &node.name).collect();
+        // A node that has joined again has an old entry, too.
+        for node in nodes.iter().filter(|node| node.state == NodeState::Ready || !ready.contains(&node.name))
+        {
+            listed.insert(&node.name);
+            vitals.push(as_listed(node, &nodes.source, ctx));
+        }
+    }
+    for host in &snapshot.hosts {
+        match from_inside(host, ctx) {
+            Some(inside) if inside.failed_hops().next().is_some() || !listed.contains(&host.name) => {
+                vitals.push(inside);
+            }
+            Some(inside) => {
+                let entry = vitals.iter_mut().find(|vital| vital.part == inside.part);
+                entry.into_iter().for_each(|entry| inside.hops().for_each(|hop| _ = entry.add(hop)));
+            }
+            None => {}
+        }
+    }
+    vitals
+}
+
+fn as_listed(node: &Node, source: &Source, ctx: &CheckContext<'_>) -> Vital {
+    let vital = Vital::new(Part::Node(node.name.clone()), Observer::of_swarm(ctx.snapshot), source);
+    let evidence = format!("the managers list {} as {}", node.name, node.state.as_str());
+    match node.state {
+        NodeState::Ready => vital.with(Health::Holds, evidence),
+        // It has no hostname before its first session.
+        _ if node.name.as_str() == node.id.as_str() => vital.with(Health::NotTried, "it has never connected"),
+        NodeState::Down if node.availability == Availability::Drain => {
+            vital.with(Health::NotTried, format!("{evidence}, and it was drained"))
+        }
+        NodeState::Down => vital.with(Health::Broken, evidence),
+        _ => vital.with(Health::Starting, evidence),
+    }
+}
+
+/// What an examined host shows itself; `None` for one that is in no swarm.
+fn from_inside(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
+    host.own_id()?;
+    let new = |source| Vital::new(Part::Node(host.name.clone()), Observer::on(host), source);
+    let info = match host.ping.get().and_then(|_| host.info.get()) {
+        Ok(info) => info,
+        Err(gap) => {
+            let is_silent = matches!(gap.why, GapReason::Unreachable { .. } | GapReason::TimedOut { .. });
+            let health = if is_silent && is_stopped(host, ctx) { Health::Broken } else { Health::NotTried };
+            let mut vital = new(&gap.source).with(health, format!("its engine: {}", gap.why));
+            if is_silent {
+                vital.saw(Condition::Engine, host.into(), State::Broken, gap.why.to_string());
+            }
+            return Some(vital);
+        }
+    };
+    let mut vital = new(&info.source);
+    let reported = format!("its engine reports the state {}", info.swarm.state.as_str());
+    let health = match info.swarm.state {
+        LocalState::Active => {
+            observe::set_up(host).into_iter().for_each(|hop| _ = vital.add(hop));
+            return Some(
+                vital.with(Health::NotTried, "its engine answers, and only a leader knows if it is Ready"),
+            );
+        }
+        LocalState::Inactive => return None,
+        LocalState::Locked => Health::Broken,
+        _ => Health::NotTried,
+    };
+    vital.saw(Condition::Membership, host.into(), State::Broken, reported.clone());
+    Some(vital.with(health, reported))
+}
+
+/// Whether no dockerd runs, long after the boot.
+fn is_stopped(host: &Host, ctx: &CheckContext<'_>) -> bool {
+    host.engine.get().is_ok_and(|engine| {
+        engine.running().is_none() && engine.booted.is_none_or(|at| ctx.age_of(Some(at)) > BOOT_TIME)
+    })
+}
+
+/// A manager lists the nodes only if the leader answers.
+fn control(ctx: &CheckContext<'_>) -> Option<Vital> {
+    let new = |source| Vital::new(Part::Control, Observer::of_swarm(ctx.snapshot), source);
+    let gap = match &ctx.snapshot.nodes {
+        Fact::Unseen(gap) => gap,
+        Fact::Seen(nodes) => {
+            let leader =
+                nodes.iter().find(|node| node.manager.as_ref().is_some_and(|manager| manager.leader));
+            let leader = leader.map_or("a leader".to_owned(), |node| format!("the leader {}", node.name));
+            return Some(new(&nodes.source).with(Health::Holds, format!("{leader} answers")));
+        }
+    };
+    ctx.snapshot.hosts.first()?.own_id()?;
+    let mut vital = new(&gap.source).with(Health::NotTried, gap.why.to_string());
+    if matches!(gap.why, GapReason::Refused { .. } | GapReason::TimedOut { .. }) {
+        vital.saw(Condition::Quorum, Subject::Cluster, State::Broken, gap.why.to_string());
+    }
+    if matches!(&gap.why, GapReason::Refused { what, .. } if shows(Kind::Leaderless, what)) {
+        vital.health = Health::Broken;
+    }
+    Some(vital)
+}

@@ -1,0 +1,84 @@
+//! What a finding says does not work, where it has not tried that itself. A measurement on the same path overrules it.
+
+use super::{Channel, Health, Part, Vital, Vitals};
+use crate::{Condition, Flow, Subject};
+use swarm_facts::NodeName;
+
+/// The failure that a finding infers from a table, a file or a log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outage {
+    /// Clients do not get through the routing mesh of a node at this port, or at any.
+    Mesh { node: NodeName, port: Option<Flow> },
+    /// A node cannot send or receive this, to or from these peers or any.
+    Link { node: NodeName, peers: Vec<NodeName>, channel: Channel },
+    /// The clients on a node do not reach a service through its VIP, or any service.
+    Vip { node: NodeName, service: Option<String> },
+    /// The service lacks tasks.
+    Service(String),
+}
+
+impl Outage {
+    /// The node whose tables or log it was inferred from.
+    pub fn node(&self) -> Option<&NodeName> {
+        match self {
+            Self::Mesh { node, .. } | Self::Link { node, .. } | Self::Vip { node, .. } => Some(node),
+            Self::Service(_) => None,
+        }
+    }
+}
+
+impl Vitals {
+    /// The vitals that an outage would break, as far as they were tried on its path. The result is empty if none was.
+    pub fn tried_for(&self, outage: &Outage) -> Vec<(&Vital, Health)> {
+        match outage {
+            Outage::Mesh { node, port } => self.through_mesh(node, *port),
+            Outage::Link { node, peers, channel } => self.over_link(node, peers, *channel),
+            Outage::Vip { node, service } => {
+                let of_node = self.connections().filter(|(vital, to)| {
+                    vital.vantage == *node && service.as_ref().is_none_or(|name| *name == to.server)
+                });
+                let by_vip = of_node
+                    .filter(|(vital, _)| vital.raw_hops().iter().any(|hop| hop.condition == Condition::Vip));
+                by_vip.map(|(vital, _)| (vital, vital.health)).collect()
+            }
+            Outage::Service(name) => Vec::from_iter(self.of_service(name).map(|vital| (vital, vital.health))),
+        }
+    }
+
+    /// A probe from the node itself says nothing about the way in from outside, unless it fails.
+    fn through_mesh(&self, node: &NodeName, port: Option<Flow>) -> Vec<(&Vital, Health)> {
+        let place = Subject::Node(node.clone());
+        let mut tried = Vec::new();
+        for (vital, _, _) in
+            self.ports().filter(|(vital, _, own)| port.is_none_or(|port| port == *own) && !vital.is_unused)
+        {
+            if vital.failed_hops().any(|hop| hop.subject == place) {
+                tried.push((vital, Health::Broken));
+            } else if vital.is_in_mesh
+                && vital.vantage != *node
+                && vital.probe_passed(Condition::Entrance, &place).is_some()
+            {
+                tried.push((vital, Health::Holds));
+            }
+        }
+        tried
+    }
+
+    /// An echo over an overlay passes the rules of both nodes in both directions. A connection shows only its own direction.
+    fn over_link(&self, node: &NodeName, peers: &[NodeName], wanted: Channel) -> Vec<(&Vital, Health)> {
+        let is_meant = |peer: &NodeName| peers.is_empty() || peers.contains(peer);
+        let (mut tried, mut has_inbound) = (Vec::new(), false);
+        for vital in self.iter() {
+            let Part::Link { from, to, channel } = &vital.part else { continue };
+            if *channel == wanted && (from == node && is_meant(to) || to == node && is_meant(from)) {
+                has_inbound |= to == node;
+                let has_failed = vital.failed_hops().next().is_some();
+                tried.push((vital, if has_failed { Health::Broken } else { vital.health }));
+            }
+        }
+        if wanted != Channel::Overlay && !has_inbound {
+            tried.retain(|(_, health)| *health == Health::Broken);
+        }
+        tried
+    }
+}

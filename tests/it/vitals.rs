@@ -1,0 +1,252 @@
+//! Verdicts follow the vitals. `SWARM_DOCTOR_SEED` picks other fixtures and other damage.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+use crate::agreement::{recordings, seeded};
+use crate::isolated::doctor;
+use crate::stories::path;
+use crate::support::{healthy, swept_scenarios};
+use fastrand::Rng;
+use serde_json::{Value, json};
+use swarm_diagnosis::Examination;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::why::{Deployment, State, explain};
+use swarm_facts::bundle::Bundle;
+use swarm_facts::{SignedDuration, Snapshot};
+use swarm_model::vitals::{Channel, Health, Part, Vital};
+use swarm_model::{Condition, Finding, Severity, Subject};
+use swarm_options::Gate;
+use swarm_terminal::exit::{ExitCode, FailOn};
+
+/// The checks that report vitals, and look for no cause.
+const REPORTERS: [&str; 3] =
+    ["swarm/unexplained-outage", "network/unexplained-loss", "service/unexplained-failure"];
+
+/// Each recording, and a third of the scenarios.
+fn sample() -> Vec<(String, Bundle)> {
+    let mut random = seeded();
+    let picked = swept_scenarios().into_iter().filter(|_| random.u8(..3) == 0);
+    picked
+        .map(|scenario| (format!("{}/{}", scenario.check, scenario.kind), scenario.bundle.clone()))
+        .chain(recordings())
+        .collect()
+}
+
+fn examine(bundles: impl IntoIterator<Item = Bundle>) -> Examination {
+    Examination::of(bundles.into_iter().map(Into::into).collect()).unwrap()
+}
+
+#[test]
+fn a_broken_vital_fails_a_run_without_any_other_check() {
+    let others = swarm_checks::built_in().filter(|check| !REPORTERS.contains(&&*check.meta.id));
+    let excluded: Vec<String> = others.map(|check| format!("!{}", check.meta.id)).collect();
+    let policies = [&excluded[..], &REPORTERS.map(str::to_owned)]
+        .map(|words| Policy::of(&Gate::default(), words).unwrap());
+    let (mut kinds, mut passed) = (std::collections::BTreeSet::new(), Vec::new());
+    for (name, bundle) in sample() {
+        let snapshot = Snapshot::from_bundle(&bundle);
+        let run = |policy| swarm_diagnosis::judged(&snapshot, &bundle.manifest, policy);
+        let alone = run(&policies[0]);
+        let broken: Vec<&Vital> =
+            alone.vitals.iter().filter(|vital| vital.health == Health::Broken).collect();
+        kinds.extend(broken.iter().map(|vital| vital.part.kind()));
+        // Checks that are asked for by name have their possible causes run behind them.
+        let fails = |run: &Diagnosis| run.exit_code(FailOn::Error, true) == ExitCode::Errors;
+        if !broken.is_empty() && !(fails(&alone) && fails(&run(&policies[1]))) {
+            passed.push(format!("{name}: {}", broken[0].part.failure()));
+        }
+    }
+    assert!(passed.is_empty() && kinds.len() >= 7, "{kinds:?}: {passed:#?}");
+}
+
+#[test]
+fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
+    let (mut wrong, mut asked) = (Vec::new(), 0);
+    for (name, bundle) in sample() {
+        let seen = examine([bundle]);
+        for vital in seen.diagnosis.vitals.iter() {
+            let (first, target) = match &vital.part {
+                Part::Service(service) => (service.clone(), None),
+                Part::Port { port, .. } if *port == swarm_model::Flow::tcp(port.port) => {
+                    (format!(":{}", port.port), None)
+                }
+                Part::Route(to) | Part::Dependency(to) => (to.client.clone(), Some(to.target.as_str())),
+                _ => continue,
+            };
+            let Ok(answer) = explain(&first, target, &seen.snapshot, &seen.diagnosis) else { continue };
+            asked += 1;
+            let own = answer.hops.iter().flat_map(|hop| &hop.observations);
+            let mut replicas = own
+                .filter(|seen| seen.condition == Condition::Replicas && seen.subject == vital.part.subject());
+            let is_service = matches!(vital.part, Part::Service(_));
+            if is_service && replicas.any(|seen| seen.state != vital.state() && seen.state != State::Broken)
+                || vital.state() == State::Broken && answer.state() != State::Broken
+            {
+                wrong.push(format!(
+                    "{name}: {} is {:?}, and why says {:?}",
+                    vital.part,
+                    vital.health,
+                    answer.state()
+                ));
+            }
+            let Some(deployment) = Deployment::find(&first, &seen).ok().filter(|_| is_service) else {
+                continue;
+            };
+            let passes = deployment.verdict(&seen).answer.state() == State::Holds;
+            let is_awaited = seen.diagnosis.awaited().any(|awaited| awaited == vital);
+            if passes && (is_awaited || vital.state() == State::Broken) {
+                wrong.push(format!("{name}: {} is {:?}, and why --wait passes", vital.part, vital.health));
+            }
+        }
+    }
+    assert!(wrong.is_empty() && asked > 500, "{asked} questions: {wrong:#?}");
+}
+
+fn edit(bundle: &mut Bundle, artifact: &str, change: impl FnOnce(&mut Value)) {
+    let Some(bytes) = bundle.artifacts.get_mut(artifact) else { return };
+    let mut value = serde_json::from_slice(bytes).unwrap();
+    change(&mut value);
+    *bytes = serde_json::to_vec(&value).unwrap();
+}
+
+fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {
+    value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
+}
+
+fn rename_chains(bundle: &mut Bundle, random: &mut Rng) {
+    let chain = random.choice(["DOCKER-INGRESS", "DOCKER-FORWARD", "DOCKER-BRIDGE", "DOCKER"]).unwrap();
+    edit(bundle, "host/firewall.json", |rules| {
+        *rules =
+            serde_json::from_str(&rules.to_string().replace(&format!("\"{chain}\""), "\"MOBY\"")).unwrap();
+    });
+}
+
+fn drop_entries(bundle: &mut Bundle, random: &mut Rng) {
+    edit(bundle, "host/firewall.json", |firewall| {
+        for table in items(firewall, "tables").filter(|table| table["name"] == "nat") {
+            items(table, "chains")
+                .for_each(|chain| chain["rules"].as_array_mut().unwrap().retain(|_| random.bool()));
+        }
+    });
+    edit(bundle, "host/sandboxes.json", |sandboxes| {
+        for list in ["/0/backends", "/0/rules/marked_ports"] {
+            sandboxes
+                .pointer_mut(list)
+                .and_then(Value::as_array_mut)
+                .into_iter()
+                .for_each(|list| list.retain(|_| random.bool()));
+        }
+    });
+}
+
+fn raise_version(bundle: &mut Bundle, random: &mut Rng) {
+    edit(bundle, "engine/version.json", |version| {
+        version["Version"] = json!(format!("{}.0.0", random.u8(30..40)))
+    });
+}
+
+fn add_old_lines(bundle: &mut Bundle, random: &mut Rng) {
+    let message = random.choice([
+        "Failed creating ingress network: network sandbox join failed: subnet sandbox join failed",
+        "Failed to add ingress: failed to setup ingress chain",
+        "Failed to create a new service for vip 10.0.0.4 fwmark 260 in sbox ingress: no such file or directory",
+        "agent: session failed",
+        "error while reading from stream: rpc error: code = Unknown desc = The swarm does not have a leader.",
+    ]);
+    let at = bundle.manifest.taken - SignedDuration::from_mins(random.i64(15..600));
+    let line = format!(
+        "{} node dockerd[51]: time=\"{at}\" level=error msg=\"{}\"\n",
+        at.strftime("%b %e %T"),
+        message.unwrap()
+    );
+    bundle.artifacts.get_mut("log/messages").into_iter().for_each(|log| drop(log.splice(..0, line.bytes())));
+}
+
+fn add_stale_task(bundle: &mut Bundle, random: &mut Rng) {
+    let at = bundle.manifest.taken - SignedDuration::from_mins(random.i64(3..600));
+    let error = random.choice([
+        "No such image: nginx:1.22",
+        "mkdir /var/lib/docker/x: no space left on device",
+        "task: non-zero exit (1)",
+        "network sandbox join failed",
+    ]);
+    edit(bundle, "engine/tasks.json", |tasks| {
+        let Some(tasks) = tasks.as_array_mut().filter(|tasks| !tasks.is_empty()) else { return };
+        let mut old = tasks[random.usize(..tasks.len())].clone();
+        (old["ID"], old["DesiredState"]) = (json!(format!("stale{}", random.u32(..))), json!("shutdown"));
+        (old["CreatedAt"], old["UpdatedAt"]) = (json!(at), json!(at));
+        old["Status"] =
+            json!({"Timestamp": at, "State": random.choice(["failed", "rejected"]), "Err": error});
+        tasks.push(old);
+    });
+}
+
+/// Whether a finding says that this does not work, on the path on which it was seen to work.
+fn denies(finding: &Finding, vital: &Vital) -> bool {
+    use Condition::{Backends, Entrance, Mesh, MeshRules};
+    let is_about = |subject: &Subject| finding.places().any(|place| place == subject);
+    match &vital.part {
+        Part::Port { port, .. } if vital.is_in_mesh => {
+            let mut entrances =
+                vital.hops().filter(|hop| hop.condition == Entrance && hop.state == State::Holds);
+            let is_of_port = |outage: &_| matches!(outage, swarm_model::vitals::Outage::Mesh { port: Some(own), .. } if own == port);
+            let names_other_ports =
+                finding.outages.iter().any(|outage| !is_of_port(outage)) && finding.shows(MeshRules);
+            !names_other_ports
+                && finding.breaks_any(&[MeshRules, Mesh, Backends, Entrance])
+                && entrances
+                    .any(|hop| hop.subject != Subject::Node(vital.vantage.clone()) && is_about(&hop.subject))
+        }
+        Part::Link { channel: Channel::GossipUdp, .. } | Part::Port { .. } => false,
+        part => finding.subject == part.subject() && finding.breaks_any(part.conditions()),
+    }
+}
+
+#[test]
+fn no_error_denies_what_was_seen_to_work() {
+    let (mut random, all) = (seeded(), healthy());
+    let (mut wrong, mut noticed) = (Vec::new(), 0);
+    for round in 0..60 {
+        let swarm = random
+            .choice(["mesh-on-29.8", "mesh-on-29.8", "mesh-on-29.7", "mesh-on-26.1", "mesh-on-20.10", "ipvs"])
+            .unwrap();
+        let mut bundles: Vec<Bundle> =
+            all.iter().filter(|(name, _)| name.contains(swarm)).map(|(_, bundle)| bundle.clone()).collect();
+        let changes = [rename_chains, raise_version, add_old_lines, add_stale_task, drop_entries];
+        let picked = changes.map(|_| random.bool());
+        let damaged = bundles.last_mut().unwrap();
+        changes
+            .iter()
+            .zip(picked)
+            .filter(|(_, is_picked)| *is_picked)
+            .for_each(|(change, _)| change(damaged, &mut random));
+        let run = examine(bundles).diagnosis;
+        noticed += run.findings.len();
+        // A missing entry may break a path that was not tried, and a known engine needs its chains for the next container.
+        let may_be_broken = picked[4] || picked[0] && !picked[1];
+        for error in run.all_findings().filter(|finding| finding.severity == Severity::Error) {
+            if !may_be_broken
+                || run.vitals.iter().any(|vital| vital.health == Health::Holds && denies(error, vital))
+            {
+                wrong.push(format!("round {round}, {swarm}, {picked:?}: {}: {}", error.check, error.summary));
+            }
+        }
+    }
+    assert!(wrong.is_empty() && noticed > 10, "{noticed} findings: {wrong:#?}");
+}
+
+#[test]
+fn why_writes_junit_and_sarif_with_the_outcome_of_its_answer() {
+    let folder = tempfile::tempdir().unwrap();
+    let (junit, sarif) = (folder.path().join("why.xml"), folder.path().join("why.sarif"));
+    let mut why = doctor();
+    why.args(["why", "todo_api", "--bundle"]).arg(path("image-for-arm"));
+    why.arg(format!("--report=junit={}", junit.display())).arg(format!("--report=sarif={}", sarif.display()));
+    assert_eq!(why.output().unwrap().status.code(), Some(1));
+    let junit = std::fs::read_to_string(junit).unwrap();
+    assert!(junit.contains("<failure") && junit.contains("architecture"), "{junit}");
+    assert!(!junit.contains("host/ipvs-missing"), "it has a finding that is not about the question: {junit}");
+    let sarif: Value = serde_json::from_slice(&std::fs::read(sarif).unwrap()).unwrap();
+    assert_eq!(sarif["runs"][0]["results"][0]["level"], "error");
+}
