@@ -53,8 +53,9 @@ fn a_broken_vital_fails_a_run_without_any_other_check() {
         kinds.extend(broken.iter().map(|vital| vital.part.kind()));
         // Checks that are asked for by name have their possible causes run behind them.
         let fails = |run: &Diagnosis| run.exit_code(FailOn::Error, true) == ExitCode::Errors;
-        if !broken.is_empty() && !(fails(&alone) && fails(&run(&policies[1]))) {
-            passed.push(format!("{name}: {}", broken[0].part.failure()));
+        let Some(first) = broken.first() else { continue };
+        if !fails(&alone) || !fails(&run(&policies[1])) {
+            passed.push(format!("{name}: {}", first.part.failure()));
         }
     }
     assert!(passed.is_empty() && kinds.len() >= 7, "{kinds:?}: {passed:#?}");
