@@ -8,6 +8,8 @@ use serde::Deserialize;
 pub enum Kind {
     /// The host `name` does not resolve.
     Unresolved,
+    /// A host does not resolve, and the program does not say which.
+    UnresolvedWithoutHost,
     /// A program needs another one, and does not say at which host.
     WithoutHost,
     /// Another program holds the lock on its data.

@@ -55,6 +55,8 @@ pub(super) fn reason<'a>(
             .or_else(|| denied_path::reason(cause.claim(), service)),
         Kind::DamagedData => shared_folder::reason(cause, service, ctx),
         Kind::ForeignAddress => own_vip::reason(service),
+        Kind::Unresolved if service.is_called(cause.claim().unconfirmed()) => own_vip::unresolved(service),
+        Kind::UnresolvedWithoutHost => own_vip::unresolved(service),
         Kind::LowPort => Some(low_port::reason(service, ctx)),
         Kind::MissingVariable => missing_variable::reason(cause, service, ctx),
         Kind::AsksWorker => socket_proxy::reason(service, ctx),

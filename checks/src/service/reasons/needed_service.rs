@@ -25,7 +25,7 @@ pub(in crate::service) fn needed<'a>(
     by: &Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Needed<'a>> {
-    if !cause.error.is(Kind::WithoutHost) {
+    if !matches!(cause.error.row.kind, Some(Kind::WithoutHost | Kind::UnresolvedWithoutHost)) {
         return behind(cause.claim().unconfirmed(), by, ctx);
     }
     let mut configured = configured_hosts(by).filter_map(|(_, host)| behind(host, by, ctx));
