@@ -87,6 +87,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+/// The free space of the data root, if all disks of the host were seen to have room.
+pub(crate) fn free_space(host: &Host, ctx: &CheckContext<'_>) -> Option<Evidence> {
+    let (disk, others) = (host.disk.get().ok()?, host.other_disks.get().ok()?);
+    let has_room = others.iter().chain([&disk.value]).all(|disk| problem(disk, ctx.thresholds).is_none());
+    has_room
+        .then(|| Evidence::value(disk, format!("{} has {} free", disk.path, mebibytes(disk.available_bytes))))
+}
+
 /// Pruning frees nothing in a volume or outside the data root, except in the image store of containerd. Its folders are named after
 /// its plugins, and deleting files there damages images.
 fn can_be_pruned(bulk: &Bulk) -> bool {

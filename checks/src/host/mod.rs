@@ -9,7 +9,7 @@ mod d_type_missing;
 mod data_root_file_system;
 mod default_route_on_veth;
 mod disk_errors;
-mod disk_full;
+pub(crate) mod disk_full;
 mod docker_chains_missing;
 mod ephemeral_ports;
 pub(crate) mod firewall;

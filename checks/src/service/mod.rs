@@ -32,6 +32,7 @@ mod route_not_loaded;
 pub mod serving;
 mod setting_wrong;
 mod start_error;
+mod stuck_by_disk;
 mod target_port_closed;
 mod task_orphaned;
 mod task_outdated;

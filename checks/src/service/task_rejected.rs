@@ -1,6 +1,7 @@
 use super::missing_folder::{MissingFolders, report_avoided_node};
 use super::port_holder::Holder;
 use super::start_error::start_step;
+use super::stuck_by_disk::add_stuck_task;
 use std::collections::BTreeMap;
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, When};
 use swarm_facts::service::{Service, Task};
@@ -19,7 +20,7 @@ check! {
     /// command is not in the image. Swarm tries again every few seconds, on this node and on others.
     ///
     /// ## How to fix it
-    /// Fix on the nodes named what the error says.
+    /// Fix on the nodes named what the error says. A task that was accepted while the disk was full stays stuck, and has to be replaced.
     ///
     /// ## When it is wrong
     /// The cause was removed after the snapshot: the next attempt starts the task. If swarm has moved the task away from a node
@@ -28,7 +29,7 @@ check! {
     /// Source: moby `daemon/cluster/executor/container/controller.go`, `adapter.go`.
     "service/task-rejected": Error, "nodes cannot start a container for the service";
     healthy "nodes can start a container for every task";
-    needs Services, Tasks, Nodes, Info, Sockets;
+    needs Services, Tasks, Nodes, Info, Sockets, Disk;
     shows Started;
     may rest on DiskSpace, Vxlan, Network, Chains;
     for each Cluster: run
@@ -157,6 +158,7 @@ fn report<'a>(
             finding.remedy(or_roll_back(remedy(failure, service, &nodes, twin_nodes.first()), service, ctx))
         }
     };
+    add_stuck_task(finding, service, refused, tasks, ctx);
 }
 
 fn remedy(

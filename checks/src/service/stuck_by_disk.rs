@@ -1,0 +1,52 @@
+//! A task that a node accepted while its disk was full. The node could not store its state, and does not try again.
+
+use crate::host::disk_full::free_space;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{SignedDuration, Sourced, TaskState};
+use swarm_model::tasks::task_slots::slots;
+use swarm_model::{CheckContext, Condition, Evidence, Finding, Target};
+
+/// A node that works begins to prepare a task as soon as it has accepted it.
+const ACCEPT_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
+
+/// Adds the stuck task to a finding about a full disk. If the disk has room again, that task is all that is left of the problem.
+pub(super) fn add_stuck_task(
+    finding: &mut Finding,
+    service: &Service,
+    refused: &[&Task],
+    tasks: &Sourced<Vec<Task>>,
+    ctx: &CheckContext<'_>,
+) {
+    if !finding.rests_on.contains(&Condition::DiskSpace) {
+        return;
+    }
+    let is_stuck = |task: &&Task| {
+        matches!(task.state, TaskState::Assigned | TaskState::Accepted)
+            && ctx.age_of(task.since) > ACCEPT_TIMEOUT
+            && refused.iter().any(|other| other.node == task.node)
+    };
+    let Some(stuck) = slots(service, ctx).iter().filter_map(|slot| slot.current()).find(is_stuck) else {
+        return;
+    };
+    let (name, seconds) = (&service.name, ctx.age_of(stuck.since).as_secs());
+    finding.with(Evidence::value(tasks, format!("the next task has stayed {} for {seconds} s", stuck.state)));
+    let replace = step!("service/replace-stuck-task", Target::AnyManager, name);
+
+    let is_on_one_node = refused.iter().all(|task| task.node == stuck.node);
+    let mut hosts = ctx.snapshot.hosts.iter();
+    let host = hosts.find(|host| host.info.peek().map(|info| &info.swarm.node_id) == stuck.node.as_ref());
+    if is_on_one_node
+        && let Some(host) = host
+        && let Some(room) = free_space(host, ctx)
+    {
+        finding.summary =
+            format!("{} has free disk space again, but a task of {name} is still stuck there", host.name);
+        finding.known_error = None;
+        finding.rests_on.clear();
+        finding.with(room).remedy(remedy!("service/let-start", Target::AnyManager, service = name));
+    }
+    if let Some(remedy) = &mut finding.remedy {
+        let before_alternatives = remedy.steps.iter().take_while(|step| !step.is_alternative()).count();
+        remedy.steps.insert(before_alternatives, replace);
+    }
+}
