@@ -29,6 +29,7 @@ mod members;
 mod merged;
 mod moved;
 mod notify;
+mod old_lines;
 mod one_manager;
 mod quiet;
 mod reports;

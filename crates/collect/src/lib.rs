@@ -118,6 +118,7 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::Memory => Box::pin(procfs::memory(session)),
         Id::EngineLog => Box::pin(engine_log::engine_log(session)),
         Id::Probes => Box::pin(probe::probes(session)),
+        Id::GossipReopened => Box::pin(probe::gossip_reopened(session)),
         Id::Neighbours => Box::pin(neighbour::neighbours(session)),
         Id::TaskNetns => Box::pin(netns::task_namespaces(session)),
         Id::Clients => Box::pin(connections::clients(session)),

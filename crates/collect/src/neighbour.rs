@@ -9,8 +9,8 @@ use netlink_sys::protocols::NETLINK_ROUTE;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
+use swarm_facts::artifact;
 use swarm_facts::host::{Neighbour, NeighbourState as State};
-use swarm_facts::{FactGroup, artifact};
 
 /// An entry confirmed within this time was confirmed by the probes.
 const MAX_CONFIRMATION_AGE: Duration = Duration::from_secs(3);
@@ -18,7 +18,7 @@ const MAX_CONFIRMATION_AGE: Duration = Duration::from_secs(3);
 /// The other nodes and the routers in the neighbour table.
 pub(super) async fn neighbours(session: &Session) -> Vec<Artifact> {
     // The kernel resolves a neighbour when a packet is sent to it.
-    session.artifacts(FactGroup::Probes).await;
+    session.fact::<artifact::Probes>().await;
     let mut wanted = session.peer_addresses().await;
     if wanted.is_empty() {
         // The manager of a join that failed.

@@ -244,6 +244,8 @@ declare! {
         memory: Memory = Memory(Memory, "host/memory.json", RawArtifact::json);
         /// Probes of the other nodes.
         probes: Vec<Probe> = Probes(Probes, "probes.json", RawArtifact::json);
+        /// The other addresses at which its engine has just failed to reach 7946/tcp, and where that port is open now.
+        gossip_reopened: BTreeSet<IpAddr> = GossipReopened(Probes, "gossip-reopened.json", RawArtifact::json);
         /// Other nodes and routers on directly connected networks.
         neighbours: Vec<Neighbour> = Neighbours(Neighbours, "host/neighbours.json", RawArtifact::json);
         /// The networks its engine lists.

@@ -28,8 +28,8 @@ check! {
     /// keys: the node missed a rotation, and a restart of its engine gets the current ones.
     ///
     /// ## When it is wrong
-    /// If only the log is available, the port may have been opened after its last line. If the port was probed from this
-    /// node, the probe counts and not the log.
+    /// If only the log is available, the port may have been opened after its last line. On the node itself, the
+    /// address is probed, and an open port overrules the log.
     ///
     /// Source: moby `libnetwork/networkdb/cluster.go` (the lines), memberlist `memberlist.go`.
     "network/gossip-join-failed": Error, "gossip cannot reach another node";
@@ -77,6 +77,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .into_iter()
         // A probe is newer than the log: the port is open again, or another check reports it. It does not compare the keys.
         .filter(|(addr, failure)| !was_probed(*addr) || failure.reason == Kind::OtherKeys && failure.lasts())
+        .filter(|(addr, _)| !host.gossip_reopened.peek().is_some_and(|open| open.contains(addr)))
         .filter(|(_, failure)| probes.is_err() || !failure.is_of_stopped_engine())
         .filter(|(addr, failure)| failure.last.at.is_none_or(fresh) && !is_former(*addr, host, ctx))
         .collect();

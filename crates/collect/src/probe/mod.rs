@@ -1,7 +1,10 @@
 //! Probes of the other nodes, all at once.
 
 mod icmp;
+mod logged;
 pub(super) mod tcp;
+
+pub(super) use logged::gossip_reopened;
 
 use super::join::manager::greet;
 use super::{Artifact, ArtifactLocation, Session};
