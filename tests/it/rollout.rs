@@ -87,7 +87,7 @@ fn a_task_that_runs_between_two_crashes_proves_nothing() {
         ("one crash", &service(), &once, 1, true),
         ("two crashes", &service(), &[(Failed, 6, 4), (Failed, 4, 2), (Running, 2, 0)], 1, true),
         ("a slow crash", &service(), &[(Failed, 60, 25), (Running, 25, 20)], 1, true),
-        ("outlived", &service(), &[(Failed, 10, 8), (Running, 8, 6)], 1, false),
+        ("outlived", &service(), &[(Failed, 14, 12), (Running, 12, 10)], 1, false),
         ("after a long life", &service(), &[(Failed, 900, 2), (Running, 2, 0)], 1, false),
         ("killed from outside", &service(), &once, 137, false),
         ("an earlier version", &corrected, &once, 1, false),
@@ -99,8 +99,8 @@ fn a_task_that_runs_between_two_crashes_proves_nothing() {
 }
 
 #[test]
-fn a_new_service_gets_five_seconds_to_fail_even_if_its_clock_is_ahead() {
-    for (age, is_new) in [(0, true), (4, true), (5, false), (-3600, false)] {
+fn a_new_service_gets_nine_seconds_to_fail_even_if_its_clock_is_ahead() {
+    for (age, is_new) in [(0, true), (8, true), (9, false), (-3600, false)] {
         let diagnosis = with_exits(&service(), &[(Running, 9, age)], 0);
         assert_eq!(diagnosis.just_started.contains(&service().name), is_new, "{age} s");
         assert!(!diagnosis.is_starting(), "{age} s");

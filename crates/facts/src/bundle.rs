@@ -77,6 +77,26 @@ pub enum ArtifactStatus {
 }
 
 impl Bundle {
+    pub(crate) fn empty(host: NodeName, taken: Timestamp) -> Self {
+        let manifest = Manifest {
+            schema: SCHEMA.into(),
+            tool: env!("CARGO_PKG_VERSION").into(),
+            host,
+            taken,
+            took_ms: 0,
+            utc_offset_seconds: 0,
+            unprivileged: false,
+            root: None,
+            entries: Vec::new(),
+        };
+        Self { manifest, artifacts: BTreeMap::new() }
+    }
+
+    pub(crate) fn put_answer<A: Artifact>(&mut self, origin: &str, content: Vec<u8>) {
+        let (artifact, origin, status) = (A::PATH.into(), origin.into(), ArtifactStatus::Collected);
+        self.put(Entry { need: A::NEED, artifact, origin, status, written: None, took_us: 0 }, Some(content));
+    }
+
     /// The entries of one kind.
     pub fn entries(&self, need: FactGroup) -> impl Iterator<Item = &Entry> {
         self.manifest.entries.iter().filter(move |entry| entry.need == need)

@@ -314,6 +314,15 @@ impl Snapshot {
         snapshot
     }
 
+    /// The facts in a manager's answers to `GET /nodes`, `/services` and `/tasks`. All others are gaps.
+    pub fn from_lists(host: NodeName, taken: Timestamp, [nodes, services, tasks]: [Vec<u8>; 3]) -> Self {
+        let mut bundle = Bundle::empty(host, taken);
+        bundle.put_answer::<crate::artifact::Nodes>("GET /nodes", nodes);
+        bundle.put_answer::<crate::artifact::Services>("GET /services", services);
+        bundle.put_answer::<crate::artifact::Tasks>("GET /tasks", tasks);
+        Self::from_bundle(&bundle)
+    }
+
     /// Drops the facts of all other kinds, here and in each host. Each leaves a gap.
     pub fn keep(&mut self, kept: &BTreeSet<FactGroup>) {
         self.keep_own(kept);

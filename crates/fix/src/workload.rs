@@ -7,10 +7,12 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::NodeState;
+use swarm_facts::{Gap, NodeId, Snapshot};
+use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
 
-/// The tasks whose desired state is `running` or `ready`.
-const CURRENT_TASKS: &str = "/tasks?filters=%7B%22desired-state%22%3A%5B%22running%22%2C%22ready%22%5D%7D";
 const RUNNING_CONTAINERS: &str = "/containers/json";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -93,13 +95,7 @@ async fn ask_engine(context: &FixContext<'_>) -> Result<Option<Outage>> {
         "inactive" => Ok(None),
         "pending" => Ok(Some(Outage::Connecting)),
         "active" if swarm["ControlAvailable"] == true => {
-            let lists = Lists {
-                nodes: context.get("/nodes").await?,
-                services: context.get("/services").await?,
-                tasks: context.get(CURRENT_TASKS).await?,
-                containers: context.get(RUNNING_CONTAINERS).await?,
-            };
-            Ok(lists.outage(text(&swarm["NodeID"]), context.ran_here.as_ref()))
+            on_manager(text(&swarm["NodeID"]).into(), context).await
         }
         "active" => on_worker(context).await,
         _ => Ok(Some(Outage::SwarmStopped)),
@@ -119,46 +115,65 @@ async fn on_worker(context: &FixContext<'_>) -> Result<Option<Outage>> {
     Ok((!missing.is_empty()).then_some(Outage::NotBackOnWorker(missing)))
 }
 
-/// What a manager lists.
-struct Lists {
-    nodes: Value,
-    services: Value,
-    tasks: Value,
-    containers: Value,
+async fn on_manager(id: NodeId, context: &FixContext<'_>) -> Result<Option<Outage>> {
+    let lists = [context.get("/nodes").await?, context.get("/services").await?, context.get("/tasks").await?];
+    let lists = lists.map(|list| list.to_string().into_bytes());
+    let snapshot = Snapshot::from_lists(context.here.clone(), context.system.now(), lists);
+    let containers = context.get(RUNNING_CONTAINERS).await?;
+    let containers = items(&containers).map(|container| text(&container["Id"])).collect();
+    let manager = RestartedManager { id, containers, ran_here: context.ran_here.as_ref() };
+    manager.outage(&CheckContext::new(&snapshot)).map_err(|gap| FixError::Failed(gap.why.to_string()))
 }
 
-impl Lists {
-    fn outage(&self, own_id: &str, ran_here: Option<&BTreeSet<String>>) -> Option<Outage> {
-        let ready = items(&self.nodes).filter(|node| node["Status"]["State"] == "ready");
-        let ready: BTreeSet<&str> = ready.map(|node| text(&node["ID"])).collect();
-        if !ready.contains(own_id) {
-            return Some(Outage::Connecting);
+/// What this manager knows better than swarm's lists, which lag behind a restart.
+struct RestartedManager<'a> {
+    id: NodeId,
+    /// The IDs of its running containers.
+    containers: BTreeSet<&'a str>,
+    ran_here: Option<&'a BTreeSet<String>>,
+}
+
+impl RestartedManager<'_> {
+    fn outage(&self, ctx: &CheckContext<'_>) -> std::result::Result<Option<Outage>, Gap> {
+        ctx.snapshot.nodes.get()?;
+        ctx.snapshot.tasks.get()?;
+        if !is_ready(&self.id, ctx) {
+            return Ok(Some(Outage::Connecting));
         }
-        let containers: BTreeSet<&str> =
-            items(&self.containers).map(|container| text(&container["Id"])).collect();
-        let (mut running, mut waiting) = (BTreeSet::new(), BTreeSet::new());
-        for task in items(&self.tasks) {
-            let (node, status) = (text(&task["NodeID"]), &task["Status"]);
-            // Just after a restart, the managers still list the tasks that it ended as running.
-            let exists =
-                node != own_id || containers.contains(text(&status["ContainerStatus"]["ContainerID"]));
-            let runs = status["State"] == "running" && ready.contains(node) && exists;
-            if runs { &mut running } else { &mut waiting }.insert(text(&task["ServiceID"]));
-        }
-        let mut down = Vec::new();
-        for service in items(&self.services) {
-            let (id, name, mode) =
-                (text(&service["ID"]), text(&service["Spec"]["Name"]), &service["Spec"]["Mode"]);
-            let is_meant_to_run =
-                mode["Global"].is_object() || mode["Replicated"]["Replicas"].as_u64() > Some(0);
-            // A restart policy can keep the swarm from replacing a task that ended with the engine.
-            let has_ended = !running.contains(id) && ran_here.is_some_and(|names| names.contains(name));
-            if is_meant_to_run && (waiting.contains(id) || has_ended) {
-                down.push(name.to_owned());
-            }
-        }
-        (!down.is_empty()).then_some(Outage::Services(down))
+        let down = ctx
+            .snapshot
+            .services
+            .get()?
+            .iter()
+            .filter(|service| !service.job && self.waits_for(service, ctx));
+        let names: Vec<String> = down.map(|service| service.name.clone()).collect();
+        Ok((!names.is_empty()).then_some(Outage::Services(names)))
     }
+
+    fn waits_for<'a>(&self, service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+        let state = ctx.state_of(service);
+        let ran_here = self.ran_here.is_some_and(|names| names.contains(&service.name));
+        // A restart policy can keep swarm from replacing a task that ended with the engine.
+        let has_ended = ran_here && state.wanted > 0 && state.running.is_empty();
+        let has_stale_task =
+            state.running.iter().filter_map(|id| ctx.task(id)).any(|task| self.is_stale(task, ctx));
+        has_ended || has_stale_task || state.awaits_tasks()
+    }
+
+    /// Just after a restart, the managers still list the tasks that it ended as running.
+    fn is_stale(&self, task: &Task, ctx: &CheckContext<'_>) -> bool {
+        match &task.node {
+            Some(node) if *node == self.id => {
+                task.container.as_ref().is_none_or(|id| !self.containers.contains(id.as_str()))
+            }
+            Some(node) => !is_ready(node, ctx),
+            None => true,
+        }
+    }
+}
+
+fn is_ready(id: &NodeId, ctx: &CheckContext<'_>) -> bool {
+    matches!(ctx.node(id), Ok(Some(node)) if node.state == NodeState::Ready)
 }
 
 #[cfg(test)]
@@ -168,15 +183,19 @@ mod tests {
 
     #[test]
     fn a_task_runs_only_with_its_container_and_on_a_ready_node() {
-        let task = |node: &str, state: &str, container: &str| json!([{"ServiceID": "s", "NodeID": node, "Status": {"State": state, "ContainerStatus": {"ContainerID": container}}}]);
+        let task = |node: &str, state: &str, container: &str| json!([{"ID": "t", "ServiceID": "s", "Slot": 1, "DesiredState": "running", "NodeID": node, "Status": {"State": state, "ContainerStatus": {"ContainerID": container}}}]);
         let is_down = |tasks: Value, replicas: u64| {
-            let lists = Lists {
-                nodes: json!([{"ID": "own", "Status": {"State": "ready"}}, {"ID": "lost", "Status": {"State": "unknown"}}]),
-                services: json!([{"ID": "s", "Spec": {"Name": "web", "Mode": {"Replicated": {"Replicas": replicas}}}}]),
+            let lists = [
+                json!([{"ID": "own", "Status": {"State": "ready"}}, {"ID": "lost", "Status": {"State": "unknown"}}]),
+                json!([{"ID": "s", "Spec": {"Name": "web", "Mode": {"Replicated": {"Replicas": replicas}}}}]),
                 tasks,
-                containers: json!([{"Id": "new"}]),
-            };
-            lists.outage("own", Some(&["web".to_owned()].into())).is_some()
+            ];
+            let lists = lists.map(|list| list.to_string().into_bytes());
+            let snapshot = Snapshot::from_lists("own".into(), Default::default(), lists);
+            let ran_here = ["web".to_owned()].into();
+            let manager =
+                RestartedManager { id: "own".into(), containers: ["new"].into(), ran_here: Some(&ran_here) };
+            manager.outage(&CheckContext::new(&snapshot)).unwrap().is_some()
         };
         assert!(!is_down(task("own", "running", "new"), 1));
         assert!(is_down(task("own", "running", "old"), 1));

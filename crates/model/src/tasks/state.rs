@@ -12,7 +12,9 @@ use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{SignedDuration, TaskId, TaskState, Timestamp};
 
 /// How long a new task has to run before it counts. Swarm lists even a program that exits at once as running for a moment.
-const PROBATION: SignedDuration = SignedDuration::from_secs(5);
+const PROBATION: SignedDuration = SignedDuration::from_secs(9);
+/// How long swarm may take to create a task, after a service has changed or a task has ended.
+const REACTION_TIME: SignedDuration = SignedDuration::from_secs(5);
 /// A task that lived longer did not fail at its start.
 const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(2);
 /// A program may exit once or twice until its database is up.
@@ -26,6 +28,8 @@ pub struct ServiceState {
     pub running: Vec<TaskId>,
     /// How many of them have the present specification.
     pub up_to_date: usize,
+    /// The number of slots with a task that runs or is on its way.
+    scheduled: usize,
     pub version: Version,
     pub phase: Phase,
 }
@@ -83,12 +87,14 @@ impl ServiceState {
             None => nodes.iter().filter(|node| has_to_run(service, node)).count(),
         };
         let up_to_date = running.iter().filter(|task| is_up_to_date(task, service, ctx)).count();
-        let tasks = Tasks { service, slots: &slots, running: &running, wanted, ctx };
+        let scheduled = slots.iter().filter_map(Slot::current).count();
+        let tasks = Tasks { service, slots: &slots, running: &running, wanted, scheduled, ctx };
         let (version, phase) = (tasks.version(up_to_date), tasks.phase());
         Self {
             wanted,
             running: running.iter().map(|task| task.id.clone()).collect(),
             up_to_date,
+            scheduled,
             version,
             phase,
         }
@@ -97,6 +103,11 @@ impl ServiceState {
     /// Whether fewer tasks run than should, without a good reason.
     pub fn lacks_tasks(&self) -> bool {
         self.running.len() < self.wanted && !matches!(self.phase, Phase::AtRest(_) | Phase::Ended)
+    }
+
+    /// Whether it lacks tasks, and swarm is still trying to start some.
+    pub fn awaits_tasks(&self) -> bool {
+        self.lacks_tasks() && (self.scheduled > self.running.len() || self.phase == Phase::Starting)
     }
 
     /// The tasks that have stayed in one state for too long.
@@ -128,6 +139,7 @@ struct Tasks<'a, 't> {
     slots: &'t [Slot<'a>],
     running: &'t [&'a Task],
     wanted: usize,
+    scheduled: usize,
     ctx: &'t CheckContext<'a>,
 }
 
@@ -174,7 +186,7 @@ impl<'a> Tasks<'a, '_> {
     /// The phase while tasks are missing, and none is stuck.
     fn while_short(&self) -> Phase {
         let (service, ctx) = (self.service, self.ctx);
-        let may_come = self.slots.iter().filter(|slot| slot.current().is_some()).count() >= self.wanted
+        let may_come = self.scheduled >= self.wanted
             || service.update_state().is_in_progress()
             || self.is_recent(changed_at(service))
             || ctx.tasks_of(service).any(|task| self.is_recent(task.since));
@@ -270,7 +282,7 @@ impl<'a> Tasks<'a, '_> {
     }
 
     fn is_recent(&self, event: Option<Timestamp>) -> bool {
-        event.is_some() && self.ctx.age_of(event).abs() < PROBATION
+        event.is_some() && self.ctx.age_of(event).abs() < REACTION_TIME
     }
 }
 
