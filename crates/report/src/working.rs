@@ -135,7 +135,11 @@ fn not_tried(diagnosis: &Diagnosis) -> Vec<String> {
         Part::Route(to) | Part::Dependency(to) => format!("{} from {}", to.target, to.client),
         other => other.to_string(),
     });
-    channels.into_iter().flat_map(to_peers).chain(listed(others, "")).collect()
+    // The only manager has no peer whose manager port it could try.
+    let linked: BTreeSet<Channel> = diagnosis.vitals.iter().filter_map(channel_of).collect();
+    let is_only_manager = !linked.is_empty() && !linked.contains(&Channel::Manager);
+    let own_port = is_only_manager.then(|| format!("{} from other nodes", Channel::Manager));
+    own_port.into_iter().chain(channels.into_iter().flat_map(to_peers)).chain(listed(others, "")).collect()
 }
 
 /// One item that names the first few after a prefix, or no item.
