@@ -37,7 +37,9 @@ pub(super) fn why(WhyCommand { question, reports }: &WhyCommand) -> Result<ExitC
         for finding in interrupted_fixes(question).iter().flat_map(|findings| &findings.found) {
             notice(&format!("{}; `swarm-doctor run --fix` completes it or rolls it back", finding.summary));
         }
-        save(reports, &answer.narrow(diagnosis, &policy), &policy)?;
+        if !reports.is_empty() {
+            save(reports, &answer.narrow(diagnosis, &policy), &policy)?;
+        }
         Ok(answer.exit_code())
     })
 }
