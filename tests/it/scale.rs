@@ -226,6 +226,9 @@ fn with_services(count: usize) -> Bundle {
 fn many_services() {
     let [tenth, whole] = [500, 5000].map(|count| {
         let bundle = with_services(count);
+        if let Some(kept) = std::env::var_os("SWARM_DOCTOR_SCALE") {
+            swarm_doctor::bundle::write(&bundle, kept.as_ref()).unwrap();
+        }
         let judge = |_| {
             let began = Instant::now();
             let diagnosis = swarm_doctor::examine::diagnose(&bundle);

@@ -212,3 +212,43 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
     }
     why(&lab, &[flaky], 3, "3 of the last 6 for /flaky failed");
 }
+
+/// nginx takes turns between two replicas. Each fails while the host has a file with its slot.
+const TWO_REPLICAS: &str = r#"
+set -e
+mkdir -p /srv/site/cgi-bin; cd /srv/site
+cat > cgi-bin/index.cgi <<'END'
+#!/bin/sh
+if [ -e /site/$SLOT ]; then printf 'HTTP/1.0 500 Error\r\n\r\n'; else printf 'Content-Type: text/plain\r\n\r\n7\n'; fi
+END
+chmod +x cgi-bin/*
+echo 'user root; pid /tmp/nginx.pid; error_log stderr; daemon off; events {}
+http { access_log off; server { listen 8080; location / { proxy_pass http://api:8000; } } }' > nginx.conf
+docker network create -d overlay app
+create='docker service create -q --no-resolve-image --update-monitor 1s --endpoint-mode dnsrr --network app'
+$create --name api --replicas 2 -e 'SLOT={{.Task.Slot}}' --mount type=bind,src=/srv/site,dst=/site lab/busybox:1 httpd -f -p 8000 -h /site
+$create --name front -p mode=host,published=8080,target=8080 \
+    --mount type=bind,src=/srv/site/nginx.conf,dst=/etc/nginx/nginx.conf nginx:1.22 sh -c 'echo root:x:0: > /etc/group; exec nginx -e stderr'
+"#;
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn one_failing_replica_fails_the_request() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).up().unwrap();
+    let manager = lab.node("node1");
+    install(manager);
+    manager.import_packages("nginx", "nginx:1.22").unwrap();
+    manager.shell(TWO_REPLICAS, &[]).unwrap();
+    let url = format!("http://{}:8080/", manager.address());
+    why(&lab, &["front", "--wait", "100s"], 0, "1 of 1 tasks");
+
+    why(&lab, &[&url], 0, "gets HTTP 200");
+
+    // After a request that fails, it is the turn of the replica that works.
+    manager.write_file("/srv/site/2", "").unwrap();
+    manager
+        .shell(r#"for try in 1 2; do curl -fs --noproxy '*' "$1" || exit 0; done; exit 1"#, &[&url])
+        .unwrap();
+    why(&lab, &[&url], 1, "HTTP 500");
+}

@@ -316,7 +316,10 @@ impl Fault {
             self.make.iter().filter_map(|step| step.sh.as_ref()).any(|script| script.contains(&variable))
         };
         let healthy = || members.iter().filter(|name| !sick.contains(&name.as_str()));
-        let from = healthy().find(|name| !is_named(name)).or_else(|| healthy().next())?.clone();
+        // In a swarm of two, a fault of the worker has its services deployed on the manager.
+        let manager_of_two = members.first().filter(|first| members.len() == 2 && **first != expect.from);
+        let from =
+            healthy().find(|name| !is_named(name)).or_else(|| healthy().next()).or(manager_of_two)?.clone();
         let run = ["run", "--all-nodes", "--via", "ssh"].map(str::to_owned).to_vec();
         Some(Self { expect: vec![Expect { from, run, fix: None, ..expect.clone() }], ..self.clone() })
     }
