@@ -14,7 +14,7 @@ use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::why::{Deployment, State, explain};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::{SignedDuration, Snapshot};
-use swarm_model::vitals::{Channel, Health, Part, Vital};
+use swarm_model::vitals::{Channel, Health, Outage, Part, Vital};
 use swarm_model::{Condition, Finding, Severity, Subject};
 use swarm_options::Gate;
 use swarm_terminal::exit::{ExitCode, FailOn};
@@ -191,10 +191,12 @@ fn denies(finding: &Finding, vital: &Vital) -> bool {
         Part::Port { port, .. } if vital.is_in_mesh => {
             let mut entrances =
                 vital.hops().filter(|hop| hop.condition == Entrance && hop.state == State::Holds);
-            let is_of_port = |outage: &_| matches!(outage, swarm_model::vitals::Outage::Mesh { port: Some(own), .. } if own == port);
-            let names_other_ports =
-                finding.outages.iter().any(|outage| !is_of_port(outage)) && finding.shows(MeshRules);
-            !names_other_ports
+            // No probe tries a UDP port, and one that ends at dockerd's own socket has not seen the mesh.
+            let is_untried = |outage: &Outage| match outage {
+                Outage::Mesh { port: Some(own), .. } => own.protocol != port.protocol,
+                other => matches!(other, Outage::MeshBypassed { .. }),
+            };
+            !finding.outages.iter().any(is_untried)
                 && finding.breaks_any(&[MeshRules, Mesh, Backends, Entrance])
                 && entrances
                     .any(|hop| hop.subject != Subject::Node(vital.vantage.clone()) && is_about(&hop.subject))
@@ -250,4 +252,47 @@ fn why_writes_junit_and_sarif_with_the_outcome_of_its_answer() {
     assert!(!junit.contains("host/ipvs-missing"), "it has a finding that is not about the question: {junit}");
     let sarif: Value = serde_json::from_slice(&std::fs::read(sarif).unwrap()).unwrap();
     assert_eq!(sarif["runs"][0]["results"][0]["level"], "error");
+}
+
+#[test]
+fn a_request_that_hangs_over_ipv6_leaves_its_port_undecided_for_a_minute() {
+    let manager = healthy().into_iter().find(|(name, _)| name == "mesh-on-29.7/node1").unwrap().1;
+    let exit_code = |seconds: u32, ignore: &[&str]| {
+        let mut snapshot = Snapshot::from_bundle(&manager);
+        for listener in crate::stories::seen(&mut snapshot.hosts[0].listeners) {
+            (listener.queued, listener.unread_seconds) = (Some(1), Some(seconds));
+        }
+        let gate = Gate { ignore: ignore.iter().map(ToString::to_string).collect(), ..Gate::default() };
+        let run = swarm_diagnosis::judged(&snapshot, &manager.manifest, &Policy::of(&gate, &[]).unwrap());
+        run.exit_code(FailOn::Error, false)
+    };
+    assert_eq!(exit_code(5, &[]), ExitCode::Unknown);
+    assert_eq!(exit_code(90, &[]), ExitCode::Healthy);
+    assert_eq!(exit_code(5, &["network/ingress-ipv6=only scanners use IPv6"]), ExitCode::Healthy);
+}
+
+#[test]
+fn a_handshake_with_dockerd_does_not_clear_a_missing_rule() {
+    let (_, run) = swarm_diagnosis::offline(&[path("mesh-rule-flushed")], &Policy::default()).unwrap();
+    let first = &run.findings[0].finding;
+    assert_eq!((&*first.check, first.severity), ("host/ingress-rules-missing", Severity::Error));
+    let in_mesh: Vec<&Vital> = run.vitals.iter().filter(|vital| vital.is_in_mesh).collect();
+    assert!(
+        !in_mesh.is_empty() && in_mesh.iter().all(|vital| vital.health == Health::Broken),
+        "{in_mesh:#?}"
+    );
+}
+
+#[test]
+fn a_tcp_probe_does_not_clear_a_udp_port() {
+    let mut all = healthy();
+    let [manager, mut worker] =
+        ["node1", "node2"].map(|node| all.remove(&format!("mesh-on-29.8/{node}")).unwrap());
+    edit(&mut worker, "host/sandboxes.json", |sandboxes| {
+        // The only task behind the ports 5030-5032/udp.
+        sandboxes[0]["backends"].as_array_mut().unwrap().retain(|backend| backend["addr"] != "10.0.0.5");
+    });
+    let run = examine([manager, worker]).diagnosis;
+    let first = &run.findings[0].finding;
+    assert_eq!((&*first.check, first.severity), ("network/ipvs-backend-stale", Severity::Error));
 }

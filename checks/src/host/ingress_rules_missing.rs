@@ -106,8 +106,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         finding.with(Evidence::value(networks, format!("published through ingress: {}", joined(&names))));
         finding.remedy(cause.remedy(host, firewall));
         for port in &affected {
-            let port = Some(Flow { protocol: port.protocol, port: port.published });
-            finding.predicts(Outage::Mesh { node: host.name.clone(), port });
+            let (node, port) = (host.name.clone(), Flow { protocol: port.protocol, port: port.published });
+            finding.predicts(match cause {
+                Cause::Rules(Obstacle::Dropped(_)) => Outage::Mesh { node, port: Some(port) },
+                _ => Outage::MeshBypassed { node, port },
+            });
         }
         match cause {
             Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {

@@ -71,7 +71,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         finding.with(Evidence::log(log, last));
     }
     finding
-        .predicts(Outage::Mesh { node: host.name.clone(), port: None })
+        .predicts(Outage::of_mesh(&host.name))
         .remedy(remedy!("host/install-ipvs-kernel", host).then(steps));
     Ok(())
 }

@@ -3,6 +3,7 @@ use swarm_facts::host::Route;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, peers_of};
 use swarm_model::phrase::joined;
+use swarm_model::vitals::{Channel, Outage};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step};
 
 check! {
@@ -56,12 +57,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let best = Route::to(peer.addr, routes);
         let Some(device) = best.and_then(|route| route.interface.as_deref()) else { continue };
         if device != arrival.name {
-            affected.insert(ctx.name_of_peer(&peer).to_string());
+            affected.insert(ctx.name_of_peer(&peer));
             leaves.get_or_insert(device);
         }
     }
     let Some(leaves) = leaves else { return Ok(()) };
-    let names = joined(affected);
+    let names = joined(affected.iter().map(ToString::to_string));
     let key = format!("net.ipv4.conf.{}.rp_filter", arrival.name);
     let summary = format!(
         "the strict reverse path filter on {} ({own}) drops packets from {names} because the route back uses {leaves} ({drops} drops since boot)",
@@ -71,6 +72,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     out.report(host, summary, first)
         .with(Evidence::value(stats, format!("TcpExt IPReversePathFilter = {drops}")))
         .with(Evidence::value(routes, format!("route to {names}: {leaves}")))
+        .predicts(Outage::Link {
+            node: host.name.clone(),
+            peers: Vec::from_iter(affected),
+            channel: Channel::GossipTcp,
+        })
         .confidence(Confidence::Medium)
         .remedy(
             remedy!("host/loosen-reverse-path-filter", host, arrival = arrival.name)

@@ -9,7 +9,7 @@ use swarm_model::paths::ClientService;
 use swarm_model::paths::listening::{ListenerMismatch, deaf, listen_everywhere};
 use swarm_model::paths::startup::SET_UP_TIME;
 use swarm_model::phrase::join_names;
-use swarm_model::vitals::{Health, PortFailure, TriedPort};
+use swarm_model::vitals::{Health, Part, PortFailure, TriedPort};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Flow, Role, ServiceChange,
     Severity, Step, Subject, Target,
@@ -125,6 +125,8 @@ fn report(
         _ if failure.is_of_web() || failure.is_refused => Severity::Warning,
         _ => Severity::Info,
     });
+    // It stands for all ports of the service.
+    finding.doubts.extend(service.ports.iter().map(|port| Part::tcp_port(name, port.published)));
     if !port.ingress {
         finding.role = Role::showing(&[Condition::Entrance]);
     }

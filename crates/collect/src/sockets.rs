@@ -1,5 +1,7 @@
 //! Listening TCP sockets, bound UDP sockets, and the processes that own them.
 
+mod unaccepted;
+
 use super::{Artifact, Session, netlink, why};
 use netlink_packet_core::Nla as _;
 use netlink_packet_sock_diag::SockDiagMessage;
@@ -38,6 +40,7 @@ struct Bound {
     /// It has the mark of kernel tunnel sockets.
     tunnel: bool,
     queued: Option<u32>,
+    unread_seconds: Option<u32>,
 }
 
 /// The connections that wait to be accepted. The receive queue of a UDP socket counts bytes instead.
@@ -59,34 +62,18 @@ fn owned(engine: Option<u32>) -> io::Result<Vec<Listener>> {
     let mut bound = bound()?;
     let is_doubtful = |socket: &Bound| socket.addr.is_ipv6() && socket.queued.is_some();
     if bound.iter().any(is_doubtful) {
-        let ports = waiting_over_ipv4().unwrap_or_default();
+        let waiting = unaccepted::at_ipv6_sockets().unwrap_or_default();
         for socket in bound.iter_mut().filter(|socket| is_doubtful(socket)) {
-            let others =
-                ports.iter().filter(|port| **port == socket.port).count().try_into().unwrap_or(u32::MAX);
+            let own = waiting.iter().filter(|connection| connection.port == socket.port);
+            let (over_ipv4, over_ipv6): (Vec<_>, Vec<_>) =
+                own.partition(|connection| connection.is_over_ipv4);
+            let others = over_ipv4.len().try_into().unwrap_or(u32::MAX);
             socket.queued =
                 socket.queued.and_then(|all| accept_queue(socket.protocol, all.saturating_sub(others)));
+            socket.unread_seconds = over_ipv6.iter().filter_map(|connection| connection.unread_seconds).min();
         }
     }
     owners(bound, engine)
-}
-
-/// The local port of each IPv4 connection that waits at an IPv6 socket. No process has accepted it, so it has no inode.
-fn waiting_over_ipv4() -> io::Result<Vec<u16>> {
-    let question = SockDiagMessage::InetRequest(InetRequest {
-        family: libc::AF_INET6 as u8,
-        protocol: libc::IPPROTO_TCP as u8,
-        extensions: ExtensionFlags::empty(),
-        states: StateFlags::ESTABLISHED | StateFlags::CLOSE_WAIT,
-        socket_id: SocketId::new_v6(),
-    });
-    let port = |message| match message {
-        SockDiagMessage::InetResponse(socket) if socket.header.inode == 0 => {
-            let id = &socket.header.socket_id;
-            id.destination_address.to_canonical().is_ipv4().then_some(id.source_port)
-        }
-        _ => None,
-    };
-    Ok(netlink::dump(NETLINK_SOCK_DIAG, question)?.into_iter().filter_map(port).collect())
 }
 
 fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
@@ -174,6 +161,7 @@ impl Search {
                 port: socket.port,
                 owner,
                 queued: socket.queued,
+                unread_seconds: socket.unread_seconds,
             }
         };
         let mut listeners: Vec<_> = bound.into_iter().map(listener).collect();
@@ -214,7 +202,15 @@ fn asked() -> io::Result<Vec<Bound>> {
                     let tunnel =
                         protocol == Protocol::Udp && addr.is_unspecified() && is_kernel_tunnel(&socket.nlas);
                     let queued = accept_queue(protocol, socket.header.recv_queue);
-                    bound.push(Bound { protocol, port: id.source_port, addr, inode, tunnel, queued });
+                    bound.push(Bound {
+                        protocol,
+                        port: id.source_port,
+                        addr,
+                        inode,
+                        tunnel,
+                        queued,
+                        unread_seconds: None,
+                    });
                 }
             }
         }
@@ -287,6 +283,7 @@ fn listed(line: &str, protocol: Protocol, state: u8) -> Option<Bound> {
         inode: fields.get(9)?.parse().ok()?,
         tunnel: false,
         queued: accept_queue(protocol, u32::from_str_radix(fields.get(4)?.split_once(':')?.1, 16).ok()?),
+        unread_seconds: None,
     })
 }
 
@@ -315,6 +312,7 @@ mod tests {
             port: addr.port(),
             owner: own_process(),
             queued: None,
+            unread_seconds: None,
         };
         assert!(listeners.contains(&ours(Protocol::Tcp, tcp.local_addr().unwrap())), "{listeners:?}");
         assert!(listeners.contains(&ours(Protocol::Udp, udp.local_addr().unwrap())), "{listeners:?}");
@@ -346,6 +344,7 @@ mod tests {
             port,
             owner,
             queued: None,
+            unread_seconds: None,
         };
         let [vxlan, program] = [udp(4789, Owner::Kernel), udp(7946, own_process())];
         assert_eq!(marked, [vxlan.clone(), program.clone()]);
@@ -365,6 +364,20 @@ mod tests {
         });
         let Some(listeners) = seen else { return };
         assert_eq!(listeners.iter().map(|it| it.queued).collect::<Vec<_>>(), [Some(1)]);
+    }
+
+    #[test]
+    fn only_data_over_ipv6_counts_as_unread() {
+        let seen = in_new_namespace(&["ip link set lo up"], || {
+            let _listener = TcpListener::bind("[::]:8080").unwrap();
+            [("[::1]:8080", ""), ("127.0.0.1:8080", "GET /"), ("[::1]:8080", "GET /")].map(|(to, request)| {
+                io::Write::write_all(&mut std::net::TcpStream::connect(to).unwrap(), request.as_bytes())
+                    .unwrap();
+                owned(None).unwrap()[0].unread_seconds
+            })
+        });
+        let Some(ages) = seen else { return };
+        assert!(matches!(ages, [None, None, Some(..60)]), "{ages:?}");
     }
 
     #[test]
@@ -404,6 +417,7 @@ mod tests {
                 inode,
                 tunnel: false,
                 queued: None,
+                unread_seconds: None,
             })
         };
         assert_eq!(listed(four, Protocol::Tcp, LISTENS), socket(Protocol::Tcp, "127.0.0.1", 42));

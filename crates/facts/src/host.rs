@@ -293,6 +293,9 @@ pub struct Listener {
     /// and in older bundles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queued: Option<u32>,
+    /// The seconds since one of those connections last received data over IPv6. Absent if none has, and in older bundles.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread_seconds: Option<u32>,
 }
 
 /// The owner of a socket.

@@ -92,6 +92,8 @@ pub struct Finding {
     pub outages: Vec<Outage>,
     /// The vital that it reports without knowing a reason. It gives way to any finding that explains that vital.
     pub restates: Option<Part>,
+    /// The vitals that it leaves undecided. They count as decided if the user ignores it.
+    pub doubts: Vec<Part>,
     /// The objects besides the subject that suffer from it.
     also_affected: Vec<Subject>,
 

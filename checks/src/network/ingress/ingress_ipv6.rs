@@ -1,7 +1,8 @@
 use swarm_facts::Host;
 use swarm_facts::host::{Owner, Protocol};
-use swarm_model::networks::mesh_ports::{PortHolder, mesh_ports};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_model::networks::mesh_ports::{PortHolder, has_hanging_request, mesh_ports};
+use swarm_model::vitals::Part;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
     /// Connections to a published port ended at dockerd instead of the routing mesh, as those over IPv6 do.
@@ -11,6 +12,8 @@ check! {
     /// a connection on it. A client that uses IPv6 connects and then hangs: `curl localhost:8080` gets no answer, while
     /// `curl 127.0.0.1:8080` does. The same happens to clients of a name with an AAAA record.
     /// Engines after 29.7 serve IPv6 with docker-proxy, unless `userland-proxy` is off.
+    /// For a minute after such a client has sent a request, the finding is a warning. A manager then leaves the port undecided, and
+    /// exits with 3, unless you ignore the finding.
     ///
     /// ## How to fix it
     /// Connect to an IPv4 address, or publish the port with `mode: host`.
@@ -35,6 +38,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let listeners = host.listeners.get()?;
     let mut ports = Vec::new();
     let mut queues = Vec::new();
+    let mut hanging = Vec::new();
     for listener in listeners.iter().filter(|listener| listener.addr.is_ipv6()) {
         if let (Some(queued), Owner::Process { name, .. }) = (listener.queued, &listener.owner)
             && PortHolder::of(listener) == PortHolder::Engine
@@ -42,18 +46,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         {
             ports.push(format!("{}/tcp of {}", port.published, port.service));
             queues.push(format!("{name} listens on [{}]:{}, Recv-Q {queued}", listener.addr, listener.port));
+            if has_hanging_request(listener) {
+                hanging.push(Part::tcp_port(port.service, port.published));
+            }
         }
     }
     if ports.is_empty() {
         return Ok(());
     }
     let summary = format!("some connections to {} got no answer on {}", ports.join(", "), host.name);
-    out.report(host, summary, Evidence::value(listeners, queues.join("; ")))
+    let finding = out
+        .report(host, summary, Evidence::value(listeners, queues.join("; ")))
         .confidence(Confidence::Medium)
         .suspect(
             "they probably used IPv6, as clients of localhost do, and the routing mesh forwards only IPv4"
                 .into(),
         )
         .remedy(remedy!("network/connect-over-ipv4", host));
+    if !hanging.is_empty() {
+        finding.severity(Severity::Warning).doubts = hanging;
+    }
     Ok(())
 }

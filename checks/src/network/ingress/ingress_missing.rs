@@ -102,7 +102,7 @@ fn without_endpoint(
     let summary = format!("this node has no endpoint on the ingress network: {}", message(line));
     let shown = format!("{}: no endpoint on this node", ingress.name);
     out.report(host, summary, Evidence::absent(networks, shown))
-        .predicts(Outage::Mesh { node: host.name.clone(), port: None })
+        .predicts(Outage::of_mesh(&host.name))
         .with(Evidence::log(log, line))
         .remedy(remedy(host, &message(line)));
     Ok(())

@@ -88,7 +88,7 @@ fn report<'f>(
     );
     let endpoints = ingress.endpoints.join(", ");
     out.report(host, summary, first)
-        .predicts(Outage::Mesh { node: host.name.clone(), port: None })
+        .predicts(Outage::of_mesh(&host.name))
         .with(Evidence::value(networks, format!("{}: endpoints {endpoints}", ingress.name)))
         .remedy(remedy!("network/restore-ingress-sandbox", host))
 }

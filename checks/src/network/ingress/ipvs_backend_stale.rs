@@ -1,10 +1,9 @@
-use super::{at_rest, inside};
+use super::{at_rest, inside, outages_of};
 use swarm_facts::balancer::{Difference, Sandbox};
 use swarm_facts::{Gap, Host};
 use swarm_model::Subject;
 use swarm_model::networks::mesh_ports::{PortHolder, PortInMesh, mesh_ports};
 use swarm_model::phrase::join_names;
-use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -68,10 +67,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let finding = out.report(network, summary, Evidence::value(sandboxes, table.join("; ")));
         // A stale backend takes only a share of the connections, so one probe that passes says nothing about it.
         if differences.iter().all(|it| it.stale.is_empty()) {
-            finding.outages.extend(differences.iter().map(|it| match network.ingress {
-                true => Outage::Mesh { node: host.name.clone(), port: None },
-                false => Outage::Vip { node: host.name.clone(), service: Some(it.server.service.clone()) },
-            }));
+            for Difference { server, .. } in &differences {
+                finding.outages.extend(outages_of(&server.service, network, host, ctx));
+            }
         }
         finding
             .also_affects_all(differences.iter().map(|it| Subject::workload(&it.server.service)))

@@ -4,7 +4,8 @@ use swarm_facts::balancer::Sandbox;
 use swarm_facts::host::Interface;
 use swarm_facts::network::Network;
 use swarm_model::networks::gateway_bridge::{ensure_set_up, working};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
+use swarm_model::vitals::Outage;
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, shell_quote};
 
 check! {
     /// An interface in the network namespace of a load balancer is down or has no address, or its default route is missing.
@@ -52,7 +53,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         {
             commands.push(format!("{inside} ip route replace default via {}", gateway.addr));
         }
-        out.report(host, summary, Evidence::value(sandboxes, shown)).also_affects(network).remedy(
+        report(host, network, summary, Evidence::value(sandboxes, shown), out).remedy(
             remedy!("network/set-interface-up", host, interface = interface.name, sandbox = sandbox.name)
                 .running(commands),
         );
@@ -83,8 +84,23 @@ fn lost_address(
     );
     let state = format!("{}: {} is up and has no address with an IPv4 subnet", sandbox.name, interface.name);
     let evidence = Evidence::value(host.sandboxes.get()?, state);
-    out.report(host, summary, evidence).also_affects(network).remedy(remedy!("shared/restart-engine", host));
+    report(host, network, summary, evidence, out).remedy(remedy!("shared/restart-engine", host));
     Ok(())
+}
+
+fn report<'f>(
+    host: &Host,
+    network: &Network,
+    summary: String,
+    evidence: Evidence,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let finding = out.report(host, summary, evidence).also_affects(network);
+    // A VIP that answers may be on another network, so only the mesh can show that this balancer works.
+    if network.ingress {
+        finding.predicts(Outage::of_mesh(&host.name));
+    }
+    finding
 }
 
 /// What depends on the load balancer of the network.
@@ -115,7 +131,7 @@ fn default_route(
     let summary =
         format!("{name} has no default route on {node}: published ports do not answer other hosts there");
     let evidence = Evidence::value(host.sandboxes.get()?, format!("{name}: no route to 0.0.0.0/0"));
-    out.report(host, summary, evidence).also_affects(ingress).remedy(remedy!(
+    report(host, ingress, summary, evidence, out).remedy(remedy!(
         "network/add-default-route",
         node.clone(),
         name,

@@ -1,9 +1,8 @@
-use super::{at_rest, inside};
+use super::{at_rest, inside, outages_of};
 use swarm_facts::balancer::{Rules, Sandbox};
 use swarm_facts::network::{Network, VirtualServer};
 use swarm_facts::{Gap, Host};
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
-use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
@@ -40,21 +39,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for (sandbox, network) in at_rest(sandboxes, networks) {
         let Some(rules) = &sandbox.rules else { continue };
         let (mut lacks, mut outages) = (Vec::new(), Vec::new());
-        let outage = |service: Option<&String>| match network.ingress {
-            true => Outage::Mesh { node: host.name.clone(), port: None },
-            false => Outage::Vip { node: host.name.clone(), service: service.cloned() },
-        };
+        let for_all = of_answers(sandbox, network, rules);
         let ports = if network.ingress { published(host, ctx)? } else { Vec::new() };
         for server in network.servers.iter().filter(|it| sandbox.backends_of(it).next().is_some()) {
             let own = match network.ingress {
                 true => of_ports(server, &ports, rules),
                 false => of_vip(server, sandbox, rules),
             };
-            outages.extend((!own.is_empty()).then(|| outage(Some(&server.service))));
+            if !own.is_empty() || !for_all.is_empty() {
+                outages.extend(outages_of(&server.service, network, host, ctx));
+            }
             lacks.extend(own);
         }
-        let for_all = Vec::from_iter(of_answers(sandbox, network, rules));
-        outages.extend((!for_all.is_empty()).then(|| outage(None)));
         lacks.extend(for_all);
         let Some(first) = lacks.first() else { continue };
         let more = if lacks.len() > 1 { format!(", and {} more", lacks.len() - 1) } else { String::new() };

@@ -67,6 +67,7 @@ mod tests {
             port,
             owner: Owner::Unknown,
             queued: None,
+            unread_seconds: None,
         }
     }
 

@@ -66,10 +66,11 @@ pub(super) fn conclude(
         found.iter().zip(&counts).filter(|(_, counts)| **counts).map(|(finding, _)| finding).collect();
     vitals.settle(&counting, has_postponed);
     vitals.withhold(&withheld);
+    let accepted = accept_ignored_doubts(found.iter().zip(&counts), &mut vitals);
     let mut verdicts = Vec::new();
     for index in selected {
         let (out, took) = &mut results[index];
-        drop_ignored_doubts(out, found.iter().zip(&counts), &mut vitals);
+        out.unknown.retain(|(_, gap)| !accepted.contains(&gap.why));
         verdicts.push(verdict(out, found.iter().zip(&counts), *took));
     }
 
@@ -115,20 +116,13 @@ fn override_severity(out: &mut Findings<'_>, policy: &Policy) {
     }
 }
 
-/// Whoever ignores the warning about a port that may be closed on purpose has answered that question.
-fn drop_ignored_doubts<'f>(
-    out: &mut Findings<'_>,
+/// Whoever ignores the warning about a port that may be closed on purpose has answered that question. Returns those questions.
+fn accept_ignored_doubts<'f>(
     found: impl Iterator<Item = (&'f Finding, &'f bool)>,
     vitals: &mut Vitals,
-) {
-    if out.unknown.is_empty() {
-        return;
-    }
-    for (finding, _) in found.filter(|(finding, counts)| !**counts && finding.check == out.meta.id) {
-        for gap in vitals.accept_doubts(finding) {
-            out.unknown.retain(|(_, own)| own.why != gap.why);
-        }
-    }
+) -> Vec<GapReason> {
+    let ignored = found.filter(|(finding, counts)| !**counts && !finding.doubts.is_empty());
+    ignored.flat_map(|(finding, _)| vitals.accept_doubts(finding)).map(|gap| gap.why).collect()
 }
 
 /// False for a check whose facts this run did not collect at all, such as a preflight check in a normal run.

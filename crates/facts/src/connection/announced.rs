@@ -17,7 +17,14 @@ pub fn announced<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
             continue;
         };
         let Some((addr, port)) = socket(&lower[start..]) else { continue };
-        let listener = Listener { protocol: Protocol::Tcp, addr, port, owner: Owner::Unknown, queued: None };
+        let listener = Listener {
+            protocol: Protocol::Tcp,
+            addr,
+            port,
+            owner: Owner::Unknown,
+            queued: None,
+            unread_seconds: None,
+        };
         if found.len() < MAX_SOCKETS && !found.contains(&listener) {
             found.push(listener);
         }

@@ -53,6 +53,7 @@ impl<'a> Findings<'a> {
             urls: Vec::new(),
             outages: Vec::new(),
             restates: None,
+            doubts: Vec::new(),
             named_update: None,
             suspicion: None,
             hops: Vec::new(),

@@ -73,6 +73,12 @@ impl fmt::Display for PortInMesh<'_> {
     }
 }
 
+/// Whether a client has just sent a request over IPv6 to the socket with which dockerd reserves a port. dockerd never reads it.
+pub fn has_hanging_request(listener: &Listener) -> bool {
+    listener.unread_seconds.is_some_and(|age| i64::from(age) < crate::freshness::CONTINUOUS.as_secs())
+        && PortHolder::of(listener) == PortHolder::Engine
+}
+
 /// The ports that a node has to serve, sorted. A manager has the protocols in `services`; a worker shows them in the rules of its load
 /// balancer and in the sockets of its engine.
 pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortInMesh<'a>>, Gap> {

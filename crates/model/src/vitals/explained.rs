@@ -1,6 +1,6 @@
 //! Which findings account for a vital that does not hold.
 
-use super::{Health, Part, Vital, Vitals};
+use super::{Health, Outage, Part, Vital, Vitals};
 use crate::conditions::Layer;
 use crate::{Condition, Finding, Flow, Severity, Subject};
 use std::collections::BTreeMap;
@@ -57,11 +57,13 @@ impl Vital {
                 let is_of_workload = finding.subject == subject
                     || finding.leads_to.contains(&subject) && finding.shows(Condition::Published);
                 let mut closed = self.failed_hops().filter(|hop| hop.condition == Condition::Entrance);
-                finding.concerns(*port)
-                    && (is_of_workload && (finding.breaks_any(OF_TASKS) || finding.breaks_any(OF_LISTENER))
-                        || is_its_reason && finding.breaks_any(OF_LISTENER)
-                        || finding.breaks_any(ON_THE_WAY)
-                            && closed.any(|hop| finding.affected_by(&hop.subject)))
+                self.is_bypassed_by(finding)
+                    || finding.concerns(*port)
+                        && (is_of_workload
+                            && (finding.breaks_any(OF_TASKS) || finding.breaks_any(OF_LISTENER))
+                            || is_its_reason && finding.breaks_any(OF_LISTENER)
+                            || finding.breaks_any(ON_THE_WAY)
+                                && closed.any(|hop| finding.affected_by(&hop.subject)))
             }
             Part::Route(to) | Part::Dependency(to) => {
                 let is_own =
@@ -75,6 +77,13 @@ impl Vital {
                 finding.places().any(|place| *place == subject) && finding.role.layer() >= Some(Layer::Task)
             }
         }
+    }
+
+    /// Whether a finding shows that the probes of this port did not get into the routing mesh.
+    fn is_bypassed_by(&self, finding: &Finding) -> bool {
+        let Part::Port { port: own, .. } = &self.part else { return false };
+        let is_of_port = |outage: &Outage| matches!(outage, Outage::MeshBypassed { port, .. } if port == own);
+        self.is_in_mesh && finding.outages.iter().any(is_of_port)
     }
 }
 
@@ -139,7 +148,7 @@ impl Vitals {
     /// Stops waiting for the vitals that an ignored finding is about, and returns the gaps that they had.
     pub fn accept_doubts(&mut self, ignored: &Finding) -> Vec<Gap> {
         let doubted = self.all.iter_mut().filter(|vital| {
-            vital.is_open && vital.health == Health::NotTried && vital.is_explained_by(ignored)
+            vital.is_open && vital.health == Health::NotTried && ignored.doubts.contains(&vital.part)
         });
         let accept = |vital: &mut Vital| {
             vital.is_open = false;
@@ -157,7 +166,9 @@ impl Vitals {
             findings.iter().copied().enumerate().filter(|(_, finding)| finding.severity == Severity::Error),
         );
         for vital in &mut self.all {
-            let is_in_doubt = vital.health >= Health::Starting || vital.failed_hops().next().is_some();
+            let is_in_doubt = vital.health >= Health::Starting
+                || vital.failed_hops().next().is_some()
+                || errors.others.iter().any(|(_, error)| vital.is_bypassed_by(error));
             // Between two exits, a task that keeps crashing is listed as running.
             if !is_in_doubt && !matches!(vital.part, Part::Service(_)) {
                 continue;

@@ -9,19 +9,30 @@ use swarm_facts::NodeName;
 pub enum Outage {
     /// Clients do not get through the routing mesh of a node at this port, or at any.
     Mesh { node: NodeName, port: Option<Flow> },
+    /// Connections to this port of a node end outside the routing mesh. What gets them there may complete the handshake, as the socket
+    /// with which dockerd reserves the port does, so a probe that passes proves nothing.
+    MeshBypassed { node: NodeName, port: Flow },
     /// A node cannot send or receive this, to or from these peers or any.
     Link { node: NodeName, peers: Vec<NodeName>, channel: Channel },
-    /// The clients on a node do not reach a service through its VIP, or any service.
-    Vip { node: NodeName, service: Option<String> },
+    /// The clients on a node do not reach a service through its VIP.
+    Vip { node: NodeName, service: String },
     /// The service lacks tasks.
     Service(String),
 }
 
 impl Outage {
+    /// No port of the routing mesh works on this node.
+    pub fn of_mesh(node: &NodeName) -> Self {
+        Self::Mesh { node: node.clone(), port: None }
+    }
+
     /// The node whose tables or log it was inferred from.
     pub fn node(&self) -> Option<&NodeName> {
         match self {
-            Self::Mesh { node, .. } | Self::Link { node, .. } | Self::Vip { node, .. } => Some(node),
+            Self::Mesh { node, .. }
+            | Self::MeshBypassed { node, .. }
+            | Self::Link { node, .. }
+            | Self::Vip { node, .. } => Some(node),
             Self::Service(_) => None,
         }
     }
@@ -32,11 +43,15 @@ impl Vitals {
     pub fn tried_for(&self, outage: &Outage) -> Vec<(&Vital, Health)> {
         match outage {
             Outage::Mesh { node, port } => self.through_mesh(node, *port),
+            Outage::MeshBypassed { node, port } => {
+                let mut tried = self.through_mesh(node, Some(*port));
+                tried.retain(|(_, health)| *health == Health::Broken);
+                tried
+            }
             Outage::Link { node, peers, channel } => self.over_link(node, peers, *channel),
             Outage::Vip { node, service } => {
-                let of_node = self.connections().filter(|(vital, to)| {
-                    vital.vantage == *node && service.as_ref().is_none_or(|name| *name == to.server)
-                });
+                let of_node =
+                    self.connections().filter(|(vital, to)| vital.vantage == *node && to.server == *service);
                 let by_vip = of_node
                     .filter(|(vital, _)| vital.raw_hops().iter().any(|hop| hop.condition == Condition::Vip));
                 by_vip.map(|(vital, _)| (vital, vital.health)).collect()

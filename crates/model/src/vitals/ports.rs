@@ -4,6 +4,7 @@ use super::balancers::Balancer;
 use super::{Health, Part, Vital};
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, State};
+use crate::networks::mesh_ports::has_hanging_request;
 use crate::paths::listening::{ListenerMismatch, deaf};
 use crate::paths::startup::{SET_UP_TIME, time_to_open};
 use crate::paths::{Instance, Server, unseen_reason};
@@ -170,6 +171,15 @@ impl Publisher<'_, '_> {
             return vital
                 .with(Health::Broken, format!("a task of {name} refuses connections to port {number}"));
         }
+        // The probes use IPv4. Only the operator knows whether the clients that use IPv6 matter.
+        for host in &self.ctx.snapshot.hosts {
+            let mut listeners = host.listeners.peek().into_iter().flatten();
+            if port.ingress && listeners.any(|socket| socket.port == number && has_hanging_request(socket)) {
+                let why =
+                    format!("a request over IPv6 has just got no answer from port {number} on {}", host.name);
+                return vital.with(Health::NotTried, why).open_if(true);
+            }
+        }
         let nodes = match probes.len() {
             0 if port.ingress && self.mesh.is_empty() => return vital,
             0 => return vital.with(Health::NotTried, "no node was probed"),
@@ -308,7 +318,7 @@ fn of_container(
     source: &Source,
 ) -> Vital {
     let (name, inside) = (&container.name, container.published[&number]);
-    let part = Part::Port { workload: name.clone(), port: Flow::tcp(number) };
+    let part = Part::tcp_port(name, number);
     let (mut vital, subject) = (Vital::new(part, Observer::on(host), source), Subject::workload(name));
     vital.saw(
         Condition::Settings,

@@ -236,6 +236,10 @@ impl Vital {
 }
 
 impl Part {
+    pub fn tcp_port(workload: &str, number: u16) -> Self {
+        Self::Port { workload: workload.to_owned(), port: Flow::tcp(number) }
+    }
+
     /// The word for its kind.
     pub fn kind(&self) -> &'static str {
         match self {
