@@ -27,7 +27,10 @@ fn assert_has(hops: &[(State, String)], state: State, text: &str) {
 
 #[test]
 fn a_published_port_passes_ipvs_and_the_mesh() {
-    let healthy = hops(&folder_bundle(&fixtures().join("healthy/ipvs/node1")), ":8080");
+    let mut recorded = folder_bundle(&fixtures().join("healthy/ipvs/node1"));
+    // Its tasks had run for 6 s, so they were still on probation.
+    recorded.manifest.taken += swarm_facts::SignedDuration::from_secs(5);
+    let healthy = hops(&recorded, ":8080");
     assert!(healthy.iter().all(|(state, _)| *state == State::Holds), "{healthy:#?}");
     assert_has(&healthy, State::Holds, "its ports to 10.0.0.5 and 10.0.0.6");
     assert_has(&healthy, State::Holds, "2 of 2 tasks answer");
