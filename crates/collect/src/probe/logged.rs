@@ -16,6 +16,12 @@ pub(crate) async fn gossip_reopened(session: &Session) -> Vec<Artifact> {
     if session.elsewhere().is_some() || !session.options.needs.contains(&FactGroup::EngineLog) {
         return Vec::new();
     }
+    // Parsing a busy log takes longer than the rest of a run, and few logs name the port.
+    let port = format!(":{GOSSIP_PORT}");
+    let mut texts = session.artifacts(FactGroup::EngineLog).await.iter().flat_map(|log| &log.content);
+    if !texts.any(|text| memchr::memmem::find(text, port.as_bytes()).is_some()) {
+        return Vec::new();
+    }
     let (log, now) = (session.fact::<artifact::EngineLog>().await, Timestamp::now());
     let lines = log.peek().into_iter().flat_map(|log| &log.lines);
     let recent =
