@@ -196,10 +196,6 @@ fn others(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             // A full log disk stops the log, and mostly nothing else.
             _ => ("log lines are lost", Severity::Warning),
         };
-        // Small file systems in memory need no segment of the raft log.
-        if disk.path == "/run" && !disk.read_only && disk.available_bytes > disk.size_bytes / 50 {
-            continue;
-        }
         let summary = format!("{} {state}: {use_of}", disk.path);
         let shown = format!(
             "{}: {} of {} free, {} of {} inodes free",
@@ -219,6 +215,10 @@ fn others(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
 
 /// The severity and the state, as a phrase that follows the path.
 fn problem(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
+    // Small file systems in memory need no segment of the raft log.
+    if disk.path == "/run" && !disk.read_only && disk.available_bytes > disk.size_bytes / 50 {
+        return None;
+    }
     let free = mebibytes(disk.available_bytes);
     let below = |part: u64, of: u64, whole: u64| whole > 0 && part < whole / of;
     if disk.read_only {

@@ -1,4 +1,4 @@
-//! A task that a node accepted while its disk was full. The node could not store its state, and does not try again.
+//! A task that a node accepted while its disk was full. It stays in that state when there is room again.
 
 use crate::host::disk_full::free_space;
 use swarm_facts::service::{Service, Task};
@@ -6,7 +6,7 @@ use swarm_facts::{SignedDuration, Sourced, TaskState};
 use swarm_model::tasks::task_slots::slots;
 use swarm_model::{CheckContext, Condition, Evidence, Finding, Target};
 
-/// A node that works begins to prepare a task as soon as it has accepted it.
+/// Shorter than the general limit for a stuck task, because this node has just refused other tasks of the service.
 const ACCEPT_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 
 /// Adds the stuck task to a finding about a full disk. If the disk has room again, that task is all that is left of the problem.
