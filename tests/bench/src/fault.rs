@@ -268,6 +268,11 @@ impl Fault {
         Ok(())
     }
 
+    /// Whether its last step proves that requests to a VIP or a published port fail. A warning is then too little.
+    pub(crate) fn shows_a_failure(&self) -> bool {
+        self.ipvs && self.make.last().is_some_and(|step| step.fails)
+    }
+
     /// The faults of one file, one for each combination of varied values.
     fn of_file(path: &Path, name: &str) -> Result<Vec<Self>> {
         let text = fs::read_to_string(path)?;

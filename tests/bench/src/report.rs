@@ -28,6 +28,8 @@ pub struct Report {
 pub(crate) struct Match {
     /// Position of the expected finding, from 1.
     pub(crate) rank: Option<usize>,
+    /// The expected finding is an error, and the command exited with 1.
+    pub(crate) fails_the_run: bool,
     /// Findings that are neither expected nor consequences.
     pub(crate) others: Vec<String>,
     /// Missing or forbidden texts.
@@ -97,6 +99,7 @@ impl Report {
             return result;
         };
         result.rank = Some(at + 1);
+        result.fails_the_run = finding["severity"] == "error" && self.exit == 1;
         if at > 0 {
             result.wrong.push(format!("it comes as number {}", at + 1));
         }

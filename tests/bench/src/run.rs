@@ -303,7 +303,10 @@ impl Bench {
         let (mut in_a_row, mut first_miss, mut right_after) = (0, None, None);
         loop {
             let asked_after = shown.elapsed();
-            let (last, recording) = self.ask(node, expect);
+            let (mut last, recording) = self.ask(node, expect);
+            if fault.shows_a_failure() && last.rank.is_some() && !last.fails_the_run {
+                last.wrong.push("requests fail, but the finding does not fail the run".to_owned());
+            }
             if last.holds() {
                 in_a_row += 1;
                 right_after.get_or_insert(asked_after);
