@@ -61,6 +61,13 @@ fn the_unit_that_has_to_start_is_the_only_cause() {
 }
 
 #[test]
+fn a_closed_port_follows_from_the_stopped_engine_of_its_node() {
+    let (_, diagnosis) = examine("port-of-booting-worker", |_| {});
+    let checks: Vec<&str> = diagnosis.findings[0].findings().map(|finding| &*finding.check).collect();
+    assert_eq!(checks, ["network/peer-unreachable", "service/port-unreachable"]);
+}
+
+#[test]
 fn an_engine_that_is_not_enabled_is_named_beside_a_changed_address() {
     let causes = causes(&examine("disabled-and-new-address", note_boot).1);
     let enable = "engine/not-enabled: systemctl enable docker.service; systemctl start docker";

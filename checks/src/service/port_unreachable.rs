@@ -37,6 +37,7 @@ check! {
     healthy "the published ports accept connections on the nodes that were tried";
     needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Firewall, Interfaces;
     shows Entrance, Mesh;
+    may rest on Peer;
     for each Cluster: run
 }
 
@@ -127,6 +128,10 @@ fn report(
     });
     // It stands for all ports of the service.
     finding.doubts.extend(service.ports.iter().map(|port| Part::tcp_port(name, port.published)));
+    // The managers go on listing a node as Ready for some seconds after its engine has stopped.
+    if ctx.snapshot.hosts.first().is_some_and(|prober| !nodes.contains(&&prober.name)) {
+        finding.rests_on(Condition::Peer);
+    }
     if !port.ingress {
         finding.role = Role::showing(&[Condition::Entrance]);
     }
