@@ -3,6 +3,7 @@
 use crate::CheckContext;
 use crate::engine_history::Restarts;
 use crate::tasks::state::ServiceState;
+use crate::tasks::task_slots::IndexedSlot;
 use crate::vitals::Measured;
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -17,6 +18,7 @@ use swarm_facts::{Fact, NodeId, ServiceId, TaskId};
 #[derive(Default)]
 pub struct Index {
     tasks_by_service: Table<ServiceId>,
+    pub(crate) slots: OnceLock<HashMap<ServiceId, Vec<IndexedSlot>>>,
     services_by_id: Table<ServiceId>,
     services_by_name: Table<String>,
     named_servers: OnceLock<Vec<Vec<Dependency>>>,
@@ -30,7 +32,7 @@ pub struct Index {
 type Table<K> = OnceLock<HashMap<K, Vec<usize>>>;
 
 /// A list that was not collected is empty here. Checks read the fact itself first, to get its gap.
-fn listed<T>(fact: &Fact<Vec<T>>) -> &[T] {
+pub(crate) fn listed<T>(fact: &Fact<Vec<T>>) -> &[T] {
     match fact {
         Fact::Seen(list) => list,
         Fact::Unseen(_) => &[],

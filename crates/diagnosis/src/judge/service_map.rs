@@ -1,6 +1,6 @@
 //! The services, what each connects to, and the state of those connections.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::NodeName;
 use swarm_facts::service::Service;
 use swarm_model::conditions::State;
@@ -72,16 +72,14 @@ impl Branch<'_> {
 impl ServiceMap {
     /// `None` without the lists of a manager.
     pub(super) fn find(ctx: &CheckContext<'_>, vitals: &Vitals, found: &[&Finding]) -> Option<Self> {
-        let (listed, nodes) =
-            (ctx.snapshot.tasks.peek().and(ctx.snapshot.services.peek())?, ctx.snapshot.nodes.peek()?);
-        let node_names: HashMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).collect();
+        ctx.snapshot.tasks.peek().and(ctx.snapshot.nodes.peek())?;
+        let listed = ctx.snapshot.services.peek()?;
         let errors = found.iter().rev().filter(|finding| finding.severity == Severity::Error);
         let errors: BTreeMap<&Subject, &String> =
             errors.map(|finding| (&finding.subject, &finding.summary)).collect();
         let mut services = Vec::new();
         for service in listed {
             let state = ctx.state_of(service);
-            let running = state.running.iter().filter_map(|id| ctx.task(id)?.node.as_ref());
             let calls = if listed.len() <= MAX_CONNECTED {
                 calls(&service.name, vitals, listed)
             } else {
@@ -89,7 +87,7 @@ impl ServiceMap {
             };
             services.push(Mapped {
                 name: service.name.clone(),
-                tasks: running.filter_map(|node| node_names.get(node).copied().cloned()).collect(),
+                tasks: state.nodes.clone(),
                 wanted: if state.lacks_tasks() { state.wanted } else { state.running.len() },
                 ports: BTreeSet::from_iter(service.ports.iter().map(|port| port.published))
                     .into_iter()

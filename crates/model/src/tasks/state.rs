@@ -5,11 +5,11 @@
 use super::ending::{EndedBy, ended_by};
 use super::exit_output::is_killed;
 use super::purpose::{Purpose, describe_rest, has_clients, purpose};
-use super::task_slots::{Slot, is_on_down_node, lifetime, never_started, not_replaced, slots};
+use super::task_slots::{Slot, is_on_down_node, lifetime, never_started, node_name, not_replaced, slots};
 use crate::CheckContext;
 use crate::placement::{has_to_run, satisfies};
 use swarm_facts::service::{RestartCondition, Service, Task};
-use swarm_facts::{SignedDuration, TaskId, TaskState, Timestamp};
+use swarm_facts::{NodeName, SignedDuration, TaskId, TaskState, Timestamp};
 
 /// How long a new task has to run before it counts. Swarm lists even a program that exits at once as running for a moment.
 const PROBATION: SignedDuration = SignedDuration::from_secs(9);
@@ -26,6 +26,8 @@ pub struct ServiceState {
     pub wanted: usize,
     /// The tasks that run, one for each slot. Swarm also lists those on a node that is down, and they do not count.
     pub running: Vec<TaskId>,
+    /// The node of each of them.
+    pub nodes: Vec<NodeName>,
     /// How many of them have the present specification.
     pub up_to_date: usize,
     /// The number of slots with a task that runs or is on its way.
@@ -93,6 +95,7 @@ impl ServiceState {
         Self {
             wanted,
             running: running.iter().map(|task| task.id.clone()).collect(),
+            nodes: running.iter().flat_map(|task| &task.node).map(|id| node_name(id, ctx)).collect(),
             up_to_date,
             scheduled,
             version,

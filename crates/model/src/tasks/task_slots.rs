@@ -2,11 +2,13 @@
 
 use super::missing_image::is_missing_image;
 use crate::CheckContext;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::index::listed;
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap};
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::NodeState;
-use swarm_facts::{NodeId, NodeName, SignedDuration, TaskState, Timestamp};
+use swarm_facts::{NodeId, NodeName, ServiceId, SignedDuration, TaskState, Timestamp};
 
 /// How long a single rejection counts as a retry and not yet as a failure.
 const RETRY_GRACE: SignedDuration = SignedDuration::from_secs(15);
@@ -18,37 +20,59 @@ pub struct Slot<'a> {
 
 /// The slots of a service that should run a task, or should have until it failed. Those of a job are empty once it is complete.
 pub fn slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
-    let mut slots = all_slots(service, ctx);
-    slots.retain(Slot::is_wanted);
-    slots
+    listed_slots(service, true, ctx)
 }
 
 /// The last task of each of the other slots: it is complete or was shut down, and no task replaces it.
 pub fn not_replaced<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
-    let empty = all_slots(service, ctx).into_iter().filter(|slot| !slot.is_wanted());
-    empty
+    listed_slots(service, false, ctx)
+        .into_iter()
         .filter_map(|slot| slot.tasks.first().copied())
         .filter(|task| task.desired == TaskState::Shutdown)
         .collect()
 }
 
-fn all_slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
+/// A slot as the index keeps it.
+pub(crate) struct IndexedSlot {
+    /// Positions in the list of tasks.
+    tasks: Vec<usize>,
+    is_wanted: bool,
+}
+
+fn listed_slots<'a>(service: &Service, is_wanted: bool, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
     if service.replicas == Some(0) {
         return Vec::new();
     }
-    let mut slots: BTreeMap<(u64, Option<&NodeId>), Vec<&Task>> = BTreeMap::new();
-    for task in ctx.tasks_of(service) {
-        let node = task.node.as_ref().filter(|_| task.slot == 0);
-        slots.entry((task.slot, node)).or_default().push(task);
+    let tasks = listed(&ctx.snapshot.tasks);
+    let own = ctx.index.slots.get_or_init(|| index_slots(tasks)).get(&service.id).into_iter().flatten();
+    own.filter(|slot| slot.is_wanted == is_wanted).map(|slot| Slot::new(&slot.tasks, tasks)).collect()
+}
+
+fn index_slots(tasks: &[Task]) -> HashMap<ServiceId, Vec<IndexedSlot>> {
+    let mut by_service: HashMap<&ServiceId, Vec<usize>> = HashMap::new();
+    for (at, task) in tasks.iter().enumerate() {
+        by_service.entry(&task.service).or_default().push(at);
     }
-    let mut slots: Vec<Slot<'_>> = slots.into_values().map(|tasks| Slot { tasks }).collect();
-    for slot in &mut slots {
-        slot.tasks.sort_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
+    let slot_of = |at: &usize| match &tasks[*at] {
+        Task { slot: 0, node, .. } => (0, node.as_ref()),
+        task => (task.slot, None),
+    };
+    let indexed =
+        |own: &[usize]| IndexedSlot { tasks: own.to_vec(), is_wanted: Slot::new(own, tasks).is_wanted() };
+    let mut slots = HashMap::with_capacity(by_service.len());
+    for (service, mut own) in by_service {
+        own.sort_by_key(|at| (slot_of(at), Reverse((tasks[*at].created, &tasks[*at].id))));
+        let groups = own.chunk_by(|one, other| slot_of(one) == slot_of(other));
+        slots.insert(service.clone(), groups.map(indexed).collect());
     }
     slots
 }
 
 impl<'a> Slot<'a> {
+    fn new(positions: &[usize], tasks: &'a [Task]) -> Self {
+        Self { tasks: positions.iter().map(|at| &tasks[*at]).collect() }
+    }
+
     fn is_wanted(&self) -> bool {
         self.tasks.iter().any(|task| is_current(task))
             || self.tasks.first().is_some_and(|task| has_failed(task))
@@ -88,6 +112,9 @@ impl<'a> Slot<'a> {
 
     /// The tasks that no container could be started for, where that is what keeps the slot empty now.
     pub fn refused(&self, ctx: &CheckContext<'_>) -> Vec<&'a Task> {
+        if self.running().is_some() {
+            return Vec::new();
+        }
         let (refused, ran): (Vec<_>, Vec<_>) = self.ended().partition(|task| never_started(task));
         let in_a_row = self.ended().take_while(|task| never_started(task)).count();
         // One retry may well succeed. Two rejections are a pattern, and so is a slot that stays empty.
@@ -101,7 +128,7 @@ impl<'a> Slot<'a> {
             .current()
             .filter(|task| task.state == TaskState::Starting)
             .is_some_and(|task| !fails_at_start || ctx.age_of(task.since) > RETRY_GRACE);
-        if self.running().is_none() && !starts && fails { refused } else { Vec::new() }
+        if !starts && fails { refused } else { Vec::new() }
     }
 }
 
@@ -174,12 +201,15 @@ pub fn is_on_down_node(task: &Task, nodes: &[swarm_facts::swarm::Node]) -> bool 
 /// The nodes of these tasks, by name where the node list has them.
 pub fn nodes_of<'a>(tasks: impl IntoIterator<Item = &'a Task>, ctx: &CheckContext<'_>) -> Vec<NodeName> {
     let ids: BTreeSet<&NodeId> = tasks.into_iter().filter_map(|task| task.node.as_ref()).collect();
-    let name = |id: &NodeId| match ctx.node(id) {
+    let names: BTreeSet<NodeName> = ids.into_iter().map(|id| node_name(id, ctx)).collect();
+    names.into_iter().collect()
+}
+
+pub(super) fn node_name(id: &NodeId, ctx: &CheckContext<'_>) -> NodeName {
+    match ctx.node(id) {
         Ok(Some(node)) => node.name.clone(),
         _ => NodeName(id.to_string()),
-    };
-    let names: BTreeSet<NodeName> = ids.into_iter().map(name).collect();
-    names.into_iter().collect()
+    }
 }
 
 /// The time from the creation of a task to its end, which includes the restart delay.

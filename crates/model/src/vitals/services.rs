@@ -9,6 +9,7 @@ use crate::tasks::state::{Failure, Phase, ServiceState, Version, last_error};
 use crate::tasks::task_slots::{nodes_of, slots};
 use crate::tasks::{Purpose, purpose};
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 use swarm_facts::service::Service;
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
@@ -53,7 +54,7 @@ fn judge(service: &Service, state: &ServiceState, ctx: &CheckContext<'_>) -> (He
                 Failure::Stuck(_) => "the others do not start",
                 Failure::NotReplaced => "swarm starts no other",
             };
-            (Health::Broken, format!("{}, and {reason}{}", count(state, ctx), last_error(service, ctx)))
+            (Health::Broken, format!("{}, and {reason}{}", count(state), last_error(service, ctx)))
         }
         (Phase::AfterCrash, _) => starting(format!("{name} has only just restarted after a crash")),
         (Phase::Starting, _) if service.job => starting(format!("the job {name} has not completed yet")),
@@ -69,13 +70,13 @@ fn judge(service: &Service, state: &ServiceState, ctx: &CheckContext<'_>) -> (He
             starting(format!("{name} is being rolled back"))
         }
         (Phase::AtRest(reason), _) => (Health::Holds, reason.clone()),
-        (Phase::Running, _) => (Health::Holds, count(state, ctx)),
+        (Phase::Running, _) => (Health::Holds, count(state)),
     }
 }
 
 /// `2 of 3 tasks, on node1 and node2`.
-fn count(state: &ServiceState, ctx: &CheckContext<'_>) -> String {
-    let nodes = nodes_of(state.running.iter().filter_map(|id| ctx.task(id)), ctx);
+fn count(state: &ServiceState) -> String {
+    let nodes = Vec::from_iter(BTreeSet::from_iter(&state.nodes));
     let place = match nodes.len() {
         0 => String::new(),
         1..=3 => format!(", on {}", join_names(&nodes)),
