@@ -61,5 +61,9 @@ pub fn judge<'a>(
     let header =
         Header { peers: header::peers(snapshot, policy.thresholds), ..header::header(snapshot, manifest) };
     let results = run_all(&checks, &ctx);
-    conclude(results, measured, &ctx, header, Map::of(snapshot, paths), manifest, policy)
+    let diagnosis = conclude(results, measured, &ctx, header, Map::of(snapshot, paths), manifest, policy);
+    // The report does not wait while the index of thousands of tasks is freed.
+    let index = ctx.index;
+    drop(std::thread::Builder::new().spawn(move || drop(index)));
+    diagnosis
 }

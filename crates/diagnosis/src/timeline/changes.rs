@@ -3,7 +3,7 @@
 use super::period::{Period, grouped};
 use super::records::Records;
 use super::{Episode, Kind, Proof};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use swarm_facts::SignedDuration;
 use swarm_facts::service::{Service, Task};
 
@@ -12,11 +12,14 @@ const MAX_GAP_WITHIN_UPDATE: SignedDuration = SignedDuration::from_mins(2);
 
 pub(super) fn of(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes = updates(records);
-    let mut by_service: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
+    let mut by_service: HashMap<_, Vec<&Task>> = HashMap::new();
     records.tasks.iter().for_each(|task| by_service.entry(&task.service).or_default().push(task));
     let mut remembered = Vec::new();
     for service in records.services {
         let mut tasks = by_service.remove(&service.id).unwrap_or_default();
+        if service.update.is_none() && tasks.iter().all(|task| task.template == tasks[0].template) {
+            continue;
+        }
         tasks.sort_by_key(|task| task.created);
         let is_known = |new: &Episode| {
             episodes

@@ -4,6 +4,7 @@ use super::period::{Period, grouped};
 use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use swarm_catalogue::{Kind as Error, shows};
 use swarm_facts::service::Task;
@@ -27,7 +28,8 @@ struct Failure {
 
 /// Adds effects and causes to the episodes, and an episode for each other run of failures.
 pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
-    let successors = successors(records);
+    // Sorting all tasks is most of the work, and a quiet day needs none of it.
+    let successors = LazyCell::new(|| successors(records));
     for episode in
         episodes.iter_mut().filter(|episode| episode.kind == Kind::Drain || episode.breaks(Condition::Ready))
     {
@@ -55,6 +57,9 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
             }
             None => by_service.entry(failure.service.clone()).or_default().push(failure),
         }
+    }
+    if by_service.is_empty() {
+        return;
     }
     let next: HashMap<_, _> = successors.iter().map(|(old, new)| (old.id.as_str(), *new)).collect();
     for (service, failures) in by_service {
