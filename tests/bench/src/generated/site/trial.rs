@@ -136,7 +136,10 @@ fn deployment_name(layout: Layout, part: &str) -> String {
 fn ask_run(site: &Site, plan: &Plan, doctors: &[Doctor<'_>], expected: &Expected) -> Result<Vec<Answer>> {
     site.wait_for_swarm()?;
     thread::sleep(Duration::from_secs(plan.after.circumstances.asked_after_seconds));
-    doctors.iter().map(|doctor| doctor.run(expected)).collect()
+    // A fault shows more clearly after a few more seconds, so neither binary may run later than the other.
+    thread::scope(|scope| {
+        join_all(doctors.iter().map(|doctor| scope.spawn(|| doctor.run(expected))).collect())
+    })
 }
 
 fn join_all<T>(threads: Vec<ScopedJoinHandle<'_, Result<T>>>) -> Result<Vec<T>> {
