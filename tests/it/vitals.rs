@@ -296,3 +296,14 @@ fn a_tcp_probe_does_not_clear_a_udp_port() {
     let first = &run.findings[0].finding;
     assert_eq!((&*first.check, first.severity), ("network/ipvs-backend-stale", Severity::Error));
 }
+
+#[test]
+fn a_nifi_whose_certificate_lacks_its_name_is_broken_at_once() {
+    let bundle = swarm_doctor::bundle::read(&crate::support::fixtures().join("nifi-not-certified.tar.zst"));
+    let diagnosis = swarm_doctor::examine::diagnose(&bundle.unwrap());
+    let first = &diagnosis.findings[0].finding;
+    assert_eq!((&*first.check, first.severity), ("apps/not-in-cluster", Severity::Error));
+    assert!(first.summary.contains("call it nifi-new"), "{}", first.summary);
+    let is_nifi = |vital: &&Vital| matches!(vital.part, Part::Member { program: "NiFi", .. });
+    assert_eq!(diagnosis.vitals.iter().find(is_nifi).unwrap().health, Health::Broken);
+}
