@@ -2,6 +2,7 @@
 
 use crate::CheckContext;
 use crate::engine_history::Restarts;
+use crate::listed::listed;
 use crate::tasks::state::ServiceState;
 use crate::tasks::task_slots::IndexedSlot;
 use crate::vitals::Measured;
@@ -12,7 +13,7 @@ use std::sync::OnceLock;
 use swarm_facts::app::Program;
 use swarm_facts::connection::Dependency;
 use swarm_facts::service::{Service, Task};
-use swarm_facts::{Fact, NodeId, ServiceId, TaskId};
+use swarm_facts::{NodeId, ServiceId, TaskId};
 
 /// Positions in the lists of one snapshot. Each table is built at its first use.
 #[derive(Default)]
@@ -30,14 +31,6 @@ pub struct Index {
 }
 
 type Table<K> = OnceLock<HashMap<K, Vec<usize>>>;
-
-/// A list that was not collected is empty here. Checks read the fact itself first, to get its gap.
-pub(crate) fn listed<T>(fact: &Fact<Vec<T>>) -> &[T] {
-    match fact {
-        Fact::Seen(list) => list,
-        Fact::Unseen(_) => &[],
-    }
-}
 
 /// The items of the list that have the key, in their order.
 fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(

@@ -15,6 +15,7 @@ mod context;
 mod finding;
 mod firewall_change;
 mod index;
+mod listed;
 mod released;
 mod steps;
 mod target;

@@ -2,7 +2,7 @@
 
 use super::missing_image::is_missing_image;
 use crate::CheckContext;
-use crate::index::listed;
+use crate::listed::listed;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use swarm_catalogue::{Kind, shows};
@@ -59,13 +59,12 @@ fn index_slots(tasks: &[Task]) -> HashMap<ServiceId, Vec<IndexedSlot>> {
     };
     let indexed =
         |own: &[usize]| IndexedSlot { tasks: own.to_vec(), is_wanted: Slot::new(own, tasks).is_wanted() };
-    let mut slots = HashMap::with_capacity(by_service.len());
-    for (service, mut own) in by_service {
+    let slots = by_service.into_iter().map(|(service, mut own)| {
         own.sort_by_key(|at| (slot_of(at), Reverse((tasks[*at].created, &tasks[*at].id))));
         let groups = own.chunk_by(|one, other| slot_of(one) == slot_of(other));
-        slots.insert(service.clone(), groups.map(indexed).collect());
-    }
-    slots
+        (service.clone(), groups.map(indexed).collect())
+    });
+    slots.collect()
 }
 
 impl<'a> Slot<'a> {
