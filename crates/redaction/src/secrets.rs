@@ -27,6 +27,11 @@ impl Secrets {
             // The password of `user:password`, and the token of `Bearer token`.
             let last = line.strip_prefix("Bearer ").or(line.split_once(':').map(|(_, password)| password));
             self.add_forms(last.filter(|last| !last.contains(' ')).unwrap_or_default());
+            // A parser of URLs ends the password at one of these, and quotes that much as a wrong port.
+            let cut = line.split_once(['#', '/', '?']).map(|(start, _)| start);
+            self.add_forms(
+                cut.filter(|start| is_distinctive(start) && !start.contains([':', ' '])).unwrap_or_default(),
+            );
         }
     }
 
@@ -93,6 +98,11 @@ mod tests {
             ("A_PASSWORD=tulip", "tulips, tulip and\\ntulip", "tulips, *** and\\n***"),
             ("A_PASSWORD=tulip@noon", "GET /?p=tulip%40noon", "GET /?p=***"),
             ("URL=pg://ann:tulip%40noon@db/x", "ann at db: tulip@noon", "ann at db: ***"),
+            (
+                "URL=pg://ann:plum41tart#q@db/x",
+                r#"invalid port ":plum41tart" after"#,
+                r#"invalid port ":***" after"#,
+            ),
             ("A_PASSWORD=password", "password authentication failed", "password authentication failed"),
             ("A_TOKEN=5432", "db:5432", "db:5432"),
         ] {
