@@ -28,7 +28,7 @@ impl Voice {
 
     /// Writes a plan with its number, and the lines of its difference.
     pub fn plan(&self, plan: &Plan, number: usize, difference: &[String]) {
-        swarm_fix::show::plan(self, plan, number, &[], difference);
+        swarm_fix::show::plan(self, plan, number, difference);
     }
 }
 

@@ -45,10 +45,7 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
             run.fixing.yes || io::stdin().is_terminal() || run.fleet.via == Via::Ssh && run.fix != Some(None);
         if let Some(level) = run.fix.filter(|_| uses_ssh && applies && !plans_only) {
             let level = level.unwrap_or(if run.fixing.yes { Level::Safe } else { Level::Disruptive });
-            return to_the_end(async {
-                let ended = fixes::fix_all_nodes(run, level, &policy, &console(&run.output)).await?;
-                report_fix(ended, run, &policy, began)
-            });
+            return to_the_end(fix_and_report(run, Some(level), None, &policy, began));
         }
         if plans_only || run.fixing.yes {
             let what = "with --all-nodes, fixes need --fix and ssh; --dry-run and --emit-script work only on one node";
@@ -169,7 +166,7 @@ pub(super) fn fix(fix: Fix, began: Instant) -> Result<ExitCode, ExpectedError> {
     let found = check_id::find(&name, &policy.catalogue).map_err(ExpectedError::usage)?;
     found.notice().iter().for_each(|text| notice(text));
     if is_preview {
-        return to_the_end(async { answer_node(&fixes::serve_preview(&run, found.id(), &policy).await) });
+        return to_the_end(async { answer_node(&fixes::serve_preview(&run, found.id()).await?) });
     }
     to_the_end(fix_and_report(&run, run.fix.flatten(), Some(found.id()), &policy, began))
 }
@@ -196,7 +193,7 @@ fn report_fix(
     policy: &Policy,
     began: Instant,
 ) -> Result<ExitCode, ExpectedError> {
-    let fixes::Ended { diagnosis: Some(diagnosis), summary, exit } = ended else {
+    let fixes::Ended { diagnosis: Some(diagnosis), summary, exit, has_verdict } = ended else {
         return Ok(ExitCode::Refused);
     };
     if run.fixing.dry_run && run.output.format.is_prose() {
@@ -207,7 +204,7 @@ fn report_fix(
     // The conversation has shown each cause in full.
     let is_brief = run.output.format == swarm_options::Format::Human
         && !run.output.verbose
-        && !(diagnosis.findings.is_empty() && diagnosis.open_steps.is_empty());
+        && (has_verdict || !diagnosis.findings.is_empty() || !diagnosis.open_steps.is_empty());
     let output = Output { quiet: run.output.quiet || is_brief, ..run.output.clone() };
     let code = show(&diagnosis, policy, &output, false, began)?;
     summary.lines().for_each(|line| console(&run.output).say(MessageKind::Plain, line));

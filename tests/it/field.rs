@@ -34,7 +34,7 @@ fn the_true_cause_comes_first() {
         ("container-ports-unserved", r"target-port-closed.*publishes 18080:18080.*listens on 80, 443"),
         ("disk-without-a-block", r"disk-full.*truncate -s 0.*image prune"),
         ("ended-with-engine", "not-restarted.*--restart-condition any"),
-        ("firewall-on-each-node", "firewall-drops-swarm(.*--dport 4789 -j ACCEPT){2}"),
+        ("firewall-on-each-node", "firewall-drops-swarm.*--dport 4789 -j ACCEPT.*swarm-doctor run --fix"),
         ("gwbridge-hides-route", "subnet-overlap.*network disconnect.*docker_gwbridge"),
         ("host-rule-cut", r"value-lost.*Host\(`swarmpit\.`\)"),
         ("image-on-one-node", r"node2 does not have image.*ssh 192\.0\.2\.2 docker load.*--force"),

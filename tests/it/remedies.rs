@@ -26,6 +26,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 use swarm_doctor::fix::{Interrupts, Level, Plan, Signal, script};
 use swarm_fix::sequence::{Outcome, Verification};
+use swarm_fix::system::System as _;
 use swarm_model::{Effect, FirewallChange, LineEdit, Repair, Step, Target};
 use trial::trial;
 
@@ -153,6 +154,10 @@ fn extra() -> impl Iterator<Item = Case> {
         ),
         ("create a folder", offered(Repair::CreateFolder { path: "/srv/shop/data".into() })),
         ("start a container", offered(Repair::StartContainer { name: "edge".into() })),
+        (
+            "connect a container",
+            offered(Repair::ConnectContainer { name: "edge".into(), network: "app".into() }),
+        ),
         ("edit a mounted file", offered(Repair::EditFile { path: "/srv/site.conf".into(), edit })),
         ("replace a config", offered(config)),
         ("allow a port", offered(Repair::AllowPort { protocol: "tcp".into(), port: 80 })),
@@ -278,16 +283,28 @@ fn whatever_fails_at_a_durable_act_the_host_is_in_the_old_or_the_new_state() {
 }
 
 #[test]
-fn a_fix_that_its_check_does_not_confirm_is_rolled_back() {
+fn only_a_fix_that_is_seen_to_fail_is_rolled_back() {
     let case = extra().find(|case| case.name == "activate").unwrap();
-    for verdict in [Verification::StillFound(String::new()), Verification::Unknown(String::new())] {
+    for (verdict, expected) in [
+        (Verification::Failed(String::new()), Outcome::RolledBack),
+        (Verification::Unknown(String::new()), Outcome::Unverified),
+    ] {
         let system = case.system();
         let before = system.state(Path::new(RECEIPTS));
         let trial = trial(&system, &Interrupts::default());
         let outcome = block_on(trial.apply_and_verify(&case.steps, async |_, _| Ok(verdict)));
-        assert_eq!(outcome.unwrap(), Some(Outcome::RolledBack));
-        assert!(system.state(Path::new(RECEIPTS)) == before);
+        assert_eq!(outcome.unwrap(), Some(expected));
+        assert_eq!(system.state(Path::new(RECEIPTS)) == before, expected == Outcome::RolledBack);
     }
+}
+
+#[test]
+fn a_kernel_parameter_is_also_corrected_in_the_file_that_is_read_last() {
+    let (path, steps) =
+        (Path::new("/etc/sysctl.conf"), [Step::set_sysctl(Target::AnyManager, "net.ipv4.ip_forward", 1)]);
+    let system = FakeSystem::for_steps(&steps, vec![(path.into(), "a=1\nnet/ipv4/ip_forward=0\n".into())]);
+    block_on(trial(&system, &Interrupts::default()).apply(&steps)).unwrap();
+    assert_eq!(system.read(path).unwrap().unwrap(), b"a=1\nnet.ipv4.ip_forward = 1\n");
 }
 
 #[test]

@@ -60,3 +60,15 @@ fn a_rollback_names_all_that_it_reverts() {
         "reverts the image, A, B, C, D, the number of replicas, the published ports and the service labels";
     assert!(report.contains(COMMAND) && report.contains(all), "{report}");
 }
+
+#[test]
+fn the_rollback_of_an_image_with_data_warns_of_migrations() {
+    assert!(!report_after(|_| ()).contains("migrated"));
+    let report = report_after(|service| {
+        for spec in ["Spec", "PreviousSpec"] {
+            service[spec]["TaskTemplate"]["ContainerSpec"]["Mounts"] =
+                json!([{"Type": "volume", "Source": "data", "Target": "/data"}]);
+        }
+    });
+    assert!(report.contains("migrated"), "{report}");
+}

@@ -304,6 +304,8 @@ fn a_nifi_whose_certificate_lacks_its_name_is_broken_at_once() {
     let first = &diagnosis.findings[0].finding;
     assert_eq!((&*first.check, first.severity), ("apps/not-in-cluster", Severity::Error));
     assert!(first.summary.contains("call it nifi-new"), "{}", first.summary);
+    let commands = first.remedy.as_ref().unwrap().steps[0].commands();
+    assert_eq!(commands, ["docker service update --hostname nifi-1 flow_nifi1"]);
     let is_nifi = |vital: &&Vital| matches!(vital.part, Part::Member { program: "NiFi", .. });
     assert_eq!(diagnosis.vitals.iter().find(is_nifi).unwrap().health, Health::Broken);
 }

@@ -179,7 +179,7 @@ fn consent_covers_only_what_was_shown(manager: &Node, worker: &Node) {
         terminal.sees("Apply this fix on node2?");
         worker.write_file(FILE, r#"{"live-restore": true, "debug": false}"#).unwrap();
         terminal.types("y\n");
-        terminal.sees(if is_applied { "Fixed 1," } else { "Stopped after node2" });
+        terminal.sees(if is_applied { "Fixed 1," } else { "Fixed 0, 1 failed" });
         assert_eq!(terminal.exit_code() != Some(5), is_applied);
         assert_eq!(!worker.shell("cat $1", &[FILE]).unwrap().contains("true"), is_applied);
     }

@@ -123,5 +123,6 @@ fn without_a_terminal_and_yes_nothing_is_applied() {
     // Without a running engine there is nothing to reload; the file is changed all the same.
     node.kill_engine().unwrap();
     let output = node.exec(&["swarm-doctor", "fix", "engine/live-restore", "--yes"]).unwrap();
-    assert!(output.stdout.contains("Fixed 1"), "{}{}", output.stdout, output.stderr);
+    assert!(output.stdout.contains("Fixed 0, 1 not confirmed"), "{}{}", output.stdout, output.stderr);
+    assert!(!String::from_utf8(node.read_file(FILE).unwrap()).unwrap().contains("true"));
 }

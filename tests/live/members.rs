@@ -174,7 +174,7 @@ fn a_manager_that_moved_is_demoted_by_another_and_joins_again() {
     assert!(!said.contains("... "), "{said}");
     let said = flat(&fix(first, check, ""));
     assert!(said.contains("2 of the 2 other managers answer and 2 are needed"), "{said}");
-    assert!(said.contains("Done on this node"), "{said}");
+    assert!(said.contains("it is done on this node"), "{said}");
     let demoted = || {
         let format = "{{.Swarm.LocalNodeState}} {{.Swarm.ControlAvailable}}";
         Ok(moved.docker(&["info", "--format", format])? == "active false")

@@ -90,7 +90,7 @@ fn each_answer_of_the_dialogue_has_its_effect() {
     no.types("what?\n");
     no.sees(QUESTION);
     no.types("s\n");
-    no.sees("Operations, in order");
+    no.sees("Evidence:");
     no.sees(FILE);
     no.sees(QUESTION);
     no.types("n\n");

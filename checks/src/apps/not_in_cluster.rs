@@ -3,8 +3,9 @@ use swarm_facts::app::App;
 use swarm_model::KnownRemedy as _;
 use swarm_model::apps::app_member::{Member, members};
 use swarm_model::phrase::{because, join_names};
+use swarm_model::remedies::app_naming::certified_name;
 use swarm_model::vitals::membership::{NODE_LIST, Standing, is_new, logged_by_nifi, standing, uncertified};
-use swarm_model::{CheckContext, CheckResult, Findings, Remedy, Severity, Target};
+use swarm_model::{CheckContext, CheckResult, Findings, Remedy, ServiceChange, Severity, Step, Target};
 
 check! {
     /// A NiFi node is not connected to its cluster, or lists nodes that are not.
@@ -27,7 +28,6 @@ check! {
     healthy "every NiFi node is connected to its cluster";
     needs Services, Apps;
     shows AppCluster;
-    may rest on Reach;
     for each Cluster: run
 }
 
@@ -79,9 +79,7 @@ fn report_start(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>, out: &mu
         let summary =
             format!("the peers of NiFi in {service} call it {name}, but its certificate lists only {listed}");
         let evidence = member.shown(format!("the certificate at {} is for {listed}", probe.authority()));
-        let step = step!("apps/certify-name", Target::AnyManager, name);
-        let finding = out.report(member.subject(), summary, evidence);
-        finding.remedy(remedy!("apps/accept-host", Target::AnyManager, host = name).then([step]));
+        out.report(member.subject(), summary, evidence).remedy(match_certificate(member, name));
         return true;
     }
     let has_not_started = standing(member, app, ctx) == Standing::NotStarted { is_late: true };
@@ -96,6 +94,21 @@ fn report_start(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>, out: &mu
         ));
     }
     has_not_started
+}
+
+/// Gives a node a hostname that its certificate lists, or else a certificate with its `name`.
+fn match_certificate(member: &Member<'_>, name: &str) -> Remedy {
+    let certify = step!("apps/certify-name", Target::AnyManager, name);
+    let is_configured = member.spec.is_some_and(|spec| spec.env.values().any(|value| value == name));
+    match certified_name(member) {
+        Some(listed) if member.hostname() == Some(name) && !is_configured => {
+            let (service, change) = (member.service, ServiceChange::Hostname(listed.to_owned()));
+            let rename = Step::update(service, format!("set the hostname {listed}"), [change]);
+            remedy!("apps/use-certified-name", Target::AnyManager, service, listed)
+                .then([rename, certify.instead()])
+        }
+        _ => remedy!("apps/accept-host", Target::AnyManager, host = name).then([certify]),
+    }
 }
 
 /// The problem that its API shows, and the proof.

@@ -1,17 +1,13 @@
+use super::firewall::forward_remedy::{Obstacle, publish_again};
 use super::firewall::forwarding::{Forwarding, on_bridge};
 use super::firewall::published::{Block, Published, published_ports};
-use super::firewall::remedy::{iptables_delete, iptables_insert, nft_chain, nft_insert};
-use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
+use super::firewall::rule_owner::{RuleOwner, render};
 use std::collections::BTreeSet;
-use swarm_facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
+use swarm_facts::firewall::{Direction, Flow, Outcome, Ruleset, evaluate, evaluate_on_bridge};
 use swarm_facts::{Host, Sourced};
 use swarm_model::networks::gateway_bridge::{GATEWAY, working};
 use swarm_model::phrase::joined;
-use swarm_model::remedy::shell_quote;
-use swarm_model::{
-    CheckContext, CheckResult, Effect, Evidence, Findings, FirewallChange, Remedy, Repair, Severity, Step,
-    Subject, Target,
-};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
 
 check! {
     /// The firewall of this node does not forward outgoing traffic of containers on overlay networks, or the replies.
@@ -22,7 +18,8 @@ check! {
     /// registries and APIs time out.
     ///
     /// ## How to fix it
-    /// Run the commands of the remedy. They use the tool that owns the rule.
+    /// Run the commands of the remedy. They use the tool that owns the rule, and put a new rule in front of it. `--fix` opens a
+    /// published port only after asking you. Where the rules admit only some sources, it offers that only for 80 and 443.
     ///
     /// ## When it is wrong
     /// When containers must not reach anything outside. A port of the routing mesh, or one that some clients reach,
@@ -53,7 +50,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let rule = render(&location);
             let summary = format!("a table of the family bridge on {} drops {traffic}: {rule}", host.name);
             out.report(host, summary, Evidence::value(firewall, rule))
-                .remedy(accept_on_bridge(host, &location, side));
+                .remedy(Obstacle { host, location: &location, ruleset: firewall }.accept_on_bridge(side));
             return Ok(());
         }
         match evaluate(&firewall.value, packet) {
@@ -73,14 +70,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 let summary =
                     format!("{} on {} {verb} {traffic}: {}", owner.name(), host.name, render(&location));
                 let shown = Evidence::value(firewall, format!("{traffic}: {}", render(&location)));
-                let finding = out.report(host, summary, shown);
-                let replies = packet.flow == Flow::Answer;
-                let accept = replies.then(|| accept_replies(&owner, &location, &firewall.value)).flatten();
-                finding.remedy(accept.map_or_else(
-                    || remedy(host, &owner, &location, &firewall.value),
-                    |change| change_firewall(host, ACCEPT_REPLIES, Ok(vec![change])),
-                ));
-                return Ok(());
+                let obstacle = Obstacle { host, location: &location, ruleset: firewall };
+                let remedy = obstacle.let_out(packet.flow == Flow::Answer);
+                // That remedy leaves the published ports closed, so they are a problem of their own.
+                let ports = match obstacle.chain() {
+                    Some(_) => inward(host, ctx, &forwarding, firewall, out),
+                    None => Ok(()),
+                };
+                out.report(host, summary, shown).remedy(remedy);
+                return ports;
             }
             Outcome::Redirected { location, how } => {
                 let what = format!("`{how}` in {} redirects {traffic}", render(&location));
@@ -127,14 +125,13 @@ fn single_tasks(
                 host.name,
                 container.name
             );
-            let (text, change) = changes(&owner, &location, &firewall.value, &addr.to_string());
             let severity =
                 if matches!(owner, RuleOwner::Ban(_)) { Severity::Error } else { Severity::Warning };
             out.report(subject.clone(), summary, Evidence::value(firewall, rule))
                 .with(Evidence::value(netns, format!("{} has {addr} on {GATEWAY}", container.name)))
                 .on_nodes([host.name.clone()])
                 .severity(severity)
-                .remedy(change_firewall(host, text, change));
+                .remedy(Obstacle { host, location: &location, ruleset: firewall }.let_task_out(addr));
         }
     }
     Ok(())
@@ -173,15 +170,11 @@ fn inward(
                 format!("{} on {node} {verb} packets to the published port {listed}: {rule}", owner.name())
             }
         };
-        let remedy = match owner {
-            _ if lacks_engine_rule => publish_again(&ports, host),
-            RuleOwner::Ufw => let_in_by_ufw(host, &ports),
-            RuleOwner::Nft if location.rule.is_none() => let_in_by_nft(host, &location, &ports),
-            _ => remedy(host, &owner, &location, &firewall.value),
-        };
+        let obstacle = Obstacle { host, location: &location, ruleset: firewall };
+        let remedy = if lacks_engine_rule { publish_again(&ports, host) } else { obstacle.let_in(&ports) };
         let shown = Evidence::value(firewall, format!("published port {listed}: {rule}"));
         let severity = if for_all { Severity::Error } else { Severity::Warning };
-        let finding = out.report(host, summary, shown).severity(severity).remedy(remedy);
+        let finding = out.report(host, summary, shown).severity(severity).remedy(remedy).of_object(listed);
         finding
             .flows
             .extend(ports.iter().map(|port| swarm_model::Flow { protocol: port.protocol, port: port.port }));
@@ -189,157 +182,5 @@ fn inward(
     match undetermined {
         Some(what) => Err(firewall.undecidable(what)),
         None => Ok(()),
-    }
-}
-
-/// The engine writes the rules for a port in host mode when it starts the container.
-fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
-    let mut containers = host.clients.peek().into_iter().flatten();
-    if let Some(plain) = containers.find(|client| ports.iter().any(|port| port.service == client.name)) {
-        return remedy!("host/restore-task-rules", host, services = plain.name)
-            .running([format!("docker restart {}", shell_quote(&plain.name))]);
-    }
-    let services: BTreeSet<&str> = ports.iter().map(|port| port.service).collect();
-    remedy!(
-        "host/restore-task-rules",
-        Target::AnyManager,
-        services = Vec::from_iter(services.iter().copied()).join(", ")
-    )
-    .running(services.iter().map(|it| format!("docker service update --force {}", shell_quote(it))))
-}
-
-/// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.
-fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
-    let opened = ports.iter().map(|port| (port.protocol, port.forwarded()));
-    remedy!("host/route-in-ufw", host)
-        .running(
-            opened.clone().map(|(protocol, port)| {
-                format!("ufw route allow proto {protocol} from any to any port {port}")
-            }),
-        )
-        .offering(opened.map(|(protocol, port)| Repair::AllowPort { protocol: protocol.to_string(), port }))
-}
-
-/// Accepts published ports in a chain whose policy drops them. A person decides that, because it opens them to everyone.
-fn let_in_by_nft(host: &Host, location: &Location<'_>, ports: &[Published<'_>]) -> Remedy {
-    let (table, chain) = (shell_quote(&location.table.name), shell_quote(&location.chain.name));
-    let accept = |port: &Published<'_>| {
-        let rule = format!("oifname {GATEWAY} {} dport {} accept", port.protocol, port.forwarded());
-        format!("nft insert rule {} {table} {chain} {rule}", location.table.family)
-    };
-    let text = "accept the published ports now, and in the file that the chain is loaded from at boot";
-    let step =
-        Step::manual(&host.name, Effect::GrantsAccess, text, ports.iter().map(accept).collect::<Vec<_>>());
-    remedy!("host/allow-forwarding", host).then([step])
-}
-
-const ACCEPT_REPLIES: &str =
-    "accept replies before that rule now, and in the file that the rules are loaded from at boot";
-
-/// Accepts the replies to connections of containers before a rule of an operator, which keeps new connections out.
-fn accept_replies(owner: &RuleOwner, location: &Location<'_>, ruleset: &Ruleset) -> Option<FirewallChange> {
-    location.rule?;
-    match owner {
-        RuleOwner::Iptables { .. } => {
-            Some(iptables_insert(owner.program(ruleset), location, &location.chain.name, &iptables_replies()))
-        }
-        RuleOwner::Nft => Some(nft_insert(location, &nft_replies())),
-        _ => None,
-    }
-}
-
-fn iptables_replies() -> String {
-    format!("-o {GATEWAY} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT")
-}
-
-fn nft_replies() -> String {
-    format!("oifname {GATEWAY} ct state established,related accept")
-}
-
-fn remedy(host: &Host, owner: &RuleOwner, location: &Location<'_>, ruleset: &Ruleset) -> Remedy {
-    let (text, changes) = changes(owner, location, ruleset, "ADDRESS");
-    change_firewall(host, text, changes)
-}
-
-/// In the family bridge the interface of a packet is the port.
-fn accept_on_bridge(host: &Host, location: &Location<'_>, side: Direction) -> Remedy {
-    let (table, chain) = (shell_quote(&location.table.name), shell_quote(&location.chain.name));
-    let port = if side == Direction::In { "iifname" } else { "oifname" };
-    let text = "accept the frames of containers now, and in the file that the table is loaded from at boot (nft or ebtables)";
-    change_firewall(host, text, Err(format!("nft insert rule bridge {table} {chain} {port} 'veth*' accept")))
-}
-
-fn change_firewall(host: &Host, text: &'static str, changes: Result<Vec<FirewallChange>, String>) -> Remedy {
-    let node = host.name.clone();
-    let step = match changes {
-        Ok(changes) => Step::ChangeFirewall { node: node.into(), text: text.into(), changes },
-        Err(command) => Step::manual(node, Effect::ChangesTraffic, text, [command]),
-    };
-    remedy!("host/allow-forwarding", host).then([step])
-}
-
-/// What to change, and the changes; a command where an operator has to review it first.
-fn changes(
-    owner: &RuleOwner,
-    location: &Location<'_>,
-    ruleset: &Ruleset,
-    banned: &str,
-) -> (&'static str, Result<Vec<FirewallChange>, String>) {
-    let (chain, program) = (location.chain, owner.program(ruleset));
-    match (owner, location.rule) {
-        (RuleOwner::Firewalld { panic: true, .. }, _) => (
-            "firewalld is in panic mode and drops all packets: switch panic mode off",
-            Err("firewall-cmd --panic-off".to_owned()),
-        ),
-        // Where it is strict, firewalld judges forwarded ports before zones.
-        (RuleOwner::Firewalld { .. }, _) if chain.name.ends_with("_dnat") => (
-            "StrictForwardPorts is on, the default of RHEL 10: firewalld accepts only ports that it forwards itself, and none that \
-             Docker publishes; switch it off and restart firewalld",
-            Err("sed -i 's/^StrictForwardPorts=.*/StrictForwardPorts=no/' /etc/firewalld/firewalld.conf && systemctl restart \
-                 firewalld"
-                .to_owned()),
-        ),
-        (RuleOwner::Firewalld { .. }, _) => (
-            "assign the bridge to a zone that forwards everything, permanently and at run time",
-            Ok([true, false]
-                .map(|permanent| FirewallChange::FirewalldInterface {
-                    zone: "trusted",
-                    interface: GATEWAY,
-                    permanent,
-                })
-                .to_vec()),
-        ),
-        (RuleOwner::Ufw, _) => (
-            "let ufw route packets from the bridge; the rule persists across restarts",
-            Ok(vec![FirewallChange::UfwRoute { interface: GATEWAY }]),
-        ),
-        (RuleOwner::Ban(BanProgram::Fail2ban), _) => (
-            "fail2ban banned the address: lift the ban, and add the address to ignoreip",
-            Err(format!("fail2ban-client unban {banned}")),
-        ),
-        (RuleOwner::Ban(BanProgram::CrowdSec), _) => (
-            "CrowdSec banned the address: delete the decision, and add the address to an allowlist",
-            Err(format!("cscli decisions delete --ip {banned}")),
-        ),
-        (RuleOwner::Tailscale, _) => (
-            "switch off the stateful filtering of Tailscale, which drops new connections of containers",
-            Err("tailscale set --stateful-filtering=false".to_owned()),
-        ),
-        (RuleOwner::Nft, Some((_, rule))) => (
-"delete the rule now, and in the file that it is loaded from at boot",
-Ok(vec![FirewallChange::NftDelete { chain: nft_chain(location), handle: rule.handle }]),
-),
-(RuleOwner::Nft, None) => (
-"accept packets of the bridge now, and in the file that the chain is loaded from at boot",
-Ok([format!("iifname {GATEWAY} accept"), nft_replies()].map(|rule| nft_insert(location, &rule)).to_vec()),
-),
-(RuleOwner::Iptables { .. }, Some(rule)) => (
-"delete the rule, and do the same in the rules that are loaded at boot",
-iptables_delete(program, location, rule).map(|change| vec![change]),
-),
-(RuleOwner::Iptables { .. }, None) => (
-"accept packets of the bridge now, and in the file that the rules are loaded from at boot",
-Ok([format!("-i {GATEWAY} ! -o {GATEWAY} -j ACCEPT"), iptables_replies()].map(|rule| iptables_insert(program, location, &chain.name, &rule)).to_vec()),
-),
     }
 }

@@ -20,7 +20,7 @@ check! {
     /// Source: moby `libnetwork/agent.go`.
     "join/gossip-port-blocked": Error, "the manager's gossip port is not reachable";
     healthy "the manager's gossip port is reachable";
-    needs Join, Firewall, Overlays, SwarmState;
+    needs Join;
     shows JoinTrust;
     for each Host: run
 }

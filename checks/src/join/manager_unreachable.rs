@@ -26,7 +26,7 @@ check! {
     /// Source: swarmkit `ca/certificates.go`, moby `daemon/cluster/swarm.go`.
     "join/manager-unreachable": Error, "the manager to join is not reachable";
     healthy "the manager to join is reachable";
-    needs Join, Firewall;
+    needs Join;
     shows JoinTarget;
     for each Host: run
 }

@@ -122,6 +122,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     engine.map(drop)
 }
 
+/// Why current docker would refuse this text, as far as that does not depend on variables or other files.
+pub fn refusals(text: &str) -> Vec<String> {
+    match swarm_facts::parse::compose(text, &BTreeMap::new()) {
+        Ok(compose) => {
+            let by_version = by_version(&compose, u32::MAX).into_iter().map(|problem| problem.what);
+            by_version.chain(compose.faults.iter().map(|refused| refused.what.clone())).collect()
+        }
+        Err(fault) => vec![fault.what],
+    }
+}
+
 /// What docker refuses from or before some version.
 fn by_version(compose: &Compose, major: u32) -> Vec<Problem> {
     let repeated = compose.repeated.iter().filter(|_| major >= REFUSES_REPEATED);

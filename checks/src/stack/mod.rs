@@ -44,6 +44,8 @@ mod variable_unset;
 mod volume_changed;
 mod volume_unmountable;
 
+pub use malformed::refusals;
+
 use std::collections::BTreeSet;
 use swarm_facts::service::Service;
 use swarm_facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};

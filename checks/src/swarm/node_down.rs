@@ -59,7 +59,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             ctx.snapshot.hosts.first().map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
         let labels = lost_labels(node, present);
         let mut steps = Vec::new();
-        let finding = out.report(subject, summary, first).severity(Severity::Warning);
+        let finding = out.report(subject, summary, first).severity(Severity::Warning).of_object(&node.id);
         if !labels.is_empty() {
             let shown = format!("labels of {} that {} lacks: {}", node.id, present.id, labels.join(", "));
             finding.with(Evidence::value(nodes, shown));

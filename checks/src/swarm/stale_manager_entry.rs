@@ -40,7 +40,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 let shown = format!("{} {}: Status.State: down; a manager", node.name, node.id);
                 let evidence = Evidence::value(nodes, shown);
                 let step = remove_node(host.name.clone().into(), node, present);
-                out.report(node, summary, evidence).remedy(remove(node.name.as_str(), step));
+                out.report(node, summary, evidence)
+                    .of_object(&node.id)
+                    .remedy(remove(node.name.as_str(), step));
             }
             Ok(())
         }

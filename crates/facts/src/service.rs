@@ -96,6 +96,9 @@ pub struct Service {
     pub hosts: Vec<String>,
     /// The image before its last update.
     pub previous_image: Option<String>,
+    /// The hostname before the last update.
+    #[serde(skip)]
+    pub previous_hostname: Option<String>,
     /// What its last update changed in its containers.
     pub changed: Vec<Changed>,
     /// What else its last update changed.

@@ -1,7 +1,10 @@
 //! Whether a plan may be applied: by what the command line allows, and by the answer at the terminal.
 
+use crate::Interrupts;
+use crate::error::{FixError, Result};
 use swarm_facts::NodeName;
 use swarm_options::Level;
+use swarm_terminal::Console;
 
 /// What the command line says about consent.
 #[derive(Clone, Copy)]
@@ -59,6 +62,32 @@ impl Permission<'_> {
             Consent::Given
         } else {
             Consent::Withheld(format!("it is destructive; confirm with --confirm {what}={here}"))
+        }
+    }
+}
+
+/// Asks until the answer is clear; whether it is yes.
+pub(crate) async fn confirmed(
+    console: &Console,
+    interrupts: &Interrupts,
+    what: &str,
+    here: &NodeName,
+    name: Option<&str>,
+) -> Result<bool> {
+    let question = match name {
+        Some(name) => format!("{what} on {here}? Type {name} to confirm [n]"),
+        None => format!("{what} on {here}? [y/n]"),
+    };
+    loop {
+        let answer = tokio::select! {
+            answer = console.ask(&question) => answer,
+            signal = interrupts.wait() => return Err(FixError::Interrupted(signal)),
+        };
+        match (answer.as_deref(), name) {
+            (Some(answer), Some(name)) if answer == name => return Ok(true),
+            (Some("y" | "yes"), None) => return Ok(true),
+            (Some("n" | "no" | "q" | "quit") | None, _) => return Ok(false),
+            _ => {}
         }
     }
 }

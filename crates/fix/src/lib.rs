@@ -1,21 +1,22 @@
-//! Fixing: remedies that belong to this node are applied one after the other, the root cause first.
+//! Fixing: remedies are applied one after the other, the root cause first.
 //!
-//! Nothing is done that was not shown, allowed and recorded before. A finding counts as fixed only where the check that found
-//! it runs again on new facts and does not find it.
+//! Nothing is done that was not shown, allowed and recorded before. A problem counts as fixed only where a new examination
+//! does not find it, and sees the vitals hold that it had broken.
 
-mod all_nodes;
 pub mod backup;
 mod consent;
 mod conversation;
 pub mod error;
+mod goal;
 mod interrupted;
 mod journal;
 pub mod lasting;
 mod lock;
+mod next_start;
 mod ops;
 mod order;
 mod plan;
-mod preview;
+mod problem;
 mod raft;
 mod run;
 mod script;
@@ -29,13 +30,12 @@ pub mod system;
 mod temporary;
 mod undo;
 mod unsettled;
+mod work;
 mod workload;
 
-pub use all_nodes::fix_all_nodes;
 pub use interrupted::interrupted_fixes;
-pub use order::serve_order;
+pub use order::{serve_order, serve_preview};
 pub use plan::Plan;
-pub use preview::serve_preview;
 pub use script::script;
 pub use signals::{Interrupts, Signal};
 pub use swarm_options::Level;
@@ -47,7 +47,8 @@ use hyper::Method;
 use journal::Outcome;
 use lock::State;
 use serde_json::Value;
-use session::Session;
+use session::{Session, StackFile};
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
@@ -157,13 +158,16 @@ impl<'a> FixContext<'a> {
 }
 
 /// How a fix or an undo ended.
+#[derive(Default)]
 pub struct Ended {
     /// What is found afterwards; none of an undo.
     pub diagnosis: Option<Diagnosis>,
-    /// The last line.
+    /// The last lines.
     pub summary: String,
     /// The exit code; none where the diagnosis decides.
     pub exit: Option<ExitCode>,
+    /// Whether a fix was tried, so that the summary takes the place of a healthy report.
+    pub has_verdict: bool,
 }
 
 impl From<Signal> for FixError {
@@ -205,14 +209,24 @@ pub async fn fix(
     let interrupts = Interrupts::default();
     let plans_only = fixing.dry_run || fixing.emit_script.is_some();
     let work = async {
-        let system = RealSystem::new(options(&run.source, ExtraFacts::default())?);
+        if run.fleet.all_nodes && allowed == Some(Level::Destructive) {
+            let why = "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive";
+            return Err(ExpectedError::usage(why));
+        }
+        if !run.fleet.all_nodes && !plans_only {
+            ensure_here(
+                !run.bundle.is_empty(),
+                &RealSystem::new(options(&run.source, ExtraFacts::default())?),
+            )?;
+        }
         if !plans_only {
-            ensure_here(!run.bundle.is_empty(), &system)?;
             ensure_answerable(fixing.yes, "--fix=safe --yes applies what is safe, --dry-run shows it")?;
         }
         let permission = Permission { yes: fixing.yes, level: allowed, confirm: &fixing.confirm };
         let session = Session {
-            run,
+            run: run.clone(),
+            may_offer_ssh: !run.fleet.all_nodes && only.is_none(),
+            state: OnceCell::new(),
             fixing,
             permission,
             only,
@@ -221,13 +235,13 @@ pub async fn fix(
             interrupts: interrupts.clone(),
             stack_file: real_stack_file(run)?,
         };
-        session.run(&system, plans_only).await
+        Box::pin(session.run(plans_only)).await
     };
     interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
 }
 
-/// The path of `--stack` without links. Refuses a file that could not be edited, before anything is changed.
-fn real_stack_file(run: &Run) -> std::result::Result<Option<PathBuf>, ExpectedError> {
+/// Reads the file of `--stack`. Refuses one that could not be edited, before anything is changed.
+fn real_stack_file(run: &Run) -> std::result::Result<Option<StackFile>, ExpectedError> {
     let Some(given) = &run.stack_file else { return Ok(None) };
     let path = given.canonicalize().map_err(|error| ExpectedError::file("read", given, &error))?;
     let refused =
@@ -236,7 +250,7 @@ fn real_stack_file(run: &Run) -> std::result::Result<Option<PathBuf>, ExpectedEr
         RealSystem::of_files().config(&path).map_err(|error| ExpectedError::usage(error.to_string()))?;
     let text = String::from_utf8(content.unwrap_or_default()).map_err(|_| refused(&"it is not UTF-8"))?;
     stack_file::validate(&text).map_err(|obstacle| refused(&obstacle))?;
-    Ok(Some(path))
+    Ok(Some(StackFile { path, text, origin: OnceCell::new(), confirmed: OnceCell::new() }))
 }
 
 /// Refuses where changes of this process would not reach the host of the engine.
@@ -276,7 +290,7 @@ pub async fn undo(
         let (lines, _) = history(kept)?;
         console.say(MessageKind::Plain, "Name the receipt to undo: swarm-doctor undo RECEIPT");
         console.lines(&lines);
-        return Ok(Ended { diagnosis: None, summary: String::new(), exit: Some(ExitCode::Usage) });
+        return Ok(Ended { exit: Some(ExitCode::Usage), ..Ended::default() });
     };
     let interrupts = Interrupts::default();
     let work = async {
@@ -300,7 +314,7 @@ pub async fn undo_receipt(
     context: &FixContext<'_>,
     console: &Console,
 ) -> std::result::Result<Ended, ExpectedError> {
-    let ended = |summary: String, exit| Ended { diagnosis: None, summary, exit: Some(exit) };
+    let ended = |summary: String, exit| Ended { summary, exit: Some(exit), ..Ended::default() };
     let (record, level, lines, notes) = match undo::plan(receipts, id, context).await? {
         undo::Decision::Nothing(why) => return Ok(ended(why, ExitCode::Healthy)),
         undo::Decision::Ready { record, level, lines, notes } => (record, level, lines, notes),
@@ -319,7 +333,7 @@ pub async fn undo_receipt(
         Consent::Asked { .. } if level == Level::Safe && !std::io::stdin().is_terminal() => {}
         Consent::Asked { name } => {
             ensure_answerable(false, &format!("--yes --level {} confirms it", level.as_str()))?;
-            if !session::confirmed(console, &context.interrupts, "Undo this", &context.here, name.as_deref())
+            if !consent::confirmed(console, &context.interrupts, "Undo this", &context.here, name.as_deref())
                 .await?
             {
                 return Ok(ended("Nothing was changed.".into(), ExitCode::Refused));

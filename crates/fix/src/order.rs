@@ -1,133 +1,127 @@
-//! One node's part in a repair. The node that talks to the user sends these orders, to itself or over ssh.
+//! What the node that talks to the user asks of another one, over ssh.
 
 use crate::error::{FixError, Result};
-use crate::journal::{self, Outcome, Receipt, Shown};
+use crate::journal::{self, Outcome};
 use crate::lock::State;
-use crate::ops::{Operation, Planned, path_segment};
-use crate::preview::Preview;
-use crate::sequence::{Purpose, Sequence};
-use crate::settings::ServiceDiff;
+use crate::ops::Planned;
 use crate::system::real::RealSystem;
-use crate::{FixContext, Interrupts, Level, ensure_here, run};
+use crate::work::{Heading, HostSteps, Preview, Work, Worker};
+use crate::{FixContext, Interrupts, Level, Plan, ensure_here};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::time::Duration;
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::fleet::Login;
 use swarm_examine::request::{ExtraFacts, options};
-use swarm_model::Repair;
-use swarm_options::Fix;
+use swarm_model::Step;
+use swarm_options::{Fix, Run};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, Stream, Terminal};
+
+/// The node finishes its operations, or rolls them back, also without the connection.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Order {
     /// Changes nothing. The answer is a [`Preview`].
     Preview(Work),
     /// Applies the work if it still has the digest of its preview. The answer is the id of a receipt that is still open.
-    Apply { work: Work, digest: String, check: String, subject: String, title: String, shown: Shown },
-    /// Closes that receipt as fixed, or rolls it back. The answer is the [`Outcome`].
-    Close { receipt: String, is_fixed: bool },
-    /// The answer is what the newest receipt has [`Shown`].
+    Apply {
+        work: Work,
+        digest: String,
+        #[serde(flatten)]
+        heading: Heading,
+    },
+    /// Closes that receipt, or rolls it back. The answer is the [`Outcome`]. 1.0.0 sends only `is_fixed`.
+    Close { receipt: String, is_fixed: bool, outcome: Option<Outcome> },
+    /// The answer is what the newest receipt has shown. Only 1.0.0 asks for it.
     Recall,
 }
 
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Work {
-    pub(crate) repairs: Vec<Repair>,
-    pub(crate) stack_edits: Vec<(PathBuf, ServiceDiff)>,
-}
-
-impl Work {
-    async fn plan(&self, context: &FixContext<'_>) -> Result<Planned> {
-        let mut planned = Planned::default();
-        for repair in &self.repairs {
-            planned.repair(repair, context).await?;
-        }
-        for (path, diff) in &self.stack_edits {
-            planned.write_stack_file(path, diff, context)?;
-        }
-        Ok(planned)
-    }
-}
-
-/// It covers the state before and after each operation.
-fn digest(operations: &[Operation]) -> String {
-    swarm_os::sha256::of(json!(operations).to_string())
-}
-
-/// For work whose outcome the sender reports.
-fn silence() -> Console {
-    Console::new(Terminal::PLAIN, Stream::Discard)
-}
-
 impl Order {
-    /// Carries it out on this host. The caller holds the lock.
-    pub(crate) async fn carry_out(
-        self,
-        receipts: &Path,
-        context: &FixContext<'_>,
-        console: &Console,
-    ) -> Result<Value> {
+    pub(crate) async fn send<T: DeserializeOwned>(&self, login: &Login) -> Result<T> {
+        // An undo needs the program on the node.
+        let keeps_program = !matches!(self, Self::Preview(_));
+        let command = ["fix", "order", "--order", &json!(self).to_string()];
+        let output = login.run(&command, TIMEOUT, keeps_program).await.map_err(failed)?;
+        if let Some(why) = output.failure {
+            return Err(failed(why));
+        }
+        let answer: std::result::Result<T, String> = serde_json::from_slice(&output.bytes)
+            .map_err(|error| failed(format!("the answer of the node is malformed: {error}")))?;
+        answer.map_err(FixError::Failed)
+    }
+
+    async fn carry_out(self, worker: &Worker<'_>, run: &Run) -> Result<Value> {
         match self {
-            Self::Preview(work) => {
-                for (id, record) in journal::records(receipts, context.system)? {
-                    if record?.outcome.is_none() {
-                        return Err(FixError::Refused(format!(
-                            "the fix {id} was interrupted; first run `swarm-doctor run --fix` on {}",
-                            context.here
-                        )));
-                    }
-                }
-                let planned = work.plan(context).await?;
-                Ok(json!(Preview {
-                    changes: planned.changes(),
-                    diff: planned.diff(0),
-                    digest: digest(&planned.operations),
-                    is_disruptive: planned.operations.iter().any(|operation| operation.level() > Level::Safe),
-                    notes: planned.notes,
-                    services: planned.services,
-                    expiries: planned.expiries,
-                }))
-            }
-            Self::Apply { work, digest: previewed, check, subject, title, shown } => {
-                let mut planned = work.plan(context).await?;
-                if digest(&planned.operations) != previewed {
+            Self::Preview(work) => Ok(json!(Preview::of(&plan(work, worker, run).await?))),
+            Self::Apply { work, digest, heading } => {
+                let planned = plan(work, worker, run).await?;
+                if Preview::of(&planned).digest != digest {
                     return Err(FixError::Changed { what: "the object of this fix".into() });
                 }
-                let purpose = Purpose { check: &check, subject: &subject, title: &title, is_shared: false };
-                match Sequence::new(context, receipts, &silence())
-                    .begin(&purpose, &mut planned, shown)
-                    .await?
-                {
-                    ControlFlow::Continue(receipt) => Ok(receipt.id.into()),
-                    ControlFlow::Break(failed) => {
-                        let why = failed.error.map(|error| error.to_string()).unwrap_or_default();
-                        Err(FixError::Failed(format!(
-                            "{why}. {}: {}",
-                            failed.record.id,
-                            failed.outcome.map_or("interrupted", Outcome::as_str)
-                        )))
-                    }
-                }
+                Ok(worker.apply(planned, heading).await?.into())
             }
-            Self::Close { receipt, is_fixed } => {
-                let mut receipt = Receipt::resume(receipts, path_segment(&receipt)?, context.system)?;
-                let outcome = match receipt.record()?.outcome {
-                    Some(outcome) => outcome,
-                    None if is_fixed => receipt.close(Outcome::Fixed).await.map(|()| Outcome::Fixed)?,
-                    None => run::roll_back(&mut receipt, context, console).await?,
-                };
-                Ok(json!(outcome))
+            Self::Close { receipt, is_fixed, outcome } => {
+                let outcome = outcome.or(is_fixed.then_some(Outcome::Fixed));
+                Ok(json!(
+                    worker
+                        .sequence()
+                        .close(&receipt, outcome.ok_or_else(|| failed("it did not help")))
+                        .await?
+                ))
             }
             Self::Recall => {
-                let newest = journal::records(receipts, context.system)?
-                    .pop()
-                    .map(|(_, record)| record)
-                    .transpose()?;
+                let newest = journal::records(worker.receipts, worker.context.system)?.pop();
+                let newest = newest.map(|(_, record)| record).transpose()?;
                 Ok(json!(newest.map(|record| record.begun.shown).unwrap_or_default()))
             }
         }
     }
+
+    /// Carries it out on this host, and returns the answer or the error as JSON.
+    async fn serve(self, run: &Run) -> std::result::Result<String, ExpectedError> {
+        let system = RealSystem::new(options(&run.source, ExtraFacts::default())?);
+        ensure_here(false, &system)?;
+        let interrupts = Interrupts::default();
+        let work = async {
+            let state = State::lock(&run.fixing.receipts.state_dir)?;
+            let context = &FixContext::new(&system, system.hostname(), interrupts.clone()).await;
+            let console = &Console::new(Terminal::PLAIN, Stream::Discard);
+            let worker = Worker { context, source: &run.source, receipts: &state.receipts, console };
+            Box::pin(self.carry_out(&worker, run)).await
+        };
+        let answer =
+            interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?;
+        Ok(json!(answer.map_err(|error| error.to_string())).to_string())
+    }
+}
+
+fn failed(why: impl ToString) -> FixError {
+    FixError::Failed(why.to_string())
+}
+
+async fn plan(mut work: Work, worker: &Worker<'_>, run: &Run) -> Result<Planned> {
+    if let Some(host) = &mut work.host {
+        host.steps = Box::pin(own_steps(host, run)).await?;
+    }
+    worker.plan(&work).await
+}
+
+/// Examines this node, and takes the steps from its own remedy.
+async fn own_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
+    let policy = Policy::of(&run.gate, &[]).map_err(failed)?.for_one();
+    let (_, diagnosis) = swarm_examine::examine(run, &policy, ExtraFacts::default()).await.map_err(failed)?;
+    let (here, level) =
+        (&diagnosis.header.host, if asked.may_disrupt { Level::Disruptive } else { Level::Safe });
+    let found = diagnosis.all_findings().filter(|finding| {
+        finding.check == asked.check && (asked.object.is_none() || finding.object == asked.object)
+    });
+    let mut plans = found.map(|finding| Plan::of(finding, here).within(level));
+    let plan = plans.find(|plan| !plan.here.is_empty() && plan.level() <= level);
+    plan.map(|plan| plan.here)
+        .ok_or_else(|| FixError::Refused(format!("{here} does not find this problem by itself")))
 }
 
 /// Carries out the order of another node, and returns the answer or the error as JSON.
@@ -137,14 +131,15 @@ impl Order {
 pub async fn serve_order(order: &str, fix: &Fix) -> std::result::Result<String, ExpectedError> {
     let order: Order =
         serde_json::from_str(order).map_err(|error| ExpectedError::usage(format!("--order: {error}")))?;
-    let system = RealSystem::new(options(&fix.source, ExtraFacts::default())?);
-    ensure_here(false, &system)?;
-    let interrupts = Interrupts::default();
-    let work = async {
-        let state = State::lock(&fix.fixing.receipts.state_dir)?;
-        let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
-        order.carry_out(&state.receipts, &context, &silence()).await
-    };
-    let answer = interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?;
-    Ok(json!(answer.map_err(|error| error.to_string())).to_string())
+    order.serve(&fix.clone().into()).await
+}
+
+/// The same for `--preview`, by which 1.0.0 asks what the fix for a check would change.
+///
+/// # Errors
+/// If this is not the host of the engine.
+pub async fn serve_preview(run: &Run, check: &str) -> std::result::Result<String, ExpectedError> {
+    let may_disrupt = run.fix.flatten() > Some(Level::Safe);
+    let host = HostSteps { check: check.to_owned(), object: None, may_disrupt, steps: Vec::new() };
+    Order::Preview(Work { host: Some(host), ..Work::default() }).serve(run).await
 }

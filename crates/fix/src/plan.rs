@@ -1,10 +1,11 @@
 //! What a fix would do about a finding here, and what it has to leave to others.
 
+use crate::problem::Problem;
 use std::collections::BTreeSet;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::NodeName;
 use swarm_model::remedies::new_cluster::forced_cluster;
-use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Subject};
+use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Target};
 use swarm_options::Level;
 
 /// The part of a remedy that belongs to this node.
@@ -20,75 +21,20 @@ pub struct Plan {
     pub too_weak: Option<&'static str>,
 }
 
-/// What the check says afterwards.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verification {
-    /// It ran and no longer finds it.
-    Fixed,
-    /// It still finds it.
-    StillFound(String),
-    /// It did not run, or could not decide.
-    Unknown(String),
-}
-
-/// What the check with this id says about a subject, by a diagnosis made afterwards. A missing verdict is never a fix.
-pub(super) fn verification(check: &str, subject: &str, diagnosis: &Diagnosis) -> Verification {
-    let same = |finding: &&Finding| finding.check == check && finding.subject.to_string() == subject;
-    if let Some(finding) = diagnosis.all_findings().find(same) {
-        return Verification::StillFound(format!("{check} still finds: {}", finding.summary));
-    }
-    let Some(verdict) = diagnosis.verdicts.iter().find(|verdict| verdict.check == check) else {
-        return Verification::Unknown(format!("{check} did not run"));
-    };
-    let subject = parsed(subject);
-    match verdict.open().find(|(of, _)| of.overlaps(&subject)) {
-        Some((_, gap)) => Verification::Unknown(format!("{check} could not decide afterwards: {}", gap.why)),
-        None => Verification::Fixed,
-    }
-}
-
-/// What an earlier fix resolved and is found again.
-pub(super) fn returned(resolved: &BTreeSet<(String, String)>, diagnosis: &Diagnosis) -> Option<Verification> {
-    let again = |(check, subject): &(String, String)| {
-        let verification = verification(check, subject, diagnosis);
-        matches!(verification, Verification::StillFound(_))
-            .then(|| Verification::StillFound(format!("it brings back {check} on {subject}")))
-    };
-    resolved.iter().find_map(again)
-}
-
 /// Adds to a diagnosis the steps that applied plans have left open, and returns how many plans those are. A finding that is still
 /// there shows its own steps.
 pub(super) fn note_open_steps(applied: &[Plan], diagnosis: &mut Diagnosis) -> usize {
     let mut unfinished = 0;
     for plan in applied {
-        let is_same = |finding: &Finding| {
-            finding.check == plan.finding.check && finding.subject == plan.finding.subject
-        };
         let mut open = plan.open_steps();
         // The fix of another node may have done it.
         open.retain(|step| !applied.iter().any(|other| other.here.contains(step)));
-        if !open.is_empty() && !diagnosis.all_findings().any(is_same) {
+        if !open.is_empty() && Problem::of(&plan.finding).find(diagnosis).is_none() {
             diagnosis.open_steps.extend(open);
             unfinished += 1;
         }
     }
     unfinished
-}
-
-/// The subject of a receipt.
-fn parsed(text: &str) -> Subject {
-    if text == Subject::Cluster.to_string() {
-        return Subject::Cluster;
-    }
-    if let Some((from, to)) = text.split_once(" -> ") {
-        return Subject::Link { from: from.into(), to: to.into() };
-    }
-    match text.split_once(' ') {
-        Some(("service", name)) => Subject::Service(name.to_owned()),
-        Some(("network", name)) => Subject::Network(name.to_owned()),
-        _ => Subject::Node(text.into()),
-    }
 }
 
 impl Plan {
@@ -228,6 +174,8 @@ impl Plan {
         self.rest
             .iter()
             .filter(|step| !step.is_alternative() && step.effect() != Effect::Reads)
+            // Whether other nodes have the same fault is a guess. If they do, the links to them still fail.
+            .filter(|step| *step.target() != Target::EachOtherNode)
             .cloned()
             .collect()
     }
@@ -272,18 +220,5 @@ mod tests {
             "{shown}"
         );
         assert!(!shown.contains("Healthy"), "{shown}");
-    }
-
-    #[test]
-    fn the_subject_of_a_receipt_is_read_as_it_was_written() {
-        for subject in [
-            Subject::Cluster,
-            Subject::Node("node1".into()),
-            Subject::Link { from: "a".into(), to: "b".into() },
-            Subject::Service("web".into()),
-            Subject::Network("ingress".into()),
-        ] {
-            assert_eq!(parsed(&subject.to_string()), subject);
-        }
     }
 }

@@ -3,19 +3,19 @@
 //! The caller has the user's consent, and supplies the verification.
 
 use crate::error::{FixError, Result};
-use crate::journal::{self, Receipt, ReceiptHeader, Shown};
-use crate::ops::{Operation, show_aftermath};
+use crate::journal::{self, Event, Receipt, ReceiptHeader};
+use crate::ops::{Operation, path_segment, show_aftermath};
 use crate::run::{self, Interrupted};
-use crate::{FixContext, workload};
+use crate::{FixContext, show, workload};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::Duration;
 use swarm_model::Step;
 use swarm_terminal::{Console, MessageKind};
 
-pub use crate::journal::{Outcome, Record};
+pub use crate::goal::Verification;
+pub use crate::journal::{Outcome, Record, Shown};
 pub use crate::ops::Planned;
-pub use crate::plan::Verification;
 
 /// Carries out fixes on one host.
 pub struct Sequence<'a> {
@@ -38,12 +38,12 @@ pub struct Purpose<'a> {
     pub is_shared: bool,
 }
 
-/// A fix that was begun.
+/// A fix that has failed.
 pub struct Attempt {
     /// How it ended. `None` if a signal came after an irreversible operation: the next run verifies it.
     pub outcome: Option<Outcome>,
-    pub(crate) record: Record,
-    pub(crate) error: Option<FixError>,
+    pub(crate) id: String,
+    pub(crate) error: FixError,
 }
 
 /// Works out the operations for these steps, and makes sure that their backups fit into a folder.
@@ -62,71 +62,60 @@ impl<'a> Sequence<'a> {
         Self { context, receipts, console, engine_cycled: None }
     }
 
-    /// Applies the operations, and rolls them back unless `verify` finds the problem fixed.
+    /// Applies the operations, and returns the id of a receipt that stays open for the verification. If one fails, all are rolled back.
     ///
     /// # Errors
     /// Where the engine is another one by now, or the journal cannot be written.
-    pub async fn apply(
+    pub async fn begin(
         &mut self,
-        purpose: &Purpose<'_>,
-        mut planned: Planned,
-        verify: impl AsyncFnOnce(&Planned) -> Result<Verification>,
-    ) -> Result<Attempt> {
-        let shown = Shown { changes: planned.changes(), expiries: planned.all_expiries() };
-        let mut receipt = match self.begin(purpose, &mut planned, shown).await? {
-            ControlFlow::Continue(receipt) => receipt,
-            ControlFlow::Break(failed) => return Ok(failed),
-        };
-        if planned.operations.iter().any(Operation::cycles_engine) {
-            self.wait_for_tasks().await;
-        }
-        let outcome = if purpose.is_shared {
-            Outcome::DoneHere
-        } else {
-            match verify(&planned).await {
-                Ok(Verification::Fixed) => Outcome::Fixed,
-                Ok(Verification::StillFound(why) | Verification::Unknown(why)) => {
-                    return self.fail(receipt, FixError::Failed(why)).await;
-                }
-                Err(error) => return self.fail(receipt, error).await,
-            }
-        };
-        receipt.close(outcome).await?;
-        Ok(Attempt { outcome: Some(outcome), record: receipt.record()?, error: None })
-    }
-
-    /// Applies the operations, and leaves the receipt open for the verification. If one fails, all are rolled back.
-    pub(crate) async fn begin(
-        &self,
         purpose: &Purpose<'_>,
         planned: &mut Planned,
         shown: Shown,
-    ) -> Result<ControlFlow<Attempt, Receipt<'a>>> {
+    ) -> Result<ControlFlow<Attempt, String>> {
         let Self { context, console, .. } = *self;
         let Purpose { check, subject, title, is_shared } = *purpose;
         let identity = context.ensure_same_engine().await?;
         let header =
             ReceiptHeader::new(check, subject, title, planned.operations.len(), is_shared, identity, context);
         let mut receipt = Receipt::begin(self.receipts, ReceiptHeader { shown, ..header }, context.system)?;
-        Ok(match run::apply_all(&mut planned.operations, &mut receipt, context, console).await {
-            Ok(()) => ControlFlow::Continue(receipt),
-            Err(error) => ControlFlow::Break(self.fail(receipt, error).await?),
-        })
+        if let Err(error) = run::apply_all(&mut planned.operations, &mut receipt, context, console).await {
+            return self.fail(receipt, error).await.map(ControlFlow::Break);
+        }
+        if planned.operations.iter().any(Operation::cycles_engine) {
+            self.wait_for_tasks().await;
+        }
+        Ok(ControlFlow::Continue(receipt.id))
+    }
+
+    /// Closes an open receipt with an outcome, or rolls it back because of an error. `None` if it has to stay open.
+    ///
+    /// # Errors
+    /// Where the journal cannot be read or written.
+    pub async fn close(&self, id: &str, verified: Result<Outcome>) -> Result<Option<Outcome>> {
+        let mut receipt = Receipt::resume(self.receipts, path_segment(id)?, self.context.system)?;
+        let record = receipt.record()?;
+        match verified {
+            _ if record.outcome.is_some() => Ok(record.outcome),
+            Ok(outcome) => {
+                receipt.close(outcome).await?;
+                show_aftermath(&record, self.receipts, self.context, self.console).await;
+                Ok(Some(outcome))
+            }
+            Err(error) => Ok(self.fail(receipt, error).await?.outcome),
+        }
     }
 
     async fn fail(&self, mut receipt: Receipt<'_>, error: FixError) -> Result<Attempt> {
-        self.console.say(MessageKind::Bad, &format!("Failed: {error}"));
         let record = receipt.record()?;
         if record.irreversible(self.context).await.is_some() {
             show_aftermath(&record, self.receipts, self.context, self.console).await;
             if matches!(error, FixError::Interrupted(_)) {
-                return Ok(Attempt { outcome: None, record, error: Some(error) });
+                return Ok(Attempt { outcome: None, id: record.id, error });
             }
         }
-        self.console.say(MessageKind::Plain, "Rolling back.");
+        self.console.say(MessageKind::Bad, &format!("Rolling back: {error}"));
         let outcome = run::roll_back(&mut receipt, self.context, self.console).await?;
-        self.announce(&record, outcome);
-        Ok(Attempt { outcome: Some(outcome), record, error: Some(error) })
+        Ok(Attempt { outcome: Some(outcome), id: record.id, error })
     }
 
     /// Finishes or rolls back each fix that an earlier process left open, and returns their outcomes.
@@ -178,16 +167,22 @@ impl<'a> Sequence<'a> {
         let outcome = if record.begun.shared {
             Outcome::DoneHere
         } else {
-            match verify(record).await? {
-                Verification::Fixed => Outcome::Fixed,
-                Verification::Unknown(_) => Outcome::Unverified,
-                Verification::StillFound(_) if is_irreversible => Outcome::NotFixed,
-                Verification::StillFound(_) => {
+            match verify(record).await?.outcome() {
+                Ok(outcome) => outcome,
+                Err(_) if is_irreversible => Outcome::NotFixed,
+                Err(_) => {
                     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
                     return run::roll_back(&mut receipt, context, console).await;
                 }
             }
         };
+        let lost = &record.begun.shown.expiries_if_cut_off;
+        if !lost.is_empty() {
+            Receipt::resume(receipts, &record.id, context.system)?.note(&Event::CutOff)?;
+            console
+                .say(MessageKind::Bad, "Its stack file may lack the change, so the next deploy may undo it.");
+            show::to_make_it_last(console, lost);
+        }
         run::close(receipts, record, outcome, context).await?;
         Ok(outcome)
     }

@@ -105,12 +105,17 @@ impl ServiceDiff {
         };
         Self {
             service: text(&before["Name"]).to_owned(),
-            restarts: ["TaskTemplate", "EndpointSpec"].iter().any(|part| before[part] != after[part]),
+            restarts: restarts_tasks(before, after),
             settings: keys.into_iter().map(setting).collect(),
             images,
             owner,
         }
     }
+}
+
+/// Whether swarm may replace the tasks when one specification follows the other.
+pub(crate) fn restarts_tasks(before: &Value, after: &Value) -> bool {
+    ["TaskTemplate", "EndpointSpec"].iter().any(|part| before[part] != after[part])
 }
 
 impl Setting {

@@ -2,30 +2,22 @@
 
 use super::plan::Plan;
 use crate::lasting::{Expiry, limit};
-use crate::preview::Preview;
 use std::io;
 use swarm_facts::NodeName;
-use swarm_model::{Finding, Risk};
+use swarm_model::{Evidence, Finding, Remedy, Risk};
 use swarm_options::Level;
 use swarm_terminal::text::sentence;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 use swarm_terminal::{Console, MessageKind, risk_line, steps};
 
-/// Writes a plan: the finding, what would be done here with its risk, and what is left to do by hand. Without
-/// operations, the steps of the remedy are shown.
-pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String], difference: &[String]) {
+/// Writes a plan: the finding, what would be done here with its risk, and what is left to do by hand.
+pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]) {
     problem(console, &plan.finding, number);
+    let Some(remedy) = &plan.finding.remedy else {
+        return console.write(|writer| writer.flow(Indent(2, 2), &[Span::plain("No remedy is known.")]));
+    };
+    title(console, plan, remedy);
     console.write(|writer| {
-        let Some(remedy) = &plan.finding.remedy else {
-            return writer.flow(Indent(2, 2), &[Span::plain("No remedy is known.")]);
-        };
-        let is_last_resort = plan.lost_managers().is_some();
-        if is_last_resort && !plan.rest.is_empty() {
-            writer.flow(Indent(2, 4), &[Span::plain("First try to bring the other managers back:")])?;
-            steps(writer, 0, &plan.rest)?;
-        }
-        let title = [Span::new(Style::Bold, "Remedy: "), Span::plain(remedy.title.as_ref())];
-        writer.flow(Indent(2, 4), &title)?;
         if !plan.here.is_empty() {
             let level = plan.level();
             let style = match level {
@@ -46,16 +38,10 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String]
                 Span::plain(undo),
             ];
             writer.flow(Indent(2, 4), &risk)?;
-            if operations.is_empty() {
-                steps(writer, 0, &plan.here)?;
-            }
-            // The operations as they are run.
-            for (at, operation) in operations.iter().enumerate() {
-                writer.flow(Indent(4, 7), &[Span::plain(format!("{}. {operation}", at + 1))])?;
-            }
+            steps(writer, 0, &plan.here)?;
         }
         diff(writer, difference)?;
-        if !is_last_resort && !plan.rest.is_empty() {
+        if plan.lost_managers().is_none() && !plan.rest.is_empty() {
             let lead = if plan.here.is_empty() { "By hand:" } else { "Then, by hand:" };
             writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
             if plan.here.is_empty() {
@@ -67,12 +53,28 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String]
     });
 }
 
-/// The same with its exact operations, and with how long they last.
-pub(crate) fn prepared(console: &Console, of: &Plan, number: usize, preview: &Preview) {
-    plan(console, of, number, &preview.changes, &preview.diff);
-    preview.notes.iter().for_each(|note| console.say(MessageKind::Plain, note));
-    if !preview.changes.is_empty() && of.open_steps().is_empty() || !preview.expiries.is_empty() {
-        duration(console, &preview.expiries);
+/// The title of the remedy. A last resort comes after the better ways.
+pub(crate) fn title(console: &Console, plan: &Plan, remedy: &Remedy) {
+    console.write(|writer| {
+        if plan.lost_managers().is_some() && !plan.rest.is_empty() {
+            writer.flow(Indent(2, 4), &[Span::plain("First try to bring the other managers back:")])?;
+            steps(writer, 0, &plan.rest)?;
+        }
+        writer.flow(Indent(2, 4), &[Span::new(Style::Bold, "Remedy: "), Span::plain(remedy.title.as_ref())])
+    });
+}
+
+pub(crate) fn evidence(console: &Console, finding: &Finding) {
+    console.say(MessageKind::Plain, "Evidence:");
+    console.lines(&finding.evidence().iter().map(shown).collect::<Vec<_>>());
+}
+
+/// One piece of evidence, with where it can be seen.
+fn shown(evidence: &Evidence) -> String {
+    match evidence {
+        Evidence::Line { source, line, text, .. } => format!("{}:{line}: {text}", source.origin),
+        Evidence::Value { source, shown } => format!("{}: {shown}", source.origin),
+        Evidence::Absent { source, what } => format!("{}: absent: {what}", source.origin),
     }
 }
 
@@ -151,17 +153,6 @@ pub(crate) fn duration(console: &Console, expiries: &[Expiry]) {
         None => Span::plain("through reboots and deploys."),
     };
     console.write(|writer| writer.flow(Indent(2, 4), &[Span::plain("Lasts: "), duration]));
-}
-
-/// The sentence for a fix that its check has confirmed.
-pub(crate) fn result(plan: &Plan, expiries: &[Expiry]) -> String {
-    match limit(expiries) {
-        _ if !plan.open_steps().is_empty() => {
-            "The check passes now, but the steps by hand are still open.".to_owned()
-        }
-        Some(limit) => format!("Fixed {limit}."),
-        None => "Fixed.".to_owned(),
-    }
 }
 
 pub(crate) fn to_make_it_last(console: &Console, expiries: &[Expiry]) {

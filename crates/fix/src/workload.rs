@@ -8,10 +8,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 use swarm_facts::service::{Service, Task};
-use swarm_facts::swarm::NodeState;
+use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Gap, NodeId, Snapshot};
 use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
+use swarm_model::placement::satisfies;
 
 const RUNNING_CONTAINERS: &str = "/containers/json";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -151,6 +152,12 @@ impl RestartedManager<'_> {
     }
 
     fn waits_for<'a>(&self, service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+        let is_lost =
+            |node: &Node| node.state == NodeState::Down || node.wants_manager && node.manager.is_none();
+        let nodes = ctx.snapshot.nodes.items().iter();
+        if nodes.filter(|node| satisfies(&service.placement.constraints, node)).all(is_lost) {
+            return false;
+        }
         let state = ctx.state_of(service);
         let ran_here = self.ran_here.is_some_and(|names| names.contains(&service.name));
         // A restart policy can keep swarm from replacing a task that ended with the engine.

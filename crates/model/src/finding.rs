@@ -94,6 +94,8 @@ pub struct Finding {
     pub restates: Option<Part>,
     /// The vitals that it leaves undecided. They count as decided if the user ignores it.
     pub doubts: Vec<Part>,
+    /// Tells it from other findings of its check about the same subject, such as by the ID of an entry in the node list.
+    pub object: Option<String>,
     /// The objects besides the subject that suffer from it.
     also_affected: Vec<Subject>,
 
@@ -113,6 +115,7 @@ impl Finding {
     /// Whether both are about the same problem, whatever their evidence is.
     pub fn is_same_problem(&self, other: &Self) -> bool {
         (&self.check, &self.subject, self.role) == (&other.check, &other.subject, other.role)
+            && self.object == other.object
             && (self.known_error, &self.rests_on) == (other.known_error, &other.rests_on)
     }
 
@@ -220,6 +223,12 @@ impl Finding {
     /// Names something that it says does not work, where that is inferred from a table, a file or a log.
     pub fn predicts(&mut self, outage: Outage) -> &mut Self {
         self.outages.push(outage);
+        self
+    }
+
+    /// Sets its [`Self::object`].
+    pub fn of_object(&mut self, id: impl ToString) -> &mut Self {
+        self.object = Some(id.to_string());
         self
     }
 

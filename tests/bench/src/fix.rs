@@ -97,7 +97,10 @@ impl Fix {
             return Ok(fixed(Undone::Refused));
         }
         let history = node.exec(&["swarm-doctor", "history"])?.stdout;
-        let receipts: Vec<&str> = history.lines().filter(|line| line.contains("  fixed")).collect();
+        let receipts: Vec<&str> = history
+            .lines()
+            .filter(|line| line.contains("  fixed") || self.leaves.is_some() && line.contains("  done here"))
+            .collect();
         ensure!(!receipts.is_empty(), "nothing was fixed: {output}; history: {history:?}");
         let mut remaining = Vec::new();
         let clean = scene.lab.wait("silence", CLEAN, || {
@@ -163,8 +166,16 @@ impl Fix {
 
 /// The lines about applied operations, without plans and report.
 fn fix_lines(output: &str) -> String {
-    let starts =
-        ["Not applied", "Failed", "Rolling back", "Not rolled back", "Fixed", "... ", "swarm-doctor: "];
+    let starts = [
+        "Not applied",
+        "Not confirmed",
+        "Failed",
+        "Rolling back",
+        "Not rolled back",
+        "Fixed",
+        "... ",
+        "swarm-doctor: ",
+    ];
     let mut lines = Vec::new();
     let mut inside = false;
     for line in output.lines() {

@@ -2,10 +2,11 @@
 
 use super::RECEIPTS;
 use super::fake::FakeSystem;
+use std::ops::ControlFlow;
 use std::path::Path;
 use swarm_collect::Secret;
 use swarm_fix::error::Result;
-use swarm_fix::sequence::{Outcome, Planned, Purpose, Record, Sequence, Verification, prepare};
+use swarm_fix::sequence::{Outcome, Planned, Purpose, Record, Sequence, Shown, Verification, prepare};
 use swarm_fix::settings::ServiceDiff;
 use swarm_fix::system::System as _;
 use swarm_fix::{FixContext, Interrupts, Level};
@@ -57,15 +58,30 @@ impl<'a> Trial<'a> {
         if planned.is_empty() {
             return Ok(None);
         }
-        let mut sequence = Sequence::new(&context, Path::new(RECEIPTS), &self.console);
-        Ok(sequence.apply(&PURPOSE, planned, async |planned| verify(planned, &context).await).await?.outcome)
+        self.carry_out(planned, verify, &context).await
+    }
+
+    async fn carry_out(
+        &self,
+        mut planned: Planned,
+        verify: impl AsyncFnOnce(&Planned, &FixContext<'_>) -> Result<Verification>,
+        context: &FixContext<'_>,
+    ) -> Result<Option<Outcome>> {
+        let mut sequence = Sequence::new(context, Path::new(RECEIPTS), &self.console);
+        match sequence.begin(&PURPOSE, &mut planned, Shown::default()).await? {
+            ControlFlow::Break(failed) => Ok(failed.outcome),
+            ControlFlow::Continue(id) => {
+                sequence
+                    .close(&id, verify(&planned, context).await.and_then(|verdict| verdict.outcome()))
+                    .await
+            }
+        }
     }
 
     pub(super) async fn write_stack_file(&self, path: &Path, diff: &ServiceDiff) -> Result<Option<Outcome>> {
         let (context, mut planned) = (self.context().await, Planned::default());
         planned.write_stack_file(path, diff, &context)?;
-        let mut sequence = Sequence::new(&context, Path::new(RECEIPTS), &self.console);
-        Ok(sequence.apply(&PURPOSE, planned, async |_| Ok(Verification::Fixed)).await?.outcome)
+        self.carry_out(planned, async |_, _| Ok(Verification::Fixed), &context).await
     }
 
     pub(super) async fn recover(&self) -> Result<Option<Outcome>> {
@@ -92,5 +108,5 @@ impl<'a> Trial<'a> {
 }
 
 fn verdict(is_in_effect: bool) -> Verification {
-    if is_in_effect { Verification::Fixed } else { Verification::StillFound("it had no effect".into()) }
+    if is_in_effect { Verification::Fixed } else { Verification::Failed("it had no effect".into()) }
 }

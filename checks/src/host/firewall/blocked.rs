@@ -9,7 +9,6 @@ use swarm_facts::host::{NeighbourState, Protocol};
 use swarm_facts::link::{self, Peer};
 use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
-use swarm_model::links::open_port::allow;
 use swarm_model::links::overlay_echo::{OverlayEcho, by_node};
 use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::phrase::{counted, joined};
@@ -261,11 +260,10 @@ fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Opti
             .iter()
             .all(|it| it.protocol != Protocol::Tcp || reach.tcp(it.number) != Some(&link::Outcome::Open))
     };
-    let commands = ports.iter().flat_map(|port| allow(port.flow(), host));
     by_peer(probes)
         .iter()
         .any(may_be_closed)
-        .then(|| step!("host/open-on-other-nodes", Target::EachOtherNode).running(commands))
+        .then(|| step!("host/open-on-other-nodes", Target::EachOtherNode))
 }
 
 /// A redirect comes before every rule that could accept the packet.

@@ -3,6 +3,7 @@
 pub(super) mod arp;
 pub(super) mod blocked;
 pub(super) mod engine_rules;
+pub(super) mod forward_remedy;
 pub(super) mod forwarding;
 pub(super) mod logged;
 pub(super) mod mesh;

@@ -141,7 +141,7 @@ impl Block<'_> {
 }
 
 /// Whether a rule on the way looks at the client, as a list of allowed addresses does.
-fn admits_some(location: &Location<'_>) -> bool {
+pub(super) fn admits_some(location: &Location<'_>) -> bool {
     let passed = location.table.chains.iter().filter(|chain| location.path.contains(&chain.name.as_str()));
     passed.flat_map(|chain| &chain.rules).flat_map(|rule| &rule.exprs).any(|expr| match expr {
         Expr::Load { what: Load::Network { offset, .. }, .. } => *offset == SOURCE_ADDRESS,

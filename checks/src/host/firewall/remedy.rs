@@ -284,7 +284,7 @@ pub(in crate::host) fn iptables_delete(
 }
 
 /// The change that puts a rule first in a chain of the table at a location.
-pub(in crate::host) fn iptables_insert(
+fn iptables_insert(
     program: &'static str,
     location: &Location<'_>,
     chain: &str,
@@ -296,7 +296,7 @@ pub(in crate::host) fn iptables_insert(
 
 /// The change that puts a rule in front of a location. In front of a rule, nft needs its handle; in front of a policy any position
 /// will do.
-pub(in crate::host) fn nft_insert(location: &Location<'_>, rule: &str) -> FirewallChange {
+fn nft_insert(location: &Location<'_>, rule: &str) -> FirewallChange {
     let before = location.rule.map(|(_, rule)| rule.handle);
     FirewallChange::NftInsert { chain: nft_chain(location), before, rule: arguments(rule) }
 }
@@ -350,7 +350,7 @@ fn has_number(port: &Port) -> bool {
     port.protocol != Protocol::Esp
 }
 
-fn arguments(text: &str) -> Vec<String> {
+pub(super) fn arguments(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_owned).collect()
 }
 

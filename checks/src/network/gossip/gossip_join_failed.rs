@@ -34,7 +34,7 @@ check! {
     /// Source: moby `libnetwork/networkdb/cluster.go` (the lines), memberlist `memberlist.go`.
     "network/gossip-join-failed": Error, "gossip cannot reach another node";
     healthy "gossip reaches the other nodes";
-    needs EngineLog, Probes, Nodes, Networks, Firewall, Overlays, SwarmState;
+    needs EngineLog, Probes, Nodes, Networks, Firewall;
     shows GossipJoin;
     for each Host: run
 }

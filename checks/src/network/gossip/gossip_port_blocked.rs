@@ -26,7 +26,7 @@ check! {
     /// Source: memberlist `state.go` (the line about UDP probes); Docker docs "Open protocols and ports".
     "network/gossip-port-blocked": Error, "the gossip port of a node is blocked";
     healthy "the gossip ports of the other nodes are reachable";
-    needs Info, Probes, Nodes, Networks, EngineLog, Firewall, GossipCapture, Overlays, SwarmState;
+    needs Info, Probes, Nodes, Networks, EngineLog, Firewall, GossipCapture, Overlays;
     shows GossipPort;
     for each Host: run
 }

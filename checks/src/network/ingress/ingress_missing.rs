@@ -2,7 +2,7 @@ use swarm_catalogue::{Kind, first_sign};
 use swarm_facts::join_progress::JoinProgress;
 use swarm_facts::log::Line;
 use swarm_facts::network::Network;
-use swarm_facts::swarm::LocalState;
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
 use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
 use swarm_model::members::join_evidence::{message, progress};
 use swarm_model::phrase::joined;
@@ -159,7 +159,13 @@ fn remedy(host: &Host, error: &str) -> Remedy {
         Kind::VxlanExists,
     ];
     let Some((kind, found)) = first_sign(&causes, error) else {
-        return remedy!("network/check-gossip-port", host);
+        let is_free =
+            host.listeners.peek().is_some_and(|all| all.iter().all(|socket| socket.port != GOSSIP_PORT));
+        return if is_free {
+            remedy!("shared/restart-engine", host)
+        } else {
+            remedy!("network/check-gossip-port", host)
+        };
     };
     match kind {
         Kind::BridgeNameTaken => {

@@ -2,6 +2,7 @@
 
 use super::Reason;
 use swarm_facts::service::Service;
+use swarm_model::remedies::roll_back::has_way_back;
 use swarm_model::remedies::spec_value;
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Repair, Step, Target};
@@ -10,7 +11,12 @@ use swarm_model::{CheckContext, Repair, Step, Target};
 pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let (claim, required) = (cause.claim(), cause.error.cause());
     let variable = claim.unconfirmed();
-    if let Some(removed) = super::last_update::removed(variable, service) {
+    if let Some(mut removed) = super::last_update::removed(variable, service)
+        && has_way_back(service, ctx)
+    {
+        // The earlier value may have been wrong, and the history of the tasks is too short to show that.
+        let ask = step!("service/type-variable", Target::AnyManager, service = service.name, variable);
+        removed.remedy.asked_way = Some(Box::new(ask));
         return Some(Reason { clause: format!("{required}, but {}", removed.clause), ..removed });
     }
     if variable.is_empty() || service.env.contains_key(variable) {

@@ -91,6 +91,7 @@ fn service(answer: ServiceAnswer) -> Service {
         sysctls: container.sysctls,
         capabilities: container.capabilities,
         hosts: container.hosts,
+        previous_hostname: previous.as_ref().and_then(|previous| previous.hostname.clone()),
         previous_image: previous.map(|previous| previous.image),
         changed,
         changed_parts: changed_parts.unwrap_or_default(),

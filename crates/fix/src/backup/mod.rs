@@ -11,11 +11,11 @@ pub use restore::restore;
 pub use save::save;
 
 use super::consent::Consent;
+use super::consent::confirmed;
 use super::error::Result;
 use super::journal::{self, Outcome, Receipt, ReceiptHeader};
 use super::lock::State;
 use super::ops::{Operation, Planned, show_aftermath};
-use super::session::confirmed;
 use super::system::real::RealSystem;
 use super::{FixContext, Interrupts, ensure_answerable, run};
 use serde_json::{Value, json};

@@ -1,25 +1,27 @@
 //! Works out what each node would do, and shows it.
 
+use super::job::Job;
 use super::{Conversation, Reply};
 use crate::lasting::Expiry;
-use crate::ops::Planned;
-use crate::order::{Order, Work};
-use crate::preview::Preview;
-use crate::{Level, show};
+use crate::session::Place;
+use crate::work::{HostSteps, Work};
+use crate::{Level, Plan, show};
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
+use swarm_model::remedies::local_data::{LocalData, Safeguard};
 use swarm_model::remedies::trade_offs::trade_offs;
-use swarm_model::{CheckContext, Effect, Remedy, Repair, Risk, ServiceChange, Step, Target};
+use swarm_model::{CheckContext, Effect, Remedy, Repair, Risk, ServiceChange, Step, Subject, Target};
 use swarm_terminal::text::sentence;
 
 /// What is done about one cause, in order.
-#[derive(Default)]
 pub(super) struct Proposal {
     pub(super) parts: Vec<Part>,
+    pub(super) level: Level,
     pub(super) expiries: Vec<Expiry>,
-    /// Why the stack file is left alone.
-    obstacles: Vec<String>,
-    effect: Option<Effect>,
+    /// Those that the edit of the stack file prevents.
+    pub(super) averted: Vec<Expiry>,
+    /// What the user has to know, beside the notes of each node.
+    pub(super) notes: Vec<String>,
 }
 
 pub(super) enum Part {
@@ -27,41 +29,19 @@ pub(super) enum Part {
     Job(Box<Job>),
 }
 
-/// What one node does under one receipt.
-pub(super) struct Job {
-    pub(super) node: NodeName,
-    pub(super) reach: Reach,
-    pub(super) work: Work,
-    pub(super) preview: Preview,
-}
-
 impl Proposal {
-    pub(super) fn jobs(&self) -> impl Iterator<Item = &Job> {
+    pub(super) fn jobs(&self) -> impl DoubleEndedIterator<Item = &Job> {
         self.parts.iter().filter_map(|part| if let Part::Job(job) = part { Some(&**job) } else { None })
     }
 
-    pub(super) fn level(&self) -> Level {
-        let is_disruptive = self.effect.is_some_and(|effect| effect.risk() == Risk::Disruptive)
-            || self.jobs().any(|job| job.preview.is_disruptive);
-        if is_disruptive { Level::Disruptive } else { Level::Safe }
-    }
-
-    /// Adds to the last job if that is on the same node.
-    fn add(&mut self, (node, reach): &(NodeName, Reach), work: Work) {
+    /// Adds repairs and edits to the last job, if that is on the same node.
+    pub(super) fn add(&mut self, place: &Place, work: Work) {
         match self.parts.last_mut() {
-            Some(Part::Job(last))
-                if last.node == *node
-                    && matches!(last.reach, Reach::Here) == matches!(reach, Reach::Here) =>
-            {
+            Some(Part::Job(last)) if last.is_at(place) && work.host.is_none() => {
                 last.work.repairs.extend(work.repairs);
                 last.work.stack_edits.extend(work.stack_edits);
             }
-            _ => self.parts.push(Part::Job(Box::new(Job {
-                node: node.clone(),
-                reach: reach.clone(),
-                work,
-                preview: Preview::default(),
-            }))),
+            _ => self.parts.push(Part::Job(Box::new(Job::new(place.clone(), work)))),
         }
     }
 }
@@ -79,22 +59,78 @@ fn has_secret(repair: &Repair) -> bool {
 }
 
 impl Conversation<'_> {
-    /// The node that can carry a step out, unless a person has to.
-    pub(super) fn place_of(&self, step: &Step) -> Option<&(NodeName, Reach)> {
+    /// The node that can make the repairs of a step, unless a person has to.
+    pub(super) fn place_of(&self, step: &Step) -> Option<&Place> {
         let repairs = step.repairs();
-        let is_destructive =
-            self.finding.remedy.as_ref()?.risk().max(step.effect().risk()) == Risk::Destructive;
+        if self.cause.finding.remedy.as_ref()?.risk().max(step.effect().risk()) == Risk::Destructive {
+            return None;
+        }
         let target = if repairs.first()?.service().is_some() { &Target::AnyManager } else { step.target() };
-        let place = self
-            .nodes
-            .find(target, self.diagnosis)
-            .or_else(|| self.nodes.find(step.target(), self.diagnosis))
-            .filter(|_| !is_destructive)?;
+        let place = self.swarm.find(target).or_else(|| self.swarm.find(step.target()))?;
         (matches!(place.1, Reach::Here) || !repairs.iter().any(has_secret)).then_some(place)
     }
 
-    pub(super) async fn propose(&self, steps: &[Step]) -> Reply<Proposal> {
-        let mut proposal = Proposal::default();
+    /// The node of a plan that changes a host, or the members of the swarm. Its steps are applied together or not at all.
+    pub(super) fn host_of(&self, plan: &Plan) -> Option<&Place> {
+        let node = plan.here.first()?.target();
+        let is_whole = matches!(node, Target::Node(_))
+            && plan.here.iter().all(|step| !step.is_manual() && step.target() == node);
+        (is_whole && plan.here.iter().any(|step| self.place_of(step).is_none()))
+            .then(|| self.swarm.find(node))?
+    }
+
+    pub(super) async fn propose(&self, plan: &Plan) -> Reply<Proposal> {
+        let (parts, expiries, averted, notes) = Default::default();
+        let mut proposal = Proposal { parts, level: Level::Safe, expiries, averted, notes };
+        match self.host_of(plan) {
+            Some(place) => self.add_host_steps(&mut proposal, plan, place),
+            None => self.add_repairs(&mut proposal, &plan.here).await?,
+        }
+        self.prepare(&mut proposal, |_| true).await?;
+        self.make_lasting(&mut proposal).await?;
+        self.prepare(&mut proposal, |work| !work.stack_edits.is_empty()).await?;
+        if proposal.jobs().any(|job| job.work.host.is_none() && job.preview.is_disruptive) {
+            proposal.level = proposal.level.max(Level::Disruptive);
+        }
+        Ok(proposal)
+    }
+
+    fn add_host_steps(&self, proposal: &mut Proposal, plan: &Plan, place: &Place) {
+        if plan.here.iter().any(|step| step.effect() == Effect::RestartsEngine) {
+            self.add_pins(proposal, &place.0);
+        }
+        proposal.level = plan.level();
+        let host = HostSteps {
+            check: plan.finding.check.to_string(),
+            object: plan.finding.object.clone(),
+            may_disrupt: plan.level() > Level::Safe,
+            steps: plan.here.clone(),
+        };
+        proposal.add(place, Work { host: Some(host), ..Work::default() });
+    }
+
+    /// Pins the services that have their data on a node whose tasks will all restart.
+    fn add_pins(&self, proposal: &mut Proposal, node: &NodeName) {
+        let ctx = CheckContext::new(&self.swarm.snapshot);
+        let (Some(services), Some(manager)) =
+            (ctx.snapshot.services.peek(), self.swarm.find(&Target::AnyManager))
+        else {
+            let warning = "A task that is not pinned may restart on another node, without its local data. With --all-nodes, the fix pins it.";
+            return proposal.notes.push(warning.to_owned());
+        };
+        let at_risk = services.iter().filter(|service| {
+            LocalData::find(service, &ctx).is_some_and(|data| {
+                data.is_on(node)
+                    && data.safeguard(&service.placement.constraints, &ctx) != Safeguard::NotNeeded
+            })
+        });
+        let pins = Vec::from_iter(at_risk.map(|service| service.name.clone()));
+        if !pins.is_empty() {
+            proposal.add(manager, Work { pins, ..Work::default() });
+        }
+    }
+
+    async fn add_repairs(&self, proposal: &mut Proposal, steps: &[Step]) -> Reply {
         for step in steps {
             let place = self.place_of(step);
             let mut repairs = Vec::new();
@@ -105,8 +141,9 @@ impl Conversation<'_> {
                 place.filter(|(_, reach)| matches!(reach, Reach::Here) || !repairs.iter().any(has_secret));
             match (place, proposal.parts.last_mut()) {
                 (Some(place), _) => {
+                    proposal.notes.extend(repairs.iter().filter_map(|repair| self.data_left_behind(repair)));
                     proposal.add(place, Work { repairs, ..Work::default() });
-                    proposal.effect = proposal.effect.max(Some(step.effect()));
+                    proposal.level = proposal.level.max(Level::of(step));
                 }
                 (None, Some(Part::ByHand(earlier))) => earlier.push(step.clone()),
                 // The verification takes the place of a look afterwards.
@@ -114,49 +151,39 @@ impl Conversation<'_> {
                 (None, _) => proposal.parts.push(Part::ByHand(vec![step.clone()])),
             }
         }
-        self.preview(&mut proposal, |_| true).await?;
-        self.make_lasting(&mut proposal);
-        self.preview(&mut proposal, |work| !work.stack_edits.is_empty()).await?;
-        Ok(proposal)
+        Ok(())
     }
 
-    async fn preview(&self, proposal: &mut Proposal, is_due: fn(&Work) -> bool) -> Reply {
+    /// A warning where a label leads the service to a node without its data.
+    fn data_left_behind(&self, repair: &Repair) -> Option<String> {
+        let (Repair::LabelNode { node, .. }, Subject::Service(name)) = (repair, &self.cause.finding.subject)
+        else {
+            return None;
+        };
+        let ctx = CheckContext::new(&self.swarm.snapshot);
+        let data = LocalData::find(ctx.service_meant(name)?, &ctx)?;
+        (!data.is_on(&node.as_str().into()))
+            .then(|| format!("{data}, and will start on {node} without that data."))
+    }
+
+    async fn prepare(&self, proposal: &mut Proposal, is_due: fn(&Work) -> bool) -> Reply {
         for part in &mut proposal.parts {
             if let Part::Job(job) = part
                 && is_due(&job.work)
             {
-                job.preview = self.nodes.send(&job.reach, Order::Preview(job.work.clone())).await?;
+                job.prepare(self).await?;
                 self.withhold(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
             }
         }
         Ok(())
     }
 
-    /// Adds the edits of the stack file, and notes what stays temporary.
-    fn make_lasting(&self, proposal: &mut Proposal) {
-        let context = self.nodes.context;
-        proposal.expiries = proposal.jobs().flat_map(|job| job.preview.expiries.clone()).collect();
-        for diff in Vec::from_iter(proposal.jobs().flat_map(|job| job.preview.services.clone())) {
-            let Some(mut expiry) = Expiry::of_service(&diff) else { continue };
-            if let Some(path) = &self.session.stack_file {
-                let Err(why) = Planned::default().write_stack_file(path, &diff, context) else {
-                    let work = Work { stack_edits: vec![(path.clone(), diff)], ..Work::default() };
-                    proposal.add(&(context.here.clone(), Reach::Here), work);
-                    continue;
-                };
-                proposal.obstacles.push(format!("{why}."));
-            }
-            self.withhold(expiry.lines.iter_mut());
-            proposal.expiries.push(expiry);
-        }
-    }
-
-    fn withhold<'l>(&self, lines: impl Iterator<Item = &'l mut String>) {
-        let withheld = swarm_facts::hidden::withheld_on(&[self.snapshot]);
+    pub(super) fn withhold<'l>(&self, lines: impl Iterator<Item = &'l mut String>) {
+        let withheld = swarm_facts::hidden::withheld_on(&[&self.swarm.snapshot]);
         lines.for_each(|line| *line = withheld.mask(line));
     }
 
-    pub(super) fn show(&self, proposal: &Proposal, remedy: &Remedy, way: &[Step]) {
+    pub(super) fn show(&self, proposal: &Proposal, remedy: &Remedy, plan: &Plan) {
         let console = self.session.console;
         for part in &proposal.parts {
             match part {
@@ -172,21 +199,31 @@ impl Conversation<'_> {
         if !restarting.is_empty() {
             self.indented(&format!("Restarts: the tasks of {}.", restarting.join(", ")));
         }
-        // The impact of a remedy is that of its first way.
-        let impact = if way.first() == remedy.steps.first() {
-            sentence(&remedy.impact)
-        } else {
-            let ctx = CheckContext::new(self.snapshot);
-            let warning = proposal.effect.and_then(Effect::warning).map(str::to_owned);
-            Vec::from_iter(warning.into_iter().chain(way.iter().flat_map(|step| trade_offs(step, &ctx))))
-                .join(" ")
-        };
-        self.indented(format!("Risk: {}. {impact}", proposal.level().as_str()).trim_end());
-        proposal
-            .jobs()
-            .flat_map(|job| &job.preview.notes)
-            .chain(&proposal.obstacles)
-            .for_each(|note| self.indented(note));
-        show::duration(console, &proposal.expiries);
+        let undo = if plan.is_final() { " It cannot be undone." } else { "" };
+        self.indented(
+            format!("Risk: {}. {}{undo}", proposal.level.as_str(), self.impact(remedy, plan)).trim_end(),
+        );
+        let of_nodes = proposal.jobs().flat_map(|job| job.preview.decisions.iter().chain(&job.preview.notes));
+        of_nodes.chain(&proposal.notes).for_each(|note| self.indented(note));
+
+        let open = plan.open_steps();
+        if !open.is_empty() {
+            self.indented("Then, by hand:");
+            console.write(|writer| swarm_terminal::steps(writer, 0, &open));
+        }
+        if open.is_empty() && !plan.is_final() || !proposal.expiries.is_empty() {
+            show::duration(console, &proposal.expiries);
+        }
+    }
+
+    /// The impact that a remedy states is that of its first way.
+    fn impact(&self, remedy: &Remedy, plan: &Plan) -> String {
+        if plan.here.first() == remedy.steps.first() || plan.lost_managers().is_some() {
+            return sentence(&remedy.impact);
+        }
+        let ctx = CheckContext::new(&self.swarm.snapshot);
+        let warning = plan.here.iter().map(Step::effect).max().and_then(Effect::warning).map(str::to_owned);
+        Vec::from_iter(warning.into_iter().chain(plan.here.iter().flat_map(|step| trade_offs(step, &ctx))))
+            .join(" ")
     }
 }

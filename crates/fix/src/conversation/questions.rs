@@ -1,8 +1,10 @@
 //! Asks for what only the user knows. A bad answer is asked again.
 
 use super::{Conversation, Halt, Reply};
+use crate::{Plan, show};
 use swarm_facts::Availability;
 use swarm_facts::swarm::NodeState;
+use swarm_model::phrase::join_names;
 use swarm_model::{Remedy, Repair, ServiceChange, Step};
 use swarm_terminal::MessageKind;
 
@@ -20,7 +22,7 @@ impl Conversation<'_> {
                 (Some(choice), _) => return Ok(choice),
                 (_, "n" | "no") => return Err(Halt::Declined),
                 (_, "q" | "quit") => return Err(Halt::Quit),
-                (_, "s" | "show") => self.session.show_evidence(self.finding),
+                (_, "s" | "show") => show::evidence(self.session.console, &self.cause.finding),
                 _ => self.say(&format!("{help}; n leaves this problem, s shows its evidence, and q quits.")),
             }
         }
@@ -31,6 +33,52 @@ impl Conversation<'_> {
             matches!(answer, "y" | "yes").then_some(())
         })
         .await
+    }
+
+    /// For a question after which the talk goes on either way. Unattended, the answer is no.
+    pub(super) async fn says_yes(&self, question: &str, meaning: &str) -> Reply<bool> {
+        if self.session.permission.yes {
+            return Ok(false);
+        }
+        match self.confirm(question, meaning).await {
+            Err(Halt::Declined) => Ok(false),
+            answer => answer.map(|()| true),
+        }
+    }
+
+    /// Asks for consent to a plan. A destructive one needs the `name` of the node in place of a yes.
+    pub(super) async fn agree(&self, plan: &Plan, nodes: &str, name: Option<&str>) -> Reply {
+        let question = match plan.lost_managers() {
+            None => format!("Apply this fix on {nodes}?"),
+            Some(lost) => {
+                let who = match lost {
+                    [] => "Are the other managers".to_owned(),
+                    [one] => format!("Is {one}"),
+                    several => format!("Are {}", join_names(several)),
+                };
+                format!("{who} gone for good? This makes {nodes} the only manager and restarts its tasks.")
+            }
+        };
+        let Some(name) = name else { return self.confirm(&question, "to apply it").await };
+        let (question, help) = (
+            format!("{question} Type {name} to confirm [n/s/q/?]"),
+            format!("It is destructive, so type {name} to apply it"),
+        );
+        self.choose(&question, &help, |answer| (answer == name).then_some(())).await
+    }
+
+    /// Offers to go on with all nodes, where the remedy begins on another one.
+    pub(super) async fn wants_other_nodes(&self) -> Reply<bool> {
+        match self.swarm.unexamined_node(&self.cause.finding) {
+            Some(node) if self.session.may_offer_ssh => {
+                self.says_yes(
+                    &format!("The next step is on {node}. Go on with all nodes, over ssh?"),
+                    "to log in there",
+                )
+                .await
+            }
+            _ => Ok(false),
+        }
     }
 
     /// The steps of the remedy, or an alternative that `--fix` can apply.
@@ -75,7 +123,7 @@ impl Conversation<'_> {
                 Repair::Update { service, changes: vec![ServiceChange::Image(image)] }
             }
             Repair::LabelNode { node, label, value } => {
-                let open = self.snapshot.nodes.items().iter().filter(|other| {
+                let open = self.swarm.snapshot.nodes.items().iter().filter(|other| {
                     other.state == NodeState::Ready && other.availability == Availability::Active
                 });
                 let names: Vec<&str> = open.map(|other| other.name.as_str()).collect();
@@ -111,6 +159,8 @@ impl Conversation<'_> {
                     MessageKind::Bad,
                     "That has a control character, as an arrow key makes it. Type it again.",
                 ),
+                // Swarm reads two braces as a template, which no password is.
+                value if swarm_redaction::is_secret(name) => return Ok(value.replace("{{", "{{`{{`}}")),
                 value => return Ok(value),
             }
         }

@@ -36,6 +36,8 @@ pub(super) enum Event {
         /// Why.
         why: String,
     },
+    /// A later run has found the receipt open, and cannot tell what became of the other receipts of this fix.
+    CutOff,
     /// An undo begins, which opens the receipt again.
     Undoing,
     /// An operation was rolled back, or had nothing to roll back.
@@ -80,20 +82,26 @@ pub(super) struct ReceiptHeader {
 
 /// What a fix said that it would do.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Shown {
+pub struct Shown {
     pub(super) changes: Vec<String>,
     pub(super) expiries: Vec<Expiry>,
+    /// Further ones if the fix is cut off, because another receipt has the edit of the stack file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) expiries_if_cut_off: Vec<Expiry>,
+    /// The `object` of the finding.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) object: Option<String>,
 }
 
 /// How a fix ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The check ran again and no longer finds it.
+    /// The problem is gone, and what it had broken works.
     Fixed,
-    /// The part of this node is done; other nodes have theirs to do.
+    /// The part of this node is done; other nodes have theirs to do, or another problem is in the way.
     DoneHere,
-    /// All operations were applied, and the check could not run again.
+    /// All operations were applied, and their effect could not be seen.
     Unverified,
     /// It cannot be rolled back, and the check still finds it.
     NotFixed,
@@ -316,6 +324,10 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
         (Event::Failed { .. }, Some(record)) => {
             record.steps.last_mut().ok_or("no operation was begun")?.state = StepState::Failed;
         }
+        (Event::CutOff, Some(record)) => {
+            let shown = &mut record.begun.shown;
+            shown.expiries.append(&mut shown.expiries_if_cut_off);
+        }
         (Event::Undoing, Some(record)) => (record.outcome, record.is_undo) = (None, true),
         (Event::Reverted { index }, Some(record)) => {
             record.steps.get_mut(index).ok_or("no such operation")?.state = StepState::Reverted;
@@ -384,6 +396,15 @@ mod tests {
         let first = all.iter().position(|byte| *byte == b'\n').unwrap() + 1;
         let second = first + all[first..].iter().position(|byte| *byte == b'\n').unwrap() + 1;
         assert!(parse("x", &[&all[..first], &all[second..]].concat()).is_err());
+    }
+
+    #[test]
+    fn a_fix_that_was_cut_off_from_its_stack_file_lasts_only_until_the_next_deploy() {
+        let shown = r#""shown":{"changes":[],"expiries":[],"expiries_if_cut_off":[{"until":"deploy","advice":"add it","lines":[]}]}"#;
+        let begun = BEGUN.replacen('{', &format!("{{{shown},"), 1);
+        let expiries =
+            |events: &[&str]| parse("x", &journal(events)).unwrap().unwrap().begun.shown.expiries.len();
+        assert_eq!((expiries(&[&begun]), expiries(&[&begun, r#"{"event":"cut-off"}"#])), (0, 1));
     }
 
     #[test]

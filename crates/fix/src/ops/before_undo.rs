@@ -10,10 +10,15 @@ use std::collections::BTreeSet;
 /// The operations are in the order of the undo. Only the first on each object is compared: it prepares the object for the next.
 pub(crate) async fn check_undo(operations: &[&Operation], context: &FixContext<'_>) -> Result<()> {
     let (mut services, mut files) = (BTreeSet::new(), BTreeSet::new());
+    let mut swapped = Vec::new();
     for operation in operations {
         match operation {
             Operation::File(edit) if files.insert(&edit.path) => edit.ensure_unchanged(context)?,
-            Operation::Service(edit) if services.insert(edit.id.as_str()) => {
+            // The pin before it is compared once the old config is back.
+            Operation::Config(swap) => swapped.push(swap.service.as_str()),
+            Operation::Service(edit)
+                if !swapped.contains(&edit.name.as_str()) && services.insert(edit.id.as_str()) =>
+            {
                 edit.ensure_unchanged(context).await?
             }
             Operation::MeshPorts(ports) if services.insert(ports.id.as_str()) => {

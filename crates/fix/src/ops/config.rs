@@ -19,7 +19,7 @@ const REFERENCES: &str = "/TaskTemplate/ContainerSpec/Configs";
 /// A new config in place of another. Its id is not known in advance, so the references go by name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ConfigSwap {
-    service: String,
+    pub(super) service: String,
     old: String,
     new: String,
     /// The specification of the new config.
@@ -127,6 +127,8 @@ impl Change for ConfigSwap {
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
         if let Some(service) = self.user_of(&self.new, context).await? {
             swap(&service, &self.new, &self.old, context).await?;
+            // A pin may be reverted next, and the new tasks have to get their nodes before that.
+            drop(rolled_out(&self.service, context).await);
         }
         // Someone else may have taken that name.
         let is_own = |config: &Value| self.spec.is(Some(config["Spec"].to_string().as_bytes()));

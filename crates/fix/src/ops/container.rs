@@ -35,7 +35,7 @@ pub(super) async fn plan(planned: &mut Planned, name: &str, context: &FixContext
     Ok(())
 }
 
-async fn inspect(name: &str, context: &FixContext<'_>) -> Result<Value> {
+pub(super) async fn inspect(name: &str, context: &FixContext<'_>) -> Result<Value> {
     context.get(&format!("/containers/{}/json", path_segment(name)?)).await
 }
 

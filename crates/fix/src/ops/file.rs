@@ -178,9 +178,9 @@ pub(super) fn diff(names: [&str; 2], texts: [&str; 2], around: usize) -> Vec<Str
     for (at, hunk) in hunks.iter().enumerate() {
         diff.extend((at > 0).then(|| "@@".to_owned()));
         let changes = hunk.iter().flat_map(|op| op.iter_changes(&old, &new));
-        diff.extend(
-            changes.map(|change| format!("{}{}", change.tag(), swarm_redaction::redact(change.value()))),
-        );
+        diff.extend(changes.map(|change| {
+            format!("{}{}", change.tag(), swarm_redaction::redact(change.value()).replace('\t', "    "))
+        }));
     }
     diff
 }

@@ -2,6 +2,7 @@
 
 mod address;
 mod aftermath;
+mod attachment;
 mod before_undo;
 mod boot_rules;
 mod config;
@@ -21,6 +22,8 @@ mod module;
 mod new_cluster;
 mod node_label;
 mod nodes;
+mod opening;
+mod pin;
 mod raft_compare;
 mod repairs;
 mod restore;
@@ -162,6 +165,7 @@ operations! {
     Service(service::ServiceEdit),
     Config(config::ConfigSwap),
     Container(container::ContainerStart),
+    Attachment(attachment::Attachment),
     Folder(folder::FolderCreate),
     NodeLabel(node_label::NodeLabel),
     MeshPorts(mesh_ports::MeshPorts),
@@ -199,6 +203,8 @@ pub struct Planned {
     pub(super) operations: Vec<Operation>,
     /// What a person has to know before they are allowed.
     pub(super) notes: Vec<String>,
+    /// What they put at risk, so that only a person can allow them.
+    pub(super) decisions: Vec<String>,
     /// What they change in services.
     pub(super) services: Vec<ServiceDiff>,
     /// Why they do not last, apart from those changes.
@@ -264,11 +270,6 @@ impl Planned {
             }
         }
         lines
-    }
-
-    /// All reasons why they do not last, if no stack file is edited.
-    pub(super) fn all_expiries(&self) -> Vec<Expiry> {
-        self.services.iter().filter_map(Expiry::of_service).chain(self.expiries.clone()).collect()
     }
 
     /// The changes of files among them.

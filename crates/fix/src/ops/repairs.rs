@@ -1,6 +1,6 @@
 //! The operations of an ordinary repair.
 
-use super::{Planned, config, container, file, firewall, folder, node_label, service};
+use super::{Planned, attachment, config, container, file, folder, node_label, opening, service};
 use crate::error::{FixError, Result};
 use crate::lasting::Owner;
 use crate::settings::ServiceDiff;
@@ -19,6 +19,7 @@ impl Planned {
             }
             Repair::StartContainer { name } => container::plan(self, name, context).await,
             Repair::ReplaceConfig { service, config, copy, edit } => {
+                self.pin(service, context).await?;
                 config::plan(self, service, config, copy, edit, context).await
             }
             Repair::CreateFolder { path } => {
@@ -28,11 +29,16 @@ impl Planned {
             Repair::EditFile { path, edit } => file::edit(self, Path::new(path), context, |text| {
                 edit.apply(text).ok_or_else(|| FixError::Changed { what: path.clone() })
             }),
-            Repair::AllowPort { protocol, port } => firewall::plan(
-                self,
-                &[FirewallChange::UfwRoutePort { port: format!("{port}/{protocol}") }],
-                context,
-            ),
+            Repair::AllowPort { protocol, port } => {
+                let change = FirewallChange::UfwRoutePort { port: format!("{port}/{protocol}") };
+                opening::plan(self, change, protocol, *port, context).await
+            }
+            Repair::AcceptPort { protocol, port, chain, rule } => {
+                opening::plan(self, chain.insert(rule.clone()), protocol, *port, context).await
+            }
+            Repair::ConnectContainer { name, network } => {
+                attachment::plan(self, name, network, context).await
+            }
             Repair::SetVariable { .. } | Repair::SetImage { .. } => {
                 Err(FixError::Refused("it needs a value from you".into()))
             }

@@ -2,18 +2,20 @@
 
 use super::saved::Saved;
 use super::service_spec::make;
-use super::{Change, Operation, Planned, path_segment, text};
+use super::{Change, Operation, Planned, items, path_segment, text};
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
 use crate::lasting::Owner;
-use crate::settings::ServiceDiff;
+use crate::settings::{ServiceDiff, restarts_tasks};
 use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
+use swarm_facts::GapReason;
 use swarm_model::ServiceChange;
+use swarm_redaction::{Secrets, is_secret, redact};
 
 /// How long the new tasks may take to run. A longer update continues without swarm-doctor.
 const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -28,6 +30,9 @@ pub(crate) struct ServiceEdit {
     pub(super) name: String,
     before: Saved,
     after: Saved,
+    /// The old specification with the pin that the new one got. The way back restarts the tasks too, so it leads through this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pinned: Option<Saved>,
     /// The published ports change.
     ports: bool,
     /// It is a job; false in receipts that do not record it.
@@ -68,9 +73,22 @@ pub(super) async fn plan_rollback(planned: &mut Planned, name: &str, context: &F
 async fn plan_spec(
     planned: &mut Planned,
     service: &Value,
-    after: Value,
+    mut after: Value,
     context: &FixContext<'_>,
 ) -> Result<()> {
+    let mut pinned = None;
+    if restarts_tasks(&service["Spec"], &after)
+        && let Some(pin) = planned.pin_for(service, &after, context).await?
+    {
+        let mut before = service["Spec"].clone();
+        // Swarm keeps a task whose template differs only in a constraint that its node meets, even if its ports change.
+        if before["TaskTemplate"] == after["TaskTemplate"] {
+            make(&ServiceChange::Force, &mut after)?;
+        }
+        make(&pin, &mut before)?;
+        make(&pin, &mut after)?;
+        pinned = Some(Saved::new(Some(before.to_string().into_bytes())));
+    }
     let (services, networks) = (context.get("/services").await?, context.get("/networks").await?);
     let diff = ServiceDiff::new(
         &service["Spec"],
@@ -82,7 +100,7 @@ async fn plan_spec(
         planned.notes.push(side_effects(&diff.service, is_job(service), "revert this fix"));
     }
     planned.services.push(diff);
-    planned.push(Operation::Service(ServiceEdit::new(service, after)));
+    planned.push(Operation::Service(ServiceEdit { pinned, ..ServiceEdit::new(service, after) }));
     Ok(())
 }
 
@@ -93,16 +111,20 @@ impl ServiceEdit {
             id: text(&service["ID"]).to_owned(),
             name: text(&before["Name"]).to_owned(),
             job: is_job(service),
+            pinned: None,
             ports: before["EndpointSpec"] != after["EndpointSpec"],
             before: Saved::new(Some(before.to_string().into_bytes())),
             after: Saved::new(Some(after.to_string().into_bytes())),
         }
     }
 
-    /// Fails if the service has neither of the two specifications.
+    /// Fails if the service has none of its specifications.
     pub(super) async fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
         let spec = self.now(context).await?["Spec"].to_string();
-        let is_known = self.after.is(Some(spec.as_bytes())) || self.before.is(Some(spec.as_bytes()));
+        let is_known = [&self.before, &self.after]
+            .into_iter()
+            .chain(&self.pinned)
+            .any(|known| known.is(Some(spec.as_bytes())));
         if is_known { Ok(()) } else { Err(self.changed()) }
     }
 
@@ -140,7 +162,24 @@ pub(super) async fn find(id: &str, context: &FixContext<'_>) -> Result<Option<Va
 /// Gives a service another specification. The manager refuses if the service has changed since it was read.
 pub(super) async fn update(service: &Value, spec: &Value, context: &FixContext<'_>) -> Result<()> {
     let (id, version) = (path_segment(text(&service["ID"]))?, &service["Version"]["Index"]);
-    context.change(Method::POST, &format!("/services/{id}/update?version={version}"), spec).await
+    let path = format!("/services/{id}/update?version={version}");
+    let mut answer = context.change(Method::POST, &path, spec).await;
+    if let Err(FixError::Api { why: GapReason::Refused { what, .. }, .. }) = &mut answer {
+        *what = without_secrets(what, spec);
+    }
+    answer
+}
+
+/// The engine quotes a variable that it refuses.
+fn without_secrets(message: &str, spec: &Value) -> String {
+    let mut secrets = Secrets::default();
+    for variable in items(&spec["TaskTemplate"]["ContainerSpec"]["Env"]).map(text) {
+        match variable.split_once('=') {
+            Some((name, value)) if is_secret(name) => secrets.add(value),
+            _ => secrets.add_removed(variable, &redact(variable)),
+        }
+    }
+    redact(&secrets.mask(message)).into_owned()
 }
 
 pub(super) fn is_job(service: &Value) -> bool {
@@ -200,6 +239,7 @@ impl Change for ServiceEdit {
 
     fn save(&mut self, receipt: &Receipt<'_>, _context: &FixContext<'_>) -> Result<()> {
         self.before.store(receipt)?;
+        self.pinned.iter_mut().try_for_each(|pinned| pinned.store(receipt))?;
         self.after.store(receipt)
     }
 
@@ -215,6 +255,13 @@ impl Change for ServiceEdit {
     }
 
     async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        if let Some(pinned) = &self.pinned {
+            if self.is_applied(context).await? {
+                self.set(&self.after, pinned, saved, context).await?;
+                drop(rolled_out(&self.id, context).await);
+            }
+            return self.set(pinned, &self.before, saved, context).await.map(drop);
+        }
         let changed = self.set(&self.after, &self.before, saved, context).await?;
         // Old tasks hold the network of their published ports. How the others fare is not judged: what is rolled back
         // may be what did not work.
@@ -222,5 +269,15 @@ impl Change for ServiceEdit {
             drop(rolled_out(&self.id, context).await);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_error_of_the_engine_repeats_no_password() {
+        let spec = serde_json::json!({"TaskTemplate": {"ContainerSpec": {"Env": ["DB_PW=Tulip{{7"]}}});
+        let shown = super::without_secrets(r#"expanding env "DB_PW=Tulip{{7": template: unclosed"#, &spec);
+        assert_eq!(shown, r#"expanding env "DB_PW=***": template: unclosed"#);
     }
 }

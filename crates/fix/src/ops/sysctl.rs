@@ -2,11 +2,15 @@
 
 use super::{Change, Operation, Planned, file};
 use crate::error::{FixError, Result};
+use crate::lasting::Expiry;
 use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
 use swarm_model::SYSCTL_FILE;
+
+/// `sysctl --system` and tuned apply this file after all those in sysctl.d.
+const LAST_FILE: &str = "/etc/sysctl.conf";
 
 /// A new value of a kernel parameter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -19,16 +23,28 @@ pub(crate) struct SysctlEdit {
 pub(super) fn plan(planned: &mut Planned, key: &str, to: &str, context: &FixContext<'_>) -> Result<()> {
     let before = context.system.sysctl(key)?;
     file::edit(planned, Path::new(SYSCTL_FILE), context, |text| Ok(persistent(text, key, to)))?;
+    let last = context.system.read(Path::new(LAST_FILE))?.unwrap_or_default();
+    if String::from_utf8_lossy(&last).lines().any(|line| value_in(line, key).is_some_and(|value| value != to))
+        && file::edit(planned, Path::new(LAST_FILE), context, |text| Ok(persistent(text, key, to))).is_err()
+    {
+        planned.expiries.push(Expiry::at_reboot(format!("set {key} to {to} in {LAST_FILE}"), Vec::new()));
+    }
     if before != to {
         planned.push(Operation::Sysctl(SysctlEdit { key: key.into(), before, after: to.into() }));
     }
     Ok(())
 }
 
+/// The value that a line of a sysctl file gives to a parameter.
+fn value_in<'a>(line: &'a str, key: &str) -> Option<&'a str> {
+    let (name, value) = line.split_once('=')?;
+    (name.trim().replace('/', ".") == key).then(|| value.trim())
+}
+
 /// The text of a sysctl file with one parameter set.
 fn persistent(text: &str, key: &str, to: &str) -> String {
-    let of_key = |line: &str| line.split_once('=').is_some_and(|(name, _)| name.trim() == key);
-    let mut lines: Vec<String> = text.lines().filter(|line| !of_key(line)).map(str::to_owned).collect();
+    let mut lines: Vec<String> =
+        text.lines().filter(|line| value_in(line, key).is_none()).map(str::to_owned).collect();
     lines.push(format!("{key} = {to}"));
     lines.join("\n") + "\n"
 }

@@ -1,12 +1,16 @@
 //! Writes the changes of a service into its stack file, in the forms that the file already uses.
 
 mod document;
+mod origin;
 mod syntax;
+
+pub use origin::Origin;
 
 use crate::ops::{items, text};
 use crate::settings::{Form, ServiceDiff, Setting};
 use document::{Document, as_parsed, block, has_variable, put};
 use serde_json::{Value, json};
+use swarm_checks::stack::refusals;
 use swarm_facts::service::base_name;
 use thiserror::Error;
 
@@ -30,6 +34,8 @@ pub enum Obstacle {
     Differs,
     #[error("swarm-doctor cannot write this setting in this form")]
     Layout,
+    #[error("docker would refuse it: {0}")]
+    Refused(String),
 }
 
 type Edited<T = ()> = Result<T, Obstacle>;
@@ -69,10 +75,43 @@ pub fn edited(file: &str, diff: &ServiceDiff, stack: &str) -> Edited<String> {
             (_, ["extra_hosts"] | [.., "constraints"]) => {
                 set_members(&mut document, &path, &setting.old, &setting.new)
             }
+            // Sizes, times and images can be written in several ways, so they are not compared.
+            (_, ["hostname" | "user"] | ["deploy", "replicas" | "endpoint_mode"]) => {
+                ensure_same_value(document.get(&path), setting)?;
+                set_value(&mut document, &path, setting)
+            }
             _ => set_value(&mut document, &path, setting),
         }?;
     }
+    ensure_still_valid(file, &document.text)?;
     Ok(document.text)
+}
+
+/// Fails if docker, or a reader of JSON, would refuse something that it did not refuse before.
+fn ensure_still_valid(before: &str, after: &str) -> Edited {
+    let is_json = |text| serde_json::from_str::<Value>(text).is_ok();
+    if is_json(before) && !is_json(after) {
+        return Err(Obstacle::Layout);
+    }
+    let known = refusals(before);
+    refusals(after)
+        .into_iter()
+        .find(|why| !known.contains(why))
+        .map_or(Ok(()), |why| Err(Obstacle::Refused(why)))
+}
+
+/// Fails if the file has a third value. Then the service was not deployed from this file, or not from it alone.
+fn ensure_same_value(written: Option<&Value>, Setting { old, new, .. }: &Setting) -> Edited {
+    let is_other = |written: &Value| {
+        !has_variable(written) && [old, new].iter().all(|known| as_parsed(known) != *written)
+    };
+    if written.is_some_and(is_other) { Err(Obstacle::Differs) } else { Ok(()) }
+}
+
+/// The value of a name in a mapping, or in a list of `NAME=value`.
+fn pair_value(pairs: &Value, name: &str) -> Option<Value> {
+    let listed = items(pairs).filter_map(|pair| text(pair).strip_prefix(name)?.strip_prefix('=')).last();
+    listed.map(Value::from).or_else(|| pairs.get(name).cloned())
 }
 
 /// The YAML to merge into the file by hand.
@@ -143,6 +182,7 @@ fn set_pair(
     if is_from_shell || is_from_file {
         return Err(Obstacle::Variable);
     }
+    ensure_same_value(pair_value(&pairs, name).as_ref(), setting)?;
     let Some(list) = pairs.as_array() else { return document.set(&below(path, name), &setting.new) };
     let pair = Value::from(setting.new.as_str().map(|value| format!("{name}={value}")));
     if own.is_empty() {
@@ -164,11 +204,12 @@ fn set_members(document: &mut Document, path: &[String], old: &Value, new: &Valu
         return Err(if written.iter().any(has_variable) { Obstacle::Variable } else { Obstacle::Differs });
     }
     let added = items(new).filter(|item| !is_in(old, item) && !written.contains(&as_parsed(item)));
-    (written.len()..).zip(added).try_for_each(|(index, item)| document.set(&below(path, index), item))?;
-    (0..written.len())
-        .rev()
-        .filter(|index| removed.contains(&written[*index]))
-        .try_for_each(|index| document.set(&below(path, index), &Value::Null))
+    // A new item takes the place of a removed one, and so keeps its comment.
+    let mut places = (0..written.len()).filter(|index| removed.contains(&written[*index]));
+    for (item, index) in added.zip(places.by_ref().chain(written.len()..)) {
+        document.set(&below(path, index), item)?;
+    }
+    places.rev().try_for_each(|index| document.set(&below(path, index), &Value::Null))
 }
 
 /// Leads published ports to other target ports.
@@ -239,6 +280,9 @@ fn declared_network(document: &mut Document, name: &str, stack: &str) -> Edited<
     }
     // The stack may have created a network of its own under that key.
     let key = if declared.contains_key(name) { format!("external-{name}") } else { name.to_owned() };
-    document.set(&below(&path, &key), &json!({"external": true, "name": name}))?;
+    // `name` needs version 3.5.
+    let network =
+        if key == name { json!({"external": true}) } else { json!({"external": true, "name": name}) };
+    document.set(&below(&path, &key), &network)?;
     Ok(key)
 }

@@ -29,12 +29,14 @@ pub(super) enum Kind {
 
 pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
     let content = text.trim_start_matches('\u{feff}');
-    let starts: Vec<usize> = std::iter::once(text.len() - content.len())
-        .chain(text.match_indices('\n').map(|(at, _)| at + 1))
-        .collect();
+    // The parser counts characters. These are the offset of each, and the number of the first in each line.
+    let skipped = text.len() - content.len();
+    let offsets: Vec<usize> = content.char_indices().map(|(at, _)| skipped + at).collect();
+    let breaks = content.chars().enumerate().filter(|(_, char)| *char == '\n');
+    let starts: Vec<usize> = std::iter::once(0).chain(breaks.map(|(number, _)| number + 1)).collect();
     let offset = |marker: Marker| {
-        let start = starts.get(marker.line().saturating_sub(1)).copied().unwrap_or(text.len());
-        text[start..].char_indices().nth(marker.col()).map_or(text.len(), |(at, _)| start + at)
+        let start = starts.get(marker.line().saturating_sub(1));
+        start.and_then(|start| offsets.get(start + marker.col())).copied().unwrap_or(text.len())
     };
     let (mut open, mut anchors, mut repeated) =
         (Vec::<(Node, usize)>::new(), BTreeMap::<usize, Value>::new(), 0);

@@ -54,6 +54,7 @@ impl<'a> Findings<'a> {
             outages: Vec::new(),
             restates: None,
             doubts: Vec::new(),
+            object: None,
             named_update: None,
             suspicion: None,
             hops: Vec::new(),

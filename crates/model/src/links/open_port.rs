@@ -31,7 +31,13 @@ pub fn open_port(node: NodeName, port: Flow, direction: Direction, seen: &Host) 
     let steps = match direction {
         Direction::Out => vec![step!("shared/allow-outgoing-packets", node.clone())],
         Direction::In => vec![open()],
-        Direction::InOnPeer => vec![run_on_peer(node.clone()), open().instead()],
+        // A host that is yet to join has no list of nodes to go by.
+        Direction::InOnPeer if seen.own_id().is_none() => {
+            vec![run_on_peer(node.clone()), step!("shared/open-in-firewall-and-cloud", &node).instead()]
+        }
+        Direction::InOnPeer => {
+            vec![run_on_peer(node.clone()), step!("shared/fix-peer-over-ssh", seen, peer = node, port)]
+        }
     };
     remedy!("shared/open-firewall", Target::AnyManager, port, node).then(steps)
 }

@@ -2,7 +2,7 @@
 
 use crate::apps::app_member::Member;
 use crate::remedy::shell_quote;
-use crate::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
+use crate::{CheckContext, Effect, LineEdit, Remedy, Repair, ServiceChange, Step, Target};
 use swarm_facts::app::{Origin, Setting};
 
 /// The remedy: `fix` is the setting with its value, and `verb` what the application does with the address. In the `variables` that
@@ -32,8 +32,10 @@ pub fn edit_mounted(
     let command = format!("sed -i.bak '{line}s/=.*/={host}/' {}", shell_quote(&mount.source));
     let text = format!("in {}, line {line}, set {}={host}", mount.source, setting.name);
     let node = member.host(ctx)?.name.clone();
+    let [old, new] = [setting.value.as_str(), host].map(|value| format!("{}={value}", setting.name));
+    let repair = Repair::EditFile { path: mount.source.clone(), edit: LineEdit { line: *line, old, new } };
     (is_plain && path.ends_with(".properties"))
-        .then(|| Step::manual(node, Effect::Configures, text, [command]))
+        .then(|| Step::manual(node, Effect::Configures, text, [command]).offering([repair]))
 }
 
 /// The step after which the tasks have read their files again.

@@ -94,7 +94,11 @@ pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &Check
         (false, false) => Step::update(member.service, text, changes).by_hand(),
     };
     steps.push(step);
-    remedy!("shared/unique-hostnames", Target::AnyManager, service = member.service).then(steps)
+    let (service, program) = (member.service, member.program.title);
+    if member.hostname() == Some(&name) {
+        return remedy!("shared/configure-own-name", Target::AnyManager, service, program, name).then(steps);
+    }
+    remedy!("shared/unique-hostnames", Target::AnyManager, service).then(steps)
 }
 
 /// The step that writes the name into a line of a config of the swarm.
@@ -257,9 +261,10 @@ fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &CheckCon
 /// A hostname that is not the name of a service, so that it resolves to the task everywhere. Java takes no `_` in one.
 pub fn name(member: &Member<'_>) -> String {
     let several = member.spec.map_or(member.has_twins(), |spec| spec.replicas != Some(1));
-    // A hostname that is unique already is kept.
-    let chosen = member.hostname().filter(|name| !several && !name.contains("{{") && is_own(name, member));
-    if let Some(chosen) = chosen {
+    // Peers and certificates know the present or the earlier hostname, and not one that is made up.
+    let earlier = member.spec.and_then(|spec| spec.previous_hostname.as_deref());
+    let mut known = member.hostname().into_iter().chain(certified_name(member)).chain(earlier);
+    if !several && let Some(chosen) = known.find(|name| !name.contains("{{") && is_own(name, member)) {
         return chosen.to_owned();
     }
     let base = member.service.rsplit('_').next().unwrap_or_default();
@@ -268,6 +273,17 @@ pub fn name(member: &Member<'_>) -> String {
         Some(Some(replicas)) => unique_name(base, replicas > 1, false),
         None => unique_name(base, several, false),
     }
+}
+
+/// The name in the certificate of a single task that is meant for it: its earlier hostname, or one like that of its service.
+/// One certificate often lists all nodes of a cluster.
+pub fn certified_name<'a>(member: &Member<'a>) -> Option<&'a str> {
+    let spec = member.spec.filter(|spec| spec.replicas == Some(1))?;
+    let short = member.service.rsplit('_').next()?.replace('-', "");
+    let listed = member.app?.http_probes.iter().flat_map(|probe| &probe.certified_instead);
+    let mut usable = listed.map(String::as_str).filter(|name| is_own(name, member));
+    let earlier = usable.clone().find(|name| spec.previous_hostname.as_deref() == Some(name));
+    earlier.or_else(|| usable.find(|name| name.replace('-', "") == short))
 }
 
 /// A hostname for each task of a service with this short name.

@@ -107,7 +107,7 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
 /// The rollback, with the steps of another remedy as the alternative.
 pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
     let rollback = Command::Rollback { service: shell_quote(&service.name) };
-    let mut remedy = roll_back(service);
+    let mut remedy = Remedy { asked_way: other.asked_way.clone(), ..roll_back(service) };
     for step in &other.steps {
         match step.by_hand() {
             Step::Manual(same) | Step::Alternative(same) if same.commands.contains(&rollback) => {}

@@ -1,6 +1,7 @@
-//! What a repair gives up to make a service work: TLS, a login, or the pin to its data.
+//! What a repair gives up to make a service work: TLS, a login, or its data.
 
-use crate::{CheckContext, Repair, ServiceChange, Step};
+use super::local_data::{LocalData, Safeguard, holds_data};
+use crate::{CheckContext, Effect, Repair, ServiceChange, Step};
 use swarm_facts::service::{Changed, Service};
 
 /// Words in the names of variables and files that protect a service.
@@ -8,16 +9,25 @@ const PROTECTIONS: [&str; 9] = ["auth", "cert", "crt", "htpasswd", "https", "pas
 
 /// One sentence for each.
 pub fn trade_offs(step: &Step, ctx: &CheckContext<'_>) -> Vec<String> {
-    let of_repair = |repair: &Repair| {
-        let name = repair.service()?;
-        let service = ctx.services_called(name).find(|service| service.name == name)?;
-        match repair {
-            Repair::RollBack { .. } => lost_protection(service),
-            Repair::Update { changes, .. } => lost_pin(service, changes),
-            _ => None,
+    let mut sentences = Vec::new();
+    for repair in step.repairs() {
+        let Some(name) = repair.service() else { continue };
+        let Some(service) = ctx.services_called(name).find(|service| service.name == name) else { continue };
+        match &repair {
+            Repair::RollBack { .. } => {
+                sentences.extend(lost_protection(service).into_iter().chain(kept_migration(service)))
+            }
+            Repair::Update { changes, .. } => sentences.extend(lost_data(service, changes, ctx)),
+            _ => {}
         }
-    };
-    step.repairs().iter().filter_map(of_repair).collect()
+    }
+    sentences
+}
+
+fn kept_migration(service: &Service) -> Option<String> {
+    let may_have_data = service.mounts.iter().any(holds_data) || !service.named_servers().is_empty();
+    (service.changed.contains(&Changed::Image) && may_have_data)
+        .then(|| "If the new image has migrated any data, the rollback does not undo that.".to_owned())
 }
 
 fn lost_protection(service: &Service) -> Option<String> {
@@ -35,12 +45,28 @@ fn lost_protection(service: &Service) -> Option<String> {
         .then(|| "If the update turned on TLS or a login, the rollback turns that off.".to_owned())
 }
 
-fn lost_pin(service: &Service, changes: &[ServiceChange]) -> Option<String> {
-    let volume = &service.mounts.iter().find(|mount| mount.is_local_volume())?.source;
-    matches!(changes, [ServiceChange::ConstraintGone(_)]).then(|| {
-        format!(
-            "Without the constraint, {} may start on a node where its volume {volume} is empty.",
-            service.name
-        )
-    })
+fn lost_data<'a>(service: &'a Service, changes: &[ServiceChange], ctx: &CheckContext<'a>) -> Option<String> {
+    let mut constraints = service.placement.constraints.clone();
+    for change in changes {
+        match change {
+            // The remedy has chosen the nodes.
+            ServiceChange::Constraint(_) => return None,
+            ServiceChange::ConstraintGone(old) => constraints.retain(|kept| kept != old),
+            _ => {}
+        }
+    }
+    if changes.iter().all(|change| change.effect() < Effect::RestartsTasks) {
+        return None;
+    }
+    let Some(data) = LocalData::find(service, ctx) else {
+        let source = &service.mounts.iter().find(|mount| holds_data(mount))?.source;
+        return (constraints != service.placement.constraints).then(|| {
+            format!("Without the constraint, {} may start on a node where {source} is empty.", service.name)
+        });
+    };
+    match data.safeguard(&constraints, ctx) {
+        Safeguard::NotNeeded => None,
+        Safeguard::Pin(pin) => Some(format!("{data}, so it needs the constraint {pin} beforehand.")),
+        Safeguard::Decision => Some(format!("{data}, and a new task may start elsewhere.")),
+    }
 }

@@ -8,7 +8,7 @@ mod repair;
 pub use address::add_address;
 pub use instruction::Instruction;
 pub use known_error::KnownRemedy;
-pub use repair::{LineEdit, Repair};
+pub use repair::{LineEdit, Repair, RuleChain};
 pub use swarm_catalogue::{Command, Effect};
 
 use crate::remedies::BACKUP;

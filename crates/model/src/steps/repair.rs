@@ -1,6 +1,6 @@
 //! What `--fix` can do for a person who has agreed to a step.
 
-use crate::ServiceChange;
+use crate::{FirewallChange, ServiceChange};
 use serde::{Deserialize, Serialize};
 
 /// An ordinary repair. It is data, so that the node which finds a problem can hand it to the node which can mend it.
@@ -52,6 +52,41 @@ pub enum Repair {
         protocol: String,
         port: u16,
     },
+    /// Accepts new connections to a port of a container, in front of the rule that drops them.
+    AcceptPort {
+        protocol: String,
+        port: u16,
+        chain: RuleChain,
+        /// The new rule, as arguments of the command.
+        rule: Vec<String>,
+    },
+    /// Attaches a plain container to a network.
+    ConnectContainer {
+        name: String,
+        network: String,
+    },
+}
+
+/// Where a firewall rule is inserted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RuleChain {
+    /// At the start of a chain for IPv4. `needs_legacy` is for a host that has rules in both backends.
+    Iptables { needs_legacy: bool, table: String, chain: String },
+    /// In front of the rule with this handle, or else at the start.
+    Nft { chain: [String; 3], before: Option<u64> },
+}
+
+impl RuleChain {
+    pub fn insert(&self, rule: Vec<String>) -> FirewallChange {
+        match self.clone() {
+            Self::Iptables { needs_legacy, table, chain } => {
+                let program = if needs_legacy { "iptables-legacy" } else { "iptables" };
+                FirewallChange::IptablesInsert { program, table, chain, rule }
+            }
+            Self::Nft { chain, before } => FirewallChange::NftInsert { chain, before, rule },
+        }
+    }
 }
 
 impl Repair {

@@ -40,7 +40,9 @@ impl State {
             }
             ["tasks"] | ["containers", _] => Ok(json!([])),
             ["containers", name, "json"] => {
-                Ok(json!({"Id": name, "State": {"Running": self.running_containers.contains(*name)}}))
+                let networks: Value = self.attached.iter().map(|network| (network, json!({}))).collect();
+                let state = json!({"Running": self.running_containers.contains(*name)});
+                Ok(json!({"Id": name, "State": state, "NetworkSettings": {"Networks": networks}}))
             }
             ["configs", name] => {
                 self.configs.get(*name).map(|spec| json!({"ID": name, "Spec": spec})).ok_or_else(absent)
@@ -93,6 +95,8 @@ impl State {
             }
             ("POST", ["containers", name, "start"]) => drop(self.running_containers.insert((*name).into())),
             ("POST", ["containers", name, "stop"]) => drop(self.running_containers.remove(*name)),
+            ("POST", ["networks", name, "connect"]) => drop(self.attached.insert((*name).into())),
+            ("POST", ["networks", name, "disconnect"]) => drop(self.attached.remove(*name)),
             ("POST", ["configs", "create"]) => {
                 drop(self.configs.insert(body["Name"].as_str().unwrap_or_default().into(), body.clone()))
             }

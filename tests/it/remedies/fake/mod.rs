@@ -79,6 +79,8 @@ pub(crate) struct State {
     services: BTreeMap<String, Value>,
     networks: BTreeMap<String, Value>,
     configs: BTreeMap<String, Value>,
+    /// The networks of the one container that a case connects.
+    attached: BTreeSet<String>,
     running_containers: BTreeSet<String>,
 }
 

@@ -82,6 +82,7 @@ impl State {
             Repair::LabelNode { node, .. } => {
                 drop(self.nodes.insert(node.clone(), json!({"ID": node, "Spec": {"Labels": {}}})))
             }
+            Repair::AcceptPort { chain, rule, .. } => self.prepare_rule(&chain.insert(rule)),
             Repair::EditFile { path, edit } => drop(self.files.insert(path.into(), file(edit).into())),
             _ => {}
         }

@@ -5,7 +5,8 @@ use std::io::{Read as _, Write as _};
 use std::process::Stdio;
 use swarm_lab::Node;
 
-const ANSWERS: [(&str, &str); 5] = [
+const ANSWERS: [(&str, &str); 6] = [
+    ("Is /", "y"),
     ("Apply this fix", "y"),
     ("Value of SMTP_HOST", "mail.example"),
     ("Value of API_TOKEN", "made-up"),

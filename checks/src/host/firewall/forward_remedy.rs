@@ -1,0 +1,227 @@
+//! How to let the traffic of containers through a firewall.
+//!
+//! A rule that drops too much also keeps strangers out, so `--fix` deletes none. Unattended, it accepts only what containers send,
+//! and the replies. Opening a published port needs a person.
+
+use super::published::{Published, admits_some};
+use super::remedy::{arguments, iptables_delete, nft_chain};
+use super::rule_owner::{BanProgram, RuleOwner};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::firewall::{Direction, Hook, Location, Ruleset};
+use swarm_model::networks::gateway_bridge::GATEWAY;
+use swarm_model::phrase::joined;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{Effect, FirewallChange, Remedy, Repair, RuleChain, Step, Target};
+
+/// A list of allowed clients is often meant for all ports but these.
+const WEB_PORTS: [u16; 2] = [80, 443];
+
+/// A rule or policy that stops forwarded packets.
+pub(in crate::host) struct Obstacle<'a> {
+    pub(in crate::host) host: &'a Host,
+    pub(in crate::host) location: &'a Location<'a>,
+    pub(in crate::host) ruleset: &'a Ruleset,
+}
+
+impl Obstacle<'_> {
+    /// Lets containers connect to the outside. With `only_replies`, their own packets pass already.
+    pub(in crate::host) fn let_out(&self, only_replies: bool) -> Remedy {
+        let Some(chain) = self.chain() else { return self.ask_owner("ADDRESS") };
+        let rules = match chain {
+            RuleChain::Iptables { .. } => [
+                format!("-i {GATEWAY} ! -o {GATEWAY} -j {}", self.iptables_verdict()),
+                format!("-o {GATEWAY} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"),
+            ],
+            RuleChain::Nft { .. } => [
+                format!("iifname {GATEWAY} accept"),
+                format!("oifname {GATEWAY} ct state established,related accept"),
+            ],
+        };
+        let (what, rules) =
+            if only_replies { ("replies", &rules[1..]) } else { ("packets of the bridge", &rules[..]) };
+        let text = format!("accept {what} now, and in the file that the rules are loaded from at boot");
+        let accept = self.change(text, rules.iter().map(|rule| chain.insert(arguments(rule))).collect());
+        accept.then(self.deletion().filter(|_| !only_replies).map(Step::instead))
+    }
+
+    /// Ends the block of one task.
+    pub(in crate::host) fn let_task_out(&self, task: IpAddr) -> Remedy {
+        match (self.chain(), self.deletion()) {
+            (None, _) => self.ask_owner(&task.to_string()),
+            (_, Some(deletion)) => remedy!("host/allow-forwarding", self.host).then([deletion]),
+            (_, None) => self.let_out(false).not_automatic(true),
+        }
+    }
+
+    /// Lets clients connect to published ports.
+    pub(in crate::host) fn let_in(&self, ports: &[Published<'_>]) -> Remedy {
+        if RuleOwner::of(self.location) == RuleOwner::Ufw {
+            return let_in_by_ufw(self.host, ports);
+        }
+        let Some(chain) = self.chain() else { return self.ask_owner("ADDRESS").not_automatic(true) };
+        let is_policy = admits_some(self.location);
+        let opened = Vec::from_iter(ports.iter().filter(|port| !is_policy || WEB_PORTS.contains(&port.port)));
+        if opened.is_empty() {
+            return remedy!("host/review-allow-list", self.host);
+        }
+        let rule = |port| arguments(&self.accept_rule(&chain, port));
+        // Tasks that use the same port inside share a rule.
+        let distinct = BTreeMap::from_iter(opened.iter().map(|port| (self.accept_rule(&chain, port), *port)));
+        let commands = distinct.values().map(|port| chain.insert(rule(port)).command());
+        let repairs = distinct.values().map(|port| Repair::AcceptPort {
+            protocol: port.protocol.to_string(),
+            port: port.forwarded(),
+            chain: chain.clone(),
+            rule: rule(port),
+        });
+        let text = "accept the connections now, and in the file that the rules are loaded from at boot";
+        let step = Step::manual(self.host, Effect::GrantsAccess, text, commands).offering(repairs);
+        let ports = joined(opened.iter().map(|port| format!("port {}", port.describe())));
+        remedy!("host/open-published-ports", self.host, ports).then([step])
+    }
+
+    /// In the family bridge the interface of a packet is the port.
+    pub(in crate::host) fn accept_on_bridge(&self, side: Direction) -> Remedy {
+        let (table, chain) = (shell_quote(&self.location.table.name), shell_quote(&self.location.chain.name));
+        let port = if side == Direction::In { "iifname" } else { "oifname" };
+        let text = "accept the frames of containers now, and in the file that the table is loaded from at boot (nft or ebtables)";
+        self.by_hand(text, format!("nft insert rule bridge {table} {chain} {port} 'veth*' accept"))
+    }
+
+    /// Where a new rule goes. `None` if another program writes these rules.
+    pub(in crate::host) fn chain(&self) -> Option<RuleChain> {
+        let Location { table, chain, rule, .. } = self.location;
+        match RuleOwner::of(self.location) {
+            RuleOwner::Iptables { legacy, .. } => Some(RuleChain::Iptables {
+                needs_legacy: legacy && self.ruleset.tables.iter().any(|other| !other.legacy),
+                table: table.name.clone(),
+                chain: chain.name.clone(),
+            }),
+            RuleOwner::Nft => Some(RuleChain::Nft {
+                chain: nft_chain(self.location),
+                before: rule.map(|(_, rule)| rule.handle),
+            }),
+            _ => None,
+        }
+    }
+
+    /// A return from DOCKER-USER leaves the engine's own rules in force, which keep its networks apart.
+    fn iptables_verdict(&self) -> &'static str {
+        if self.location.chain.name == "DOCKER-USER" { "RETURN" } else { "ACCEPT" }
+    }
+
+    fn accept_rule(&self, chain: &RuleChain, port: &Published<'_>) -> String {
+        let entered = self
+            .location
+            .table
+            .chains
+            .iter()
+            .find(|chain| self.location.path.first() == Some(&chain.name.as_str()));
+        // Before routing, a packet still has the published port, and no interface to leave by.
+        let is_routed =
+            entered.and_then(|chain| chain.base.as_ref()).is_none_or(|base| base.hook > Hook::Prerouting);
+        let (protocol, inside, verdict) = (port.protocol, port.forwarded(), self.iptables_verdict());
+        match (chain, is_routed) {
+            (RuleChain::Iptables { .. }, true) => {
+                format!("-o {GATEWAY} -p {protocol} --dport {inside} -j {verdict}")
+            }
+            (RuleChain::Iptables { .. }, false) => format!("-p {protocol} --dport {} -j ACCEPT", port.port),
+            (RuleChain::Nft { .. }, true) => format!("oifname {GATEWAY} {protocol} dport {inside} accept"),
+            (RuleChain::Nft { .. }, false) => format!("{protocol} dport {} accept", port.port),
+        }
+    }
+
+    /// The step by which a person deletes the rule.
+    fn deletion(&self) -> Option<Step> {
+        let (number, rule) = self.location.rule?;
+        let command = match self.chain()? {
+            RuleChain::Nft { chain, .. } => {
+                FirewallChange::NftDelete { chain, handle: rule.handle }.command()
+            }
+            RuleChain::Iptables { .. } => {
+                let program = RuleOwner::of(self.location).program(self.ruleset);
+                iptables_delete(program, self.location, (number, rule))
+                    .map_or_else(|command| command, |change| change.command())
+            }
+        };
+        Some(step!("host/delete-blocking-rule", self.host).running([command]))
+    }
+
+    /// The remedy where another program writes the rules.
+    fn ask_owner(&self, banned: &str) -> Remedy {
+        match RuleOwner::of(self.location) {
+            RuleOwner::Firewalld { panic: true, .. } => self.by_hand(
+                "firewalld is in panic mode and drops all packets: switch panic mode off",
+                "firewall-cmd --panic-off",
+            ),
+            // Where it is strict, firewalld judges forwarded ports before zones.
+            RuleOwner::Firewalld { .. } if self.location.chain.name.ends_with("_dnat") => self.by_hand(
+                "StrictForwardPorts is on, the default of RHEL 10: firewalld accepts only ports that it forwards itself, \
+                 and none that Docker publishes; switch it off and restart firewalld",
+                "sed -i 's/^StrictForwardPorts=.*/StrictForwardPorts=no/' /etc/firewalld/firewalld.conf \
+                 && systemctl restart firewalld",
+            ),
+            RuleOwner::Firewalld { .. } => remedy!("host/rejoin-docker-zone", self.host),
+            RuleOwner::Ufw => self.change(
+                "let ufw route packets from the bridge; the rule persists across restarts".to_owned(),
+                vec![FirewallChange::UfwRoute { interface: GATEWAY }],
+            ),
+            RuleOwner::Ban(BanProgram::Fail2ban) => self.by_hand(
+                "fail2ban banned the address: lift the ban, and add the address to ignoreip",
+                format!("fail2ban-client unban {banned}"),
+            ),
+            RuleOwner::Ban(BanProgram::CrowdSec) => self.by_hand(
+                "CrowdSec banned the address: delete the decision, and add the address to an allowlist",
+                format!("cscli decisions delete --ip {banned}"),
+            ),
+            RuleOwner::Tailscale => self.by_hand(
+                "switch off the stateful filtering of Tailscale, which drops new connections of containers",
+                "tailscale set --stateful-filtering=false",
+            ),
+            RuleOwner::Iptables { .. } | RuleOwner::Nft => self.let_out(false),
+        }
+    }
+
+    fn change(&self, text: String, changes: Vec<FirewallChange>) -> Remedy {
+        remedy!("host/allow-forwarding", self.host).then([Step::ChangeFirewall {
+            node: self.host.into(),
+            text,
+            changes,
+        }])
+    }
+
+    fn by_hand(&self, text: &str, command: impl Into<String>) -> Remedy {
+        let step = Step::manual(self.host, Effect::ChangesTraffic, text, [command.into()]);
+        remedy!("host/allow-forwarding", self.host).then([step])
+    }
+}
+
+/// The engine writes the rules for a port in host mode when it starts the container.
+pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
+    let mut containers = host.clients.peek().into_iter().flatten();
+    if let Some(plain) = containers.find(|client| ports.iter().any(|port| port.service == client.name)) {
+        return remedy!("host/restore-task-rules", host, services = plain.name)
+            .running([format!("docker restart {}", shell_quote(&plain.name))]);
+    }
+    let services: BTreeSet<&str> = ports.iter().map(|port| port.service).collect();
+    remedy!(
+        "host/restore-task-rules",
+        Target::AnyManager,
+        services = Vec::from_iter(services.iter().copied()).join(", ")
+    )
+    .running(services.iter().map(|it| format!("docker service update --force {}", shell_quote(it))))
+}
+
+/// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.
+fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
+    let opened = ports.iter().map(|port| (port.protocol, port.forwarded()));
+    remedy!("host/route-in-ufw", host)
+        .running(
+            opened.clone().map(|(protocol, port)| {
+                format!("ufw route allow proto {protocol} from any to any port {port}")
+            }),
+        )
+        .offering(opened.map(|(protocol, port)| Repair::AllowPort { protocol: protocol.to_string(), port }))
+}

@@ -1,0 +1,211 @@
+//! What a fix has to achieve: its problem is gone, the vitals that it had broken hold, and no other has broken.
+
+use crate::error::{FixError, Result};
+use crate::journal::Outcome;
+use crate::problem::Problem;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use swarm_diagnosis::judge::{Cause, Diagnosis};
+use swarm_model::Subject;
+use swarm_model::conditions::State;
+use swarm_model::vitals::{Health, Part, Vital};
+
+/// How much longer a fix waits for a swarm that is still starting.
+pub(crate) const STARTING_GRACE: Duration = Duration::from_secs(100);
+/// The same for a member of a cluster, such as NiFi.
+const JOINING_GRACE: Duration = Duration::from_secs(600);
+/// How much longer an outage may last than its cause.
+const RECOVERY_GRACE: Duration = Duration::from_secs(45);
+
+/// What an examination after a fix shows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verification {
+    /// The problem is gone, and what it had broken works.
+    Fixed,
+    /// The problem is still there, or the fix has broken something.
+    Failed(String),
+    /// The problem is gone, but what it had broken still fails.
+    NotEnough(String),
+    /// The effect could not be seen.
+    Unknown(String),
+}
+
+impl Verification {
+    /// How the receipts are closed.
+    ///
+    /// # Errors
+    /// If the fix has to be rolled back.
+    pub fn outcome(&self) -> Result<Outcome> {
+        match self {
+            Self::Fixed => Ok(Outcome::Fixed),
+            Self::NotEnough(_) => Ok(Outcome::DoneHere),
+            Self::Unknown(_) => Ok(Outcome::Unverified),
+            Self::Failed(why) => Err(FixError::Failed(why.clone())),
+        }
+    }
+}
+
+pub(crate) struct Goal {
+    pub(crate) problem: Problem,
+    /// The broken vitals that the problem explains.
+    restores: BTreeSet<Part>,
+    /// The services whose vitals all count. A new task or address gives those new names.
+    services: BTreeSet<Subject>,
+    held: BTreeSet<Part>,
+    /// The other root causes. What they break is not held against this fix.
+    others: BTreeSet<Problem>,
+    /// The problems of earlier fixes, which have to stay away.
+    pub(crate) resolved: BTreeSet<Problem>,
+    /// Whether all tasks of a node restart. A rollback would not bring those back that stay down.
+    pub(crate) cycles_engine: bool,
+}
+
+impl Goal {
+    /// For an interrupted fix, of which no earlier examination is left.
+    pub(crate) fn without_vitals(problem: Problem) -> Self {
+        let (restores, services, held, others, resolved) = Default::default();
+        Self { problem, restores, services, held, others, resolved, cycles_engine: false }
+    }
+
+    /// For a root cause of `before`, and a fix that changes these services.
+    pub(crate) fn new<'s>(
+        cause: &Cause,
+        changed: impl IntoIterator<Item = &'s str>,
+        before: &Diagnosis,
+    ) -> Self {
+        let mut goal = Self::without_vitals(Problem::of(&cause.finding));
+        for vital in before.vitals.iter() {
+            match vital.state() {
+                State::Holds => drop(goal.held.insert(vital.part.clone())),
+                State::Broken if explains(cause, vital) => drop(goal.restores.insert(vital.part.clone())),
+                _ => {}
+            }
+        }
+        goal.services.extend(changed.into_iter().map(Subject::workload));
+        if let Subject::Service(_) = cause.finding.subject {
+            goal.services.insert(cause.finding.subject.clone());
+        }
+        goal.others.extend(before.findings.iter().map(|other| Problem::of(&other.finding)));
+        goal.others.remove(&goal.problem);
+        goal
+    }
+
+    /// The verdict, with the time beyond that of the operations in which it may still improve. `None` if waiting will not help.
+    pub(crate) fn judge(&self, after: &Diagnosis) -> (Verification, Option<Duration>) {
+        if let Some(why) = self.failure(after) {
+            return (Verification::Failed(why), Some(Duration::ZERO));
+        }
+        let concerned =
+            after.vitals.iter().filter(|vital| self.aims_at(vital) || self.held.contains(&vital.part));
+        let (foreign, own): (Vec<&Vital>, _) = concerned
+            .clone()
+            .filter(|vital| vital.state() == State::Broken)
+            .partition(|vital| self.has_other_cause(vital, after));
+        let not_enough = |vital: &Vital| {
+            Verification::NotEnough(format!("its cause is gone, but {}", vital.part.failure()))
+        };
+        if let Some(vital) = own.iter().find(|vital| self.held.contains(&vital.part) && !self.cycles_engine) {
+            return (
+                Verification::Failed(format!("since the fix, {}", vital.part.failure())),
+                Some(RECOVERY_GRACE),
+            );
+        }
+        if let Some(vital) = own.first() {
+            return (not_enough(vital), Some(RECOVERY_GRACE));
+        }
+        if let Some(vital) = foreign.iter().find(|vital| self.restores.contains(&vital.part)) {
+            return (not_enough(vital), None);
+        }
+
+        let awaited = concerned
+            .clone()
+            .filter(|vital| vital.gap().is_some() || self.aims_at(vital) && vital.is_awaited());
+        if let Some(vital) = awaited.max_by_key(|vital| grace_for(vital)) {
+            return (Verification::Unknown(vital.evidence.clone()), Some(grace_for(vital)));
+        }
+        if let Some(why) = self.problem.why_unseen(after) {
+            let grace = if after.is_starting() { STARTING_GRACE } else { Duration::ZERO };
+            return (Verification::Unknown(why), Some(grace));
+        }
+        match concerned.clone().find(|vital| self.is_unproven(vital)) {
+            Some(vital) => {
+                let why = format!("nothing shows yet that {}: {}", vital.part.success(), vital.evidence);
+                (Verification::Unknown(why), vital.failed_hops().next().map(|_| Duration::ZERO))
+            }
+            None => (Verification::Fixed, None),
+        }
+    }
+
+    /// What was broken and is seen to work now, as a clause. The last kind of vital is the nearest to the users.
+    pub(crate) fn proof(&self, after: &Diagnosis) -> Option<String> {
+        let restored = self.restores.iter().filter_map(|part| after.vitals.get(part));
+        restored.rev().find(|vital| vital.health == Health::Holds).map(|vital| vital.part.success())
+    }
+
+    fn failure(&self, after: &Diagnosis) -> Option<String> {
+        if let Some(finding) = self.problem.find(after) {
+            return Some(format!("{} still finds: {}", finding.check, finding.summary));
+        }
+        let returned = self.resolved.iter().find(|earlier| earlier.find(after).is_some())?;
+        Some(format!("it brings back {returned}"))
+    }
+
+    fn aims_at(&self, vital: &Vital) -> bool {
+        self.restores.contains(&vital.part) || self.services.contains(&vital.part.subject())
+    }
+
+    fn has_other_cause(&self, vital: &Vital, after: &Diagnosis) -> bool {
+        after
+            .findings
+            .iter()
+            .any(|cause| self.others.contains(&Problem::of(&cause.finding)) && explains(cause, vital))
+    }
+
+    /// Whether the fix is about a vital that was neither seen to work nor counts as broken.
+    fn is_unproven(&self, vital: &Vital) -> bool {
+        let is_essential = self.restores.contains(&vital.part)
+            || self.aims_at(vital) && matches!(vital.part, Part::Service(_) | Part::Member { .. });
+        // A worker cannot ask whether it is Ready, so it goes by its own engine.
+        let is_seen_from_inside = matches!(vital.part, Part::Node(_)) && vital.failed_hops().next().is_none();
+        is_essential && vital.state() == State::Unknown && !is_seen_from_inside
+    }
+}
+
+fn explains(cause: &Cause, vital: &Vital) -> bool {
+    cause.findings().any(|finding| vital.is_explained_by(finding))
+}
+
+fn grace_for(vital: &Vital) -> Duration {
+    match (vital.health, &vital.part) {
+        (Health::Starting, Part::Member { .. }) => JOINING_GRACE,
+        (Health::Starting, _) => STARTING_GRACE,
+        _ => Duration::ZERO,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn broken_nifi() -> Diagnosis {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/nifi-not-certified.tar.zst");
+        swarm_diagnosis::offline(&[path.into()], &Default::default()).unwrap().1
+    }
+
+    #[test]
+    fn a_finding_that_goes_away_is_no_fix_while_its_vital_is_broken() {
+        let mut diagnosis = broken_nifi();
+        let goal = Goal::new(&diagnosis.findings[0], [], &diagnosis);
+        assert!(matches!(goal.judge(&diagnosis).0, Verification::Failed(_)));
+        diagnosis.findings.clear();
+        assert!(matches!(goal.judge(&diagnosis).0, Verification::NotEnough(_)));
+    }
+
+    #[test]
+    fn a_finding_about_another_object_of_the_same_name_is_another_problem() {
+        let mut diagnosis = broken_nifi();
+        let goal = Goal::without_vitals(Problem::of(diagnosis.findings[0].finding.of_object("first")));
+        diagnosis.findings[0].finding.of_object("second");
+        assert_eq!(goal.judge(&diagnosis).0, Verification::Fixed);
+    }
+}

@@ -1,0 +1,115 @@
+//! One examination, with the nodes on which a fix can be made. There may be only this one.
+
+use crate::{Level, Plan};
+use swarm_diagnosis::judge::{Diagnosis, MapNode, Role};
+use swarm_examine::fleet::Reach;
+use swarm_facts::swarm::NodeState;
+use swarm_facts::{NodeName, Snapshot};
+use swarm_model::{Finding, Step, Subject, Target};
+
+/// A node, and how commands get there.
+pub(crate) type Place = (NodeName, Reach);
+
+pub(crate) struct Swarm {
+    pub(crate) snapshot: Snapshot,
+    pub(crate) diagnosis: Diagnosis,
+    pub(crate) places: Vec<Place>,
+}
+
+impl Swarm {
+    /// This host, unless it is no node.
+    pub(crate) fn here(&self) -> Option<&NodeName> {
+        self.places.iter().find(|(_, reach)| matches!(reach, Reach::Here)).map(|(name, _)| name)
+    }
+
+    pub(crate) fn uses_ssh(&self) -> bool {
+        self.places.iter().any(|(_, reach)| matches!(reach, Reach::Ssh(_)))
+    }
+
+    /// The node for a step. This one is the first choice among managers.
+    pub(crate) fn find(&self, target: &Target) -> Option<&Place> {
+        let is_manager = |name: &NodeName| {
+            let mut managers = self.diagnosis.map.spots.iter().filter(|spot| spot.role <= Role::Manager);
+            managers.any(|spot| {
+                spot.label == name.as_str() && spot.state.as_deref() == Some(NodeState::Ready.as_str())
+            })
+        };
+        let fitting = self
+            .places
+            .iter()
+            .filter(|(name, _)| target.is(name) || *target == Target::AnyManager && is_manager(name));
+        // A hostname that two hosts have names neither.
+        let is_unique =
+            |(name, _): &&Place| self.places.iter().filter(|(other, _)| other == name).count() == 1;
+        fitting.filter(is_unique).min_by_key(|(name, reach)| (!matches!(reach, Reach::Here), name))
+    }
+
+    /// The steps of a remedy that one of the nodes can apply without a question, as far as they are within a level.
+    pub(crate) fn plan(&self, finding: &Finding, level: Level) -> Plan {
+        let targets = finding.remedy.iter().flat_map(|remedy| &remedy.steps).map(Step::target);
+        let mut plans = targets.filter_map(|target| self.find(target)).map(|(node, _)| {
+            Plan::of(finding, node).within(if self.is_needed_for_quorum(node) { Level::Safe } else { level })
+        });
+        let own = plans.find(|plan| !plan.here.is_empty() || plan.too_weak.is_some());
+        own.unwrap_or_else(|| Plan::of(finding, &NodeName::default()))
+    }
+
+    /// A person who has logged in on a manager may restart it, but a fix of all nodes must not go from one manager to the next.
+    pub(crate) fn is_needed_for_quorum(&self, node: &NodeName) -> bool {
+        self.uses_ssh() && is_needed_for_quorum(node, &self.diagnosis.map.spots)
+    }
+
+    /// A node that the remedy sends the user to, and that was not examined.
+    pub(crate) fn unexamined_node<'f>(&self, finding: &'f Finding) -> Option<&'f Target> {
+        let first = finding.remedy.as_ref()?.steps.first()?.target();
+        let is_elsewhere = matches!(first, Target::Node(_) | Target::Peer(_) | Target::EachOtherNode);
+        (is_elsewhere && self.find(first).is_none()).then_some(first)
+    }
+
+    /// Whether a finding is about a node that has the role of a manager, and no longer a place in raft.
+    pub(crate) fn is_of_former_manager(&self, finding: &Finding) -> bool {
+        let (Subject::Node(name) | Subject::Link { to: name, .. }) = &finding.subject else { return false };
+        self.snapshot
+            .nodes
+            .items()
+            .iter()
+            .any(|node| node.name == *name && node.wants_manager && node.manager.is_none())
+    }
+}
+
+/// Whether the node is a working manager while another manager does not work: its restart would make two.
+fn is_needed_for_quorum(node: &NodeName, spots: &[MapNode]) -> bool {
+    let managers = spots.iter().filter(|spot| spot.role <= Role::Manager);
+    let ready = Some(NodeState::Ready.as_str());
+    let (working, others): (Vec<_>, Vec<_>) =
+        managers.partition(|spot| spot.looked_at && spot.state.as_deref() == ready);
+    !others.is_empty() && working.iter().any(|spot| spot.label == node.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_manager_restarts_while_another_is_down_or_not_examined() {
+        let needed = |state: &str, looked_at| {
+            let spot = |label: &str, role, state: &str, looked_at| MapNode {
+                label: label.into(),
+                addr: None,
+                role,
+                state: Some(state.into()),
+                availability: None,
+                looked_at,
+            };
+            let spots = [
+                spot("leader", Role::Leader, "ready", true),
+                spot("manager", Role::Manager, state, looked_at),
+                spot("worker", Role::Worker, "down", true),
+            ];
+            ["leader", "manager", "worker"].map(|name| is_needed_for_quorum(&name.into(), &spots))
+        };
+        assert_eq!(needed("ready", true), [false; 3]);
+        assert_eq!(needed("down", true), [true, false, false]);
+        assert_eq!(needed("ready", false), [true, false, false]);
+    }
+}
