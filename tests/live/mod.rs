@@ -22,6 +22,7 @@ mod faults;
 mod fix_refused;
 mod force_new_cluster;
 mod gate;
+mod harm;
 mod healthy;
 mod ingress_fix;
 mod mcp;
