@@ -28,7 +28,7 @@ impl Secrets {
             let last = line.strip_prefix("Bearer ").or(line.split_once(':').map(|(_, password)| password));
             self.add_forms(last.filter(|last| !last.contains(' ')).unwrap_or_default());
             // A parser of URLs ends the password at one of these, and quotes that much as a wrong port.
-            let cut = line.split_once(['#', '/', '?']).map(|(start, _)| start);
+            let cut = last.unwrap_or(line).split_once(['#', '/', '?']).map(|(start, _)| start);
             self.add_forms(
                 cut.filter(|start| is_distinctive(start) && !start.contains([':', ' '])).unwrap_or_default(),
             );
