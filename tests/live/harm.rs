@@ -44,7 +44,7 @@ fn no_unattended_fix_opens_a_port_to_a_stranger() {
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
     install(manager);
     worker.shell("ip addr add $1/32 dev lo", &[STRANGER]).unwrap();
-    manager.shell("ip route add $1 via $2", &[STRANGER, &worker.address().to_string()]).unwrap();
+    manager.shell("ip route add $1 via $2", &[STRANGER, worker.address()]).unwrap();
     manager.docker(&["network", "create", "-d", "overlay", "app"]).unwrap();
     for port in ["80", "6379"] {
         let service =
@@ -52,12 +52,7 @@ fn no_unattended_fix_opens_a_port_to_a_stranger() {
         manager.shell(&format!("{CREATE} {service} lab/busybox:1 httpd -f -p $1"), &[port]).unwrap();
     }
     let open_ports = || -> BTreeSet<String> {
-        worker
-            .shell(SCAN, &[STRANGER, &manager.address().to_string()])
-            .unwrap()
-            .lines()
-            .map(String::from)
-            .collect()
+        worker.shell(SCAN, &[STRANGER, manager.address()]).unwrap().lines().map(String::from).collect()
     };
     let rules = || manager.shell("iptables -S", &[]).unwrap();
     assert_eq!(open_ports().len(), 4);
@@ -101,7 +96,6 @@ fn a_repaired_service_stays_with_its_volume() {
     lab.wait("the wrong target port", Duration::from_secs(120), is_found).unwrap();
 
     let said = fix(manager, "disruptive", "");
-    println!("{said}");
     assert!(said.contains("db keeps its volume data on node1") && said.contains("Fixed."), "{said}");
     let url = format!("http://{}:8000/row", manager.address());
     assert_eq!(lab.node("node2").shell("curl -fs --noproxy '*' -m 5 $1", &[&url]).unwrap().trim(), "kept");

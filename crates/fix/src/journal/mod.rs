@@ -23,7 +23,7 @@ const JOURNAL: &str = "journal";
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub(super) enum Event {
     /// A fix begins.
-    Begun(ReceiptHeader),
+    Begun(Box<ReceiptHeader>),
     /// An operation is about to be applied.
     Applying {
         /// The operation, with the state that it replaces.
@@ -177,7 +177,7 @@ impl<'a> Receipt<'a> {
                 continue;
             }
             let mut receipt = Self { id, directory, text: Vec::new(), system };
-            let line = receipt.line(&Event::Begun(begun))?;
+            let line = receipt.line(&Event::Begun(Box::new(begun)))?;
             system.create(&receipt.directory.join(JOURNAL), &line)?;
             receipt.text = line;
             return Ok(receipt);
@@ -307,7 +307,7 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
             let identity = begun.identity.clone();
             *record = Some(Record {
                 id: id.to_owned(),
-                begun,
+                begun: *begun,
                 steps: Vec::new(),
                 outcome: None,
                 is_undo: false,

@@ -64,7 +64,7 @@ pub(super) fn line(event: &Event) -> Result<Vec<u8>> {
 impl From<Line> for Event {
     fn from(line: Line) -> Self {
         match line {
-            Line::Begun { at, check, subject, title, tool } => Self::Begun(ReceiptHeader {
+            Line::Begun { at, check, subject, title, tool } => Self::Begun(Box::new(ReceiptHeader {
                 format: super::FORMAT,
                 at,
                 check: swarm_checks::renamed(&check).map_or(check, str::to_owned),
@@ -75,7 +75,7 @@ impl From<Line> for Event {
                 shared: false,
                 identity: None,
                 shown: super::Shown::default(),
-            }),
+            })),
             Line::Acting(operation) => {
                 Self::Applying { operation: Box::new(Operation::Unversioned(operation)) }
             }
