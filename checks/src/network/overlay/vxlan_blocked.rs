@@ -10,7 +10,8 @@ use swarm_model::links::overlay_echo::{
 use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Flow, Remedy, Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Effect, Evidence, Finding, Findings, Flow, Remedy, Step, Subject,
+    Target,
 };
 
 check! {
@@ -190,9 +191,9 @@ fn report<'f>(
             }
             let summary = format!("{between} {}, but not to the other nodes", listed.join(", "));
             remedy.title = format!("Open {port} between {here} and {}", listed.join(", ")).into();
-            let theirs =
-                nodes.iter().flat_map(|node| open_port(node.clone(), port, Direction::InOnPeer, host).steps);
-            remedy.steps = theirs.chain(remedy.steps).collect();
+            let text = "examine the other nodes over ssh, or run swarm-doctor on each. If it finds nothing there, check the network between them";
+            let examine = ["sudo swarm-doctor run --all-nodes".to_owned()];
+            remedy.steps.insert(0, Step::manual(host, Effect::Reads, text, examine));
             return out
                 .report(Subject::Node(here), summary, first)
                 .between(nodes.iter().cloned())
