@@ -143,6 +143,7 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
         assert!(node.shell("swarm-doctor history", &[]).unwrap().contains("host/firewall-drops-swarm"));
     }
 
+    a_fix_follows_its_cause_to_another_node(node1, node2);
     consent_covers_only_what_was_shown(node1, node2);
     under_sudo_one_connection_serves_the_whole_command(node1, node2);
 
@@ -183,6 +184,17 @@ fn consent_covers_only_what_was_shown(manager: &Node, worker: &Node) {
         assert_eq!(terminal.exit_code() != Some(5), is_applied);
         assert_eq!(!worker.shell("cat $1", &[FILE]).unwrap().contains("true"), is_applied);
     }
+}
+
+fn a_fix_follows_its_cause_to_another_node(manager: &Node, worker: &Node) {
+    worker.shell("iptables -I INPUT -p udp --dport 4789 -j DROP", &[]).unwrap();
+    let mut terminal = super::terminal::Session::running(manager, "swarm-doctor run --fix");
+    for question in ["Go on with all nodes, over ssh?", "Apply this fix on node2?"] {
+        terminal.sees(question);
+        terminal.types("y\n");
+    }
+    terminal.sees("Fixed 1,");
+    assert_eq!(terminal.exit_code(), Some(0));
 }
 
 /// What runs with `--via swarm` left: services on the manager, containers on all nodes.
