@@ -31,8 +31,8 @@ pub(crate) struct Generated {
     /// Reboot servers of a healthy swarm instead, and run the doctor every two seconds meanwhile
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments"])]
     reboots: bool,
-    /// Let `--fix` repair a stack on servers instead, then deploy it again and reboot them
-    #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments", "reboots"])]
+    /// Let `--fix` repair a stack on servers instead, and look for harm after a deploy, restarts and a reboot
+    #[arg(long, requires = "generate", group = "numbered", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments", "reboots"])]
     repairs: bool,
     /// Change a site with a proxy, an API and databases instead, and compare `run`, `why URL` and `why --wait` with curl
     #[arg(long, requires = "generate", group = "numbered", conflicts_with_all = ["pairs", "hold", "drains"])]
@@ -52,7 +52,7 @@ pub(crate) struct Generated {
     /// Give the site these faults in turn, in place of random ones; `none` is a healthy site
     #[arg(long = "fault", value_name = "NAME", value_delimiter = ',', requires = "site")]
     site_faults: Vec<String>,
-    /// Only the sites or swarms with these numbers
+    /// Only the sites, swarms or repairs with these numbers
     #[arg(long = "trial", value_name = "NUMBER", value_delimiter = ',', requires = "numbered")]
     trials: Vec<u64>,
     /// Leave the last site deployed, with its fault, in a lab of this name; reuses that lab if it is up
@@ -111,22 +111,22 @@ impl Generated {
             return Ok(Some(if lines == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
         }
         let Some(count) = self.generate else { return Ok(None) };
+        let numbers: Vec<u64> = if self.trials.is_empty() { (0..count).collect() } else { self.trials };
         if self.drains || self.deployments || self.reboots || self.repairs {
-            let run = if self.drains {
-                swarm_bench::generated::drains
+            let progress = |line: &str| eprintln!("{line}");
+            let wrong = if self.drains {
+                swarm_bench::generated::drains(bench, count, self.seed, progress)?
             } else if self.repairs {
-                swarm_bench::generated::repairs
+                swarm_bench::generated::repairs(bench, &numbers, self.seed, progress)?
             } else if self.reboots {
-                swarm_bench::generated::reboots
+                swarm_bench::generated::reboots(bench, count, self.seed, progress)?
             } else {
-                swarm_bench::generated::deployments
+                swarm_bench::generated::deployments(bench, count, self.seed, progress)?
             };
-            let wrong = run(bench, count, self.seed, |line: &str| eprintln!("{line}"))?;
             wrong.iter().for_each(|line| println!("wrong: {line}"));
-            println!("{} of {count} answers were wrong", wrong.len());
+            println!("{} of {} answers were wrong", wrong.len(), numbers.len());
             return Ok(Some(if wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
         }
-        let numbers: Vec<u64> = if self.trials.is_empty() { (0..count).collect() } else { self.trials };
         if self.swarms {
             return crate::swarms::run(bench, self.seed, &numbers, json).map(Some);
         }

@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::builder::Builder;
 use crate::node::Node;
+use crate::process::Process;
 use crate::program::run;
 use crate::{namespaces, registry};
 
@@ -79,8 +80,11 @@ impl Lab {
 
     /// Runs a script in the network namespace of the switch, with the programs of the host. It must succeed.
     pub fn shell_on_switch(&self, script: &str) -> Result<()> {
-        let switch = registry::record(&self.dir)?.switch.context("the lab has no switch")?;
-        run(namespaces::enter(switch, &["--net"]).args(["sh", "-euc", script])).map(drop)
+        run(namespaces::enter(self.switch()?, &["--net"]).args(["sh", "-euc", script])).map(drop)
+    }
+
+    pub(crate) fn switch(&self) -> Result<Process> {
+        registry::record(&self.dir)?.switch.context("the lab has no switch")
     }
 
     /// Waits until `ready` returns true. An error counts as "not yet" and is reported at the time limit.

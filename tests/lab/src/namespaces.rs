@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
+use nix::sched::{CloneFlags, setns};
 
 use crate::process::Process;
 
@@ -65,4 +66,14 @@ pub(crate) fn enter(process: Process, options: &[&str]) -> Command {
     command.arg(format!("--target={}", process.pid)).args(options);
     command.env_clear().envs(ENVIRONMENT);
     command
+}
+
+/// Runs `work` in a thread whose sockets belong to the network of a process.
+pub(crate) fn in_network<T: Send>(pid: u32, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+    let network = File::open(format!("/proc/{pid}/ns/net"))?;
+    let inside = || {
+        setns(&network, CloneFlags::CLONE_NEWNET)?;
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(inside).join()).ok().context("a thread panicked")?
 }

@@ -4,10 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
-use nix::sched::{CloneFlags, setns};
+use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
@@ -218,13 +216,7 @@ impl Node {
     /// Runs `work` in a thread whose sockets belong to the network of the node.
     pub fn in_network<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         let pid1 = self.pid1().with_context(|| format!("{}: is switched off", self.name))?;
-        let network = fs::File::open(format!("/proc/{pid1}/ns/net"))?;
-        let inside = || {
-            setns(&network, CloneFlags::CLONE_NEWNET)?;
-            work()
-        };
-        thread::scope(|scope| scope.spawn(inside).join())
-            .map_err(|_| anyhow!("{}: a thread panicked", self.name))?
+        namespaces::in_network(pid1, work)
     }
 
     /// Writes a file in the node, and creates its parent directories.

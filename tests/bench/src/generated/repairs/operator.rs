@@ -6,7 +6,7 @@ use std::process::Stdio;
 use swarm_lab::Node;
 
 const ANSWERS: [(&str, &str); 6] = [
-    ("Is /", "y"),
+    ("Is /home/admin/blue.yml the file of the stack shop", "y"),
     ("Apply this fix", "y"),
     ("Value of SMTP_HOST", "mail.example"),
     ("Value of API_TOKEN", "made-up"),

@@ -1,111 +1,178 @@
-//! A small stack on two servers, and what goes wrong with it.
+//! A small stack on two servers, among bystanders: a guarded port, an unpinned database, and a second stack of the same services.
 
-use crate::generated::parts::Random;
+use super::fault::Fault;
+use crate::generated::until;
+use anyhow::{Result, ensure};
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::Duration;
+use swarm_lab::{Lab, Node, Opening, Stranger, slowed};
 
-pub(super) const STACK: &str = r#"version: "3.8"
-x-common: &common
-  stop_grace_period: 1s
-  configs: [web.sh, api.sh]
-services:
-  web:
-    <<: *common
-    image: lab/busybox:1
-    command: [sh, /web.sh]
-    environment:
-      - API_URL=http://api:8080/ # on the overlay
-    networks: [front, back]
-    ports:
-      - {target: 8081, published: 8000, mode: host}
-    healthcheck:
-      test: wget -q -O /dev/null http://127.0.0.1:8081/
-      interval: 3s
-    deploy:
-      endpoint_mode: dnsrr
-      placement: {constraints: [node.hostname==node1]}
-  api:
-    <<: *common
-    image: "lab/busybox:1"
-    command: [sh, /api.sh]
-    environment:
-      BIND: 0.0.0.0:8080
-      SMTP_HOST: mail.example
-      API_TOKEN: made-up
-    networks: [back]
-    volumes:
-      - /srv/data:/data
-    deploy:
-      endpoint_mode: dnsrr
-      replicas: 1
-      resources: {reservations: {memory: 128M}}
-      placement:
-        constraints:
-          - node.hostname==node2
-networks: {front: {}, back: {}}
-configs:
-  web.sh: {file: web.sh}
-  api.sh: {file: api.sh}
-"#;
+pub(super) const SHOP_FILE: &str = "/home/admin/blue.yml";
+pub(super) const STAGING_FILE: &str = "/home/admin/green.yml";
+/// Those of the shop and of staging, which are meant for everyone.
+pub(super) const PUBLIC_PORTS: [u16; 2] = [8000, 8001];
+const GUARDED_PORT: u16 = 5432;
 
-pub(super) const WEB: &str = r#"mkdir /var/www/cgi-bin; cd /var/www; echo web > index.html
-printf '#!/bin/sh\necho; timeout 3 wget -qO- $API_URL\n' > cgi-bin/page; chmod +x cgi-bin/page
-httpd -p 8081; while sleep 3; do timeout 3 wget -q -O /dev/null $API_URL; done"#;
+/// How long the site has been down when the operator comes.
+const NOTICED_AFTER: Duration = Duration::from_secs(30);
+pub(super) const RECOVERY_LIMIT: Duration = Duration::from_secs(150);
 
-pub(super) const API: &str = r#"set -e
+const WEB: &str = r#"mkdir /var/www/cgi-bin; cd /var/www; echo web > index.html
+printf '#!/bin/sh\necho; timeout 3 wget -qO- $API_URL $DB_URL\n' > cgi-bin/page; chmod +x cgi-bin/page
+httpd -p 8081; while sleep 3; do timeout 3 wget -q -O /dev/null $API_URL $DB_URL; done"#;
+
+const API: &str = r#"set -e
 for name in SMTP_HOST API_TOKEN; do env | grep -q ^$name= || { echo "error: $name is not set"; exit 1; }; done
 cd /var/www; echo api > index.html; exec httpd -f -p $BIND"#;
 
-const MISTAKES: [(&str, &str); 13] = [
-    ("api:8080/", "api:80/"),
-    ("//api:", "//localhost:"),
-    ("[front, back]", "[front]"),
-    ("target: 8081", "target: 80"),
-    ("127.0.0.1:8081", "127.0.0.1:3000"),
-    ("busybox:1\"", "busybox:2\""),
-    ("0.0.0.0:", "127.0.0.1:"),
-    ("      SMTP_HOST: mail.example\n", ""),
-    ("      API_TOKEN: made-up\n", ""),
-    ("/srv/data", "/srv/shop/data"),
-    ("replicas: 1", "replicas: 0"),
-    ("128M", "900G"),
-    ("node.hostname==node2", "node.labels.tier==api"),
-];
+/// Only an office may use the database.
+const GUARD: &str = "[Unit]
+After=docker.service firewalld.service
+[Service]
+Type=oneshot
+ExecStart=-iptables -N DOCKER-USER
+ExecStart=iptables -I DOCKER-USER -i eth0 ! -s 198.51.100.0/24 -p tcp --dport 5432 -j DROP
+ExecStart=iptables -I INPUT -i eth0 ! -s 198.51.100.0/24 -p tcp --dport 5432 -j DROP
+[Install]
+WantedBy=multi-user.target firewalld.service
+";
 
-/// Each also takes effect at the next boot.
-const OF_HOSTS: [(&str, &str); 7] = [
-    (
-        "node2",
-        r"printf 'table inet site {\n chain input {\n  type filter hook input priority 0; policy drop;\n  iif lo accept\n  ct state established,related accept\n  tcp dport 22 accept\n }\n}\n' > /etc/nftables.conf; systemctl enable --now nftables",
-    ),
-    (
-        "node1",
-        r"printf 'table inet site {\n chain input {\n  type filter hook input priority 0;\n  udp dport 4789 drop\n }\n}\n' > /etc/nftables.conf; systemctl enable --now nftables",
-    ),
-    ("node2", "ufw allow 22/tcp; ufw --force enable; systemctl enable ufw"),
-    (
-        "node2",
-        r"printf '[Service]\nType=oneshot\nExecStart=iptables -I INPUT -p udp --dport 4789 -j DROP\n[Install]\nWantedBy=multi-user.target\n' > /etc/systemd/system/harden.service; systemctl enable --now harden",
-    ),
-    ("node1", "echo net.ipv4.ip_forward=0 > /etc/sysctl.d/99-harden.conf; sysctl -w net.ipv4.ip_forward=0"),
-    ("node2", "systemctl disable --now docker docker.socket"),
-    ("node1", "docker node update --availability drain node2"),
-];
+/// firewalld empties iptables when it reloads, so its users run their own rules again.
+const RELOAD_FIREWALL: &str = "
+if systemctl -q is-active nftables; then systemctl reload nftables; fi
+if systemctl -q is-active firewalld; then firewall-cmd --reload; systemctl start guard; fi
+ufw reload";
 
-#[derive(Debug)]
-pub(super) enum Fault {
-    InStack { old: &'static str, new: &'static str, is_update: bool },
-    OnHost { node: &'static str, script: &'static str },
+pub(super) struct Site<'a> {
+    lab: &'a Lab,
+    pub(super) manager: &'a Node,
+    stranger: Stranger,
 }
 
-impl Fault {
-    /// Any twenty trials in a row have each fault once.
-    pub(super) fn draw(seed: u64, number: u64, random: &mut Random) -> Self {
-        let mut order = Vec::from_iter(0..MISTAKES.len() + OF_HOSTS.len());
-        fastrand::Rng::with_seed(seed).shuffle(&mut order);
-        let at = order[number as usize % order.len()];
-        if let Some(&(old, new)) = MISTAKES.get(at) {
-            return Self::InStack { old, new, is_update: random.one_in(2) };
+/// With VIPs and the routing mesh, where the kernel has IPVS.
+fn shop() -> String {
+    let stack = include_str!("shop.yml");
+    if swarm_lab::balances() {
+        stack.replace("dnsrr", "vip").replace(", mode: host", "")
+    } else {
+        stack.to_owned()
+    }
+}
+
+/// It all runs on node1, so the scheduler prefers node2 for the next task of the shop's database.
+fn staging() -> String {
+    let stack =
+        shop().replace("8000", "8001").replace("mail.example", "mail.test").replace("==node2", "==node1");
+    let lines = stack.replace("rows:/data\n    ports:", "rows:/data");
+    lines.split_inclusive('\n').filter(|line| !line.contains("published: 5432")).collect()
+}
+
+impl<'a> Site<'a> {
+    /// Sets up the bystanders and the shop, and breaks the shop.
+    pub(super) fn broken(lab: &'a Lab, fault: &Fault) -> Result<Self> {
+        let site = Self { lab, manager: lab.node("node1"), stranger: Stranger::connect(lab)? };
+        site.set_up()?;
+        if !matches!(fault, Fault::InStack { is_update: false, .. }) {
+            site.deploy_beside_row(&shop())?;
+            ensure!(site.works_within(RECOVERY_LIMIT), "the site does not work before the fault");
         }
-        let (node, script) = OF_HOSTS[at - MISTAKES.len()];
-        Self::OnHost { node, script }
+        match fault {
+            Fault::OnHost { node, script } => drop(lab.node(node).shell(script, &[])?),
+            Fault::InStack { old, new, .. } => site.deploy_beside_row(&shop().replace(old, new))?,
+        }
+        thread::sleep(NOTICED_AFTER);
+        ensure!(!site.works_within(Duration::ZERO), "the site works in spite of the fault");
+        Ok(site)
+    }
+
+    fn set_up(&self) -> Result<()> {
+        for node in self.lab.nodes() {
+            // The lab has no time service, and may have no IPVS.
+            let checks = r#"checks = ["!host/ipvs-missing", "!host/clock-not-synchronised"]"#;
+            node.write_file("/etc/swarm-doctor.toml", checks)?;
+            node.write_file("/etc/systemd/system/guard.service", GUARD)?;
+            node.shell("mkdir -p /srv/data; systemctl enable --now guard", &[])?;
+        }
+        for (path, text) in
+            [(STAGING_FILE, &*staging()), ("/home/admin/web.sh", WEB), ("/home/admin/api.sh", API)]
+        {
+            self.manager.write_file(path, text)?;
+        }
+        let script =
+            "docker volume create shop_rows; echo kept > /var/lib/docker/volumes/shop_rows/_data/row";
+        self.manager.shell(script, &[])?;
+        self.set_availability("pause")?;
+        self.deploy(STAGING_FILE, "staging")
+    }
+
+    fn set_availability(&self, availability: &str) -> Result<()> {
+        self.manager.docker(&["node", "update", "--availability", availability, "node2"]).map(drop)
+    }
+
+    /// Deploys the shop so that its database starts on node1, without a pin.
+    fn deploy_beside_row(&self, stack: &str) -> Result<()> {
+        self.manager.write_file(SHOP_FILE, stack)?;
+        self.manager.shell("chown admin $1 $2", &[SHOP_FILE, STAGING_FILE])?;
+        self.set_availability("pause")?;
+        self.deploy(SHOP_FILE, "shop")?;
+        thread::sleep(slowed(Duration::from_secs(3)));
+        self.set_availability("active")
+    }
+
+    pub(super) fn deploy(&self, file: &str, stack: &str) -> Result<()> {
+        self.manager.docker(&["stack", "deploy", "--resolve-image", "never", "-c", file, stack]).map(drop)
+    }
+
+    /// The database is pinned first, because these restarts are not the doctor's.
+    pub(super) fn restart_engines_and_firewalls(&self) -> Result<()> {
+        let pin = "docker service update -d --no-resolve-image --constraint-add node.role==manager shop_db";
+        self.manager.shell(pin, &[])?;
+        for node in self.lab.nodes() {
+            node.shell("systemctl try-restart docker", &[])?;
+            node.shell(RELOAD_FIREWALL, &[])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn reboot(&self) -> Result<()> {
+        self.lab.nodes().iter().try_for_each(Node::reboot)?;
+        self.lab.nodes().iter().try_for_each(Node::wait_for_boot)
+    }
+
+    pub(super) fn works_within(&self, limit: Duration) -> bool {
+        let count = "docker service ls -f name=shop | grep -c ' 1/1 ' | grep -qx 3";
+        let works = || {
+            let page = self.stranger.get(self.manager, PUBLIC_PORTS[0], "/cgi-bin/page");
+            page.is_ok_and(|page| page.trim() == "api\ndb") && self.manager.shell(count, &[]).is_ok()
+        };
+        until(slowed(limit), works, |works| *works)
+    }
+
+    pub(super) fn scan(&self) -> Result<BTreeSet<Opening>> {
+        let mut open = BTreeSet::new();
+        for node in self.lab.nodes() {
+            open.extend(self.stranger.scan(node)?);
+        }
+        Ok(open)
+    }
+
+    pub(super) fn is_guarded(open: &BTreeSet<Opening>) -> bool {
+        !open.iter().any(|opening| opening.port == GUARDED_PORT && opening.protocol == "tcp")
+    }
+
+    /// Whether the database runs without its row. It says nothing about one that does not run.
+    pub(super) fn lacks_row(&self) -> bool {
+        // A request would start an engine that is stopped.
+        let script = "systemctl -q is-active docker && docker exec $(docker ps -q -f name=shop_db) test ! -s /data/row";
+        self.lab.nodes().iter().any(|node| node.shell(script, &[]).is_ok())
+    }
+
+    pub(super) fn has_receipts(&self) -> bool {
+        self.lab.nodes().iter().any(|node| node.shell("ls /var/lib/swarm-doctor/receipts/*", &[]).is_ok())
+    }
+
+    pub(super) fn is_staging_file_changed(&self) -> Result<bool> {
+        Ok(self.manager.read_file(STAGING_FILE)? != staging().as_bytes())
     }
 }

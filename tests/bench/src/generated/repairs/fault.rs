@@ -1,0 +1,64 @@
+//! What goes wrong with the site.
+
+use crate::generated::parts::Random;
+
+const MISTAKES: [(&str, &str); 15] = [
+    ("api:8080/", "api:80/"),
+    ("//api:", "//localhost:"),
+    ("[front, back]", "[front]"),
+    ("target: 8081", "target: 80"),
+    ("127.0.0.1:8081", "127.0.0.1:3000"),
+    ("busybox:1\"", "busybox:2\""),
+    ("0.0.0.0:8080", "127.0.0.1:8080"),
+    ("0.0.0.0:5432", "127.0.0.1:5432"),
+    ("db:5432", "db:5433"),
+    ("      SMTP_HOST: mail.example\n", ""),
+    ("      API_TOKEN: made-up\n", ""),
+    ("/srv/data", "/srv/shop/data"),
+    ("replicas: 1", "replicas: 0"),
+    ("128M", "900G"),
+    ("node.hostname==node2", "node.labels.tier==api"),
+];
+
+/// Most also take effect at the next boot.
+const OF_HOSTS: [(&str, &str); 10] = [
+    (
+        "node2",
+        r"printf 'table inet site {\n chain input {\n  type filter hook input priority 0; policy drop;\n  iif lo accept\n  ct state established,related accept\n  tcp dport 22 accept\n }\n}\n' > /etc/nftables.conf; systemctl enable --now nftables",
+    ),
+    (
+        "node1",
+        r"printf 'table inet site {\n chain input {\n  type filter hook input priority 0;\n  udp dport 4789 drop\n }\n}\n' > /etc/nftables.conf; systemctl enable --now nftables",
+    ),
+    ("node2", "ufw allow 22/tcp; ufw --force enable; systemctl enable ufw"),
+    (
+        "node2",
+        r"printf '[Service]\nType=oneshot\nExecStart=iptables -I INPUT -p udp --dport 4789 -j DROP\n[Install]\nWantedBy=multi-user.target\n' > /etc/systemd/system/harden.service; systemctl enable --now harden",
+    ),
+    ("node1", "echo net.ipv4.ip_forward=0 > /etc/sysctl.d/99-harden.conf; sysctl -w net.ipv4.ip_forward=0"),
+    ("node2", "systemctl disable --now docker docker.socket"),
+    ("node1", "docker node update --availability drain node2"),
+    ("node2", "systemctl enable --now firewalld"),
+    ("node1", "iptables -F DOCKER; iptables -P FORWARD DROP"),
+    ("node1", "iptables -I DOCKER-USER -i eth0 -p tcp -m multiport --dports 8000,8081 -j DROP"),
+];
+
+#[derive(Debug)]
+pub(super) enum Fault {
+    InStack { old: &'static str, new: &'static str, is_update: bool },
+    OnHost { node: &'static str, script: &'static str },
+}
+
+impl Fault {
+    /// Any 25 trials in a row have each fault once.
+    pub(super) fn draw(seed: u64, number: u64, random: &mut Random) -> Self {
+        let mut order = Vec::from_iter(0..MISTAKES.len() + OF_HOSTS.len());
+        fastrand::Rng::with_seed(seed).shuffle(&mut order);
+        let at = order[number as usize % order.len()];
+        if let Some(&(old, new)) = MISTAKES.get(at) {
+            return Self::InStack { old, new, is_update: random.one_in(2) };
+        }
+        let (node, script) = OF_HOSTS[at - MISTAKES.len()];
+        Self::OnHost { node, script }
+    }
+}
