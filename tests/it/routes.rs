@@ -317,3 +317,16 @@ fn a_wildcard_host_is_served_only_from_traefik_3_7_on() {
         assert_eq!(states.join(", "), wanted, "{version} {rule}");
     }
 }
+
+#[test]
+fn a_login_guards_a_site_from_the_http_block_and_from_a_location_of_files() {
+    let is_guarded = |in_http: &str, in_location: &str| {
+        let text = format!(
+            "http {{ {in_http} server {{ server_name a.example; location / {{ root /srv; {in_location} }} }} }}"
+        );
+        RouteTable::from_files(Proxy::Nginx, &files(&[("/etc/nginx/nginx.conf", &text)])).unwrap().routes[0]
+            .is_guarded
+    };
+    assert!(is_guarded("auth_basic staff;", "") && is_guarded("", "auth_basic staff;"));
+    assert!(!is_guarded("", "auth_basic off;"));
+}

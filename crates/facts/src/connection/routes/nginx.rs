@@ -20,7 +20,14 @@ pub(super) fn table(files: &[(String, String)]) -> RouteTable {
     }
     for (at, directive) in configuration.directives.iter().enumerate() {
         if directive.words == ["server"] && !forwarding_blocks.contains(&at) {
-            routes.extend(route_around(at, &configuration).map(|route| Route { path: "/".into(), ..route }));
+            let mut locations = configuration.inside(at, "location");
+            let is_root_guarded = locations
+                .any(|(block, words)| words.last() == Some(&"/") && has_guard(block, &configuration));
+            routes.extend(route_around(at, &configuration).map(|route| Route {
+                path: "/".into(),
+                is_guarded: route.is_guarded || is_root_guarded,
+                ..route
+            }));
         }
     }
     let cut_off = configuration.is_cut_off.then(|| GapReason::Undecidable {
@@ -84,6 +91,7 @@ fn route_around(at: usize, configuration: &Configuration<'_>) -> Option<Route> {
     note_file(&mut route, at, configuration);
     for block in configuration.enclosing(at) {
         let arguments = |name| configuration.inside(block, name).map(|(_, words)| words);
+        route.is_guarded |= has_guard(block, configuration);
         match configuration.directives[block].words[..] {
             ["location", prefix] | ["location", "^~" | "=", prefix]
                 if route.path.is_empty() && prefix.starts_with('/') =>
@@ -112,10 +120,13 @@ fn route_around(at: usize, configuration: &Configuration<'_>) -> Option<Route> {
             _ => continue,
         }
         note_file(&mut route, block, configuration);
-        route.is_guarded |= GUARDS.into_iter().any(|guard| arguments(guard).any(|words| words != ["off"]));
         route.is_on_demand |= arguments("set").flatten().any(|word| word.starts_with("$sablier"));
     }
     Some(route)
+}
+
+fn has_guard(block: usize, configuration: &Configuration<'_>) -> bool {
+    GUARDS.into_iter().any(|guard| configuration.inside(block, guard).any(|(_, words)| words != ["off"]))
 }
 
 /// A file that was cut off leaves a block open. Lines with quotes or scripts may have braces of their own.
