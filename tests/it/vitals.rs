@@ -5,12 +5,12 @@
 use crate::agreement::{recordings, seeded};
 use crate::isolated::doctor;
 use crate::stories::path;
-use crate::support::{healthy, swept_scenarios};
+use crate::support::{fixtures, folder_bundle, healthy, swept_scenarios};
 use fastrand::Rng;
 use serde_json::{Value, json};
 use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::Diagnosis;
-use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::policy::{Policy, Selection};
 use swarm_diagnosis::why::{Deployment, State, explain};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::{SignedDuration, Snapshot};
@@ -308,4 +308,19 @@ fn a_nifi_whose_certificate_lacks_its_name_is_broken_at_once() {
     assert_eq!(commands, ["docker service update --hostname nifi-1 flow_nifi1"]);
     let is_nifi = |vital: &&Vital| matches!(vital.part, Part::Member { program: "NiFi", .. });
     assert_eq!(diagnosis.vitals.iter().find(is_nifi).unwrap().health, Health::Broken);
+}
+
+#[test]
+fn a_selected_check_of_tasks_waits_for_a_service_that_starts() {
+    let mut bundle = folder_bundle(&fixtures().join("healthy/ipvs/node1"));
+    edit(&mut bundle, "engine/tasks.json", |tasks| {
+        tasks
+            .as_array_mut()
+            .unwrap()
+            .iter_mut()
+            .for_each(|task| task["Status"]["State"] = "preparing".into());
+    });
+    let catalogue = Policy::default().catalogue;
+    let selection = Selection::of(&["service/unschedulable".to_owned()], "the test", &catalogue).unwrap();
+    assert!(swarm_diagnosis::diagnose_by(&bundle, &Policy::of_checks(catalogue, selection)).is_starting());
 }

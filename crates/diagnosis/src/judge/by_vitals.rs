@@ -2,6 +2,7 @@
 
 use crate::policy::Selection;
 use std::collections::BTreeSet;
+use swarm_model::conditions::Layer;
 use swarm_model::engine::tested::is_newer_than_tested;
 use swarm_model::vitals::{Health, Outage, Part, Vital, Vitals};
 use swarm_model::{CheckContext, Finding, Findings, Meta, Risk, Role, Severity};
@@ -21,6 +22,27 @@ pub(super) fn follow_vitals(
     let mut asked: Vec<_> =
         results.iter_mut().filter(|out| selection.asks(out.meta)).map(|out| &mut **out).collect();
     make_errors_of_explanations(&mut asked, vitals);
+    if selection.note().is_some() {
+        wait_for_services(&mut asked, vitals);
+    }
+}
+
+/// A selected check of tasks cannot pass while a service starts, even if the check that usually says so is not selected.
+fn wait_for_services(asked: &mut [&mut Findings<'_>], vitals: &Vitals) {
+    let is_of_tasks = |meta: &Meta| meta.role.broken().any(|condition| condition.layer() == Layer::Task);
+    let Some(first) = asked.iter().position(|out| is_of_tasks(out.meta)) else { return };
+    let open: BTreeSet<_> =
+        asked.iter().flat_map(|out| &out.unknown).map(|(subject, _)| subject.clone()).collect();
+    for vital in vitals
+        .iter()
+        .filter(|vital| matches!(vital.part, Part::Service(_)) && vital.health == Health::Starting)
+    {
+        if let Some(gap) = vital.gap()
+            && !open.contains(&vital.part.subject())
+        {
+            asked[first].unknown.push((vital.part.subject(), gap));
+        }
+    }
 }
 
 /// Weakens a finding that a measurement contradicts. Returns false if nothing of it is left.

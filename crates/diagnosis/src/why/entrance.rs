@@ -7,7 +7,7 @@ use swarm_model::conditions::Observation;
 use swarm_model::conditions::observe::entrance::unpublished_port;
 use swarm_model::phrase::{counted, join_names};
 use swarm_model::tasks::task_slots::nodes_of;
-use swarm_model::vitals::{Health, Part, Vital};
+use swarm_model::vitals::{Channel, Health, Part, Vital};
 use swarm_model::{CheckContext, Condition, Finding, Flow, Severity, Subject};
 
 impl<'v> AnswerBuilder<'_, 'v> {
@@ -69,6 +69,9 @@ impl<'v> AnswerBuilder<'_, 'v> {
             .into_iter()
             .filter(|hop| hop.condition != Condition::Settings)
             .for_each(|hop| self.show_hop(vital, hop));
+        for hop in vital.failed_hops().filter(|hop| hop.condition == Condition::Mesh) {
+            self.broken_overlay_from(&hop.vantage);
+        }
         self.on_nodes(vital, on_nodes);
         listener.into_iter().filter(|hop| hop.object.is_some()).for_each(|hop| self.show_hop(vital, hop));
         self.answer.elsewhere.extend(vital.elsewhere.iter().cloned());
@@ -88,6 +91,15 @@ impl<'v> AnswerBuilder<'_, 'v> {
             }
             None if vital.health == Health::Starting && !has_failed => self.show_vital(vital),
             None => {}
+        }
+    }
+
+    /// Shows why the mesh of a node does not reach the tasks on others.
+    fn broken_overlay_from(&mut self, node: &NodeName) {
+        let is_own = |link: &Vital| matches!(&link.part, Part::Link { from, channel: Channel::Overlay, .. } if from == node);
+        if let Some(link) = self.vitals.iter().find(|link| is_own(link) && link.state() == State::Broken) {
+            self.show_vital(link);
+            self.relate(|finding| link.is_explained_by(finding));
         }
     }
 
