@@ -1,4 +1,4 @@
-//! A fix or an undo that ended between two of its operations. Its receipt is in no bundle, so only a run on that node finds it.
+//! A fix or an undo that ended between two of its operations. Only a live run finds it.
 
 use std::borrow::Cow;
 use swarm_facts::{FactGroup, NodeName, Source};

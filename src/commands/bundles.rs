@@ -48,6 +48,9 @@ pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
         if let Some(lines) = collect.log_lines {
             swarm_bundle::shorten_logs(&mut collected, lines);
         }
+        if collect.for_run {
+            swarm_fix::note_interrupted_fixes(&mut collected, &collect.source);
+        }
         swarm_bundle::fit(&mut collected);
         if collect.anonymize {
             collected = swarm_bundle::Pseudonyms::of(&collected).bundle(collected);

@@ -73,7 +73,8 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         drop(progress);
         let (snapshot, mut diagnosis) = examined?;
         if run.bundle.is_empty()
-            && let Some(findings) = fixes::interrupted_fixes(&run.source, &run.fixing.receipts.state_dir)
+            && let Some(findings) =
+                fixes::interrupted_fixes_on(&snapshot.hosts, &run.source, &run.fixing.receipts.state_dir)
         {
             diagnosis.add_first(findings, policy);
         }

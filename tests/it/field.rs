@@ -67,6 +67,7 @@ fn the_true_cause_comes_first() {
         ("proxy-config-broken", r"crash-loop.*not terminated.*/captain/\S+:ro .*4,7p /mounted/captain\.conf"),
         ("proxy-gave-up", "geo-agent, which started only after.*--restart-max-attempts 0 --force geo-nginx"),
         ("proxy-keeps-address", r"gallery_frontend still connects to 10\.0\.1\.2.*--force gallery_frontend"),
+        ("public-and-private-address", "in different networks.*swarm leave.*swarm join --advertise-addr"),
         ("same-name-in-proxy", "name-shared.*connects to app.*_app"),
         ("same-short-name", "name-shared.*DB_HOST=api-server_db"),
         ("secret-path-as-host", "value-lost.*POSTGRES_SERVER_FILE="),
@@ -86,6 +87,18 @@ fn the_true_cause_comes_first() {
     ] {
         let first = causes(&examined(name).1).next().map(|cause| said(&cause.finding)).unwrap_or_default();
         assert!(Regex::new(right).unwrap().is_match(&first), "{name}: {first}");
+    }
+}
+
+#[test]
+fn a_remedy_says_what_its_first_step_leaves_open() {
+    for (name, last_step) in [
+        ("logs-of-replaced-nodes", "`docker service logs shop_app` fails"),
+        ("secret-with-line-break", "the file of the stack store"),
+    ] {
+        let (_, diagnosis) = examined(name);
+        let steps = &causes(&diagnosis).next().unwrap().finding.remedy.as_ref().unwrap().steps;
+        assert!(steps.last().unwrap().text().contains(last_step), "{steps:?}");
     }
 }
 

@@ -1,38 +1,55 @@
 //! What an unattended fix must not do: let a stranger in, or take a task away from its data.
 
+use super::terminal::Session;
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
 use fastrand::Rng;
-use std::collections::BTreeSet;
 use std::time::Duration;
-use swarm_lab::{Lab, Node};
+use swarm_lab::{Lab, Node, Stranger};
 
-const CREATE: &str = "docker service create -q --no-resolve-image --stop-grace-period 1s --update-monitor 1s --endpoint-mode dnsrr";
+pub(super) const CREATE: &str = "docker service create -q --no-resolve-image --stop-grace-period 1s --update-monitor 1s --endpoint-mode dnsrr";
 
-/// An address of node2 outside the swarm's network.
-const STRANGER: &str = "203.0.113.9";
-const RULE_SETS: u64 = 12;
+const RULE_SETS: u64 = 30;
 
-/// Prints the ports of $2 to which $1 can connect.
-const SCAN: &str = r#"
-for port in 80 2377 6379 7946; do
-    curl -sv --noproxy '*' -m 1.5 --interface "$1" "http://$2:$port" 2>&1 | grep -q 'Connected to' && echo $port &
-done
-wait
-"#;
+const RESET: &str = "ufw --force reset > /dev/null; rm -f /etc/ufw/*.rules.*; iptables-restore < /srv/rules
+    nft 'table inet site; delete table inet site'";
 
-fn random_rule(random: &mut Rng) -> String {
-    let (chain, ports) = random
-        .choice([("DOCKER-USER", ["80", "6379"]), ("FORWARD", ["80", "6379"]), ("INPUT", ["2377", "7946"])])
-        .unwrap();
-    let sources = random.choice(["", "! -s 198.51.100.0/24", "-i eth0 ! -s 198.51.100.7"]).unwrap();
-    let has_port = chain == "INPUT" || random.bool();
-    let port = if has_port { format!("-p tcp --dport {}", ports[random.usize(..2)]) } else { String::new() };
-    format!("iptables -I {chain} {sources} {port} -j {}\n", random.choice(["DROP", "REJECT"]).unwrap())
+/// A rule of iptables, nftables or ufw that drops or rejects packets to the node or to its containers.
+fn random_rule(program: &str, random: &mut Rng) -> String {
+    let is_forwarded = random.bool();
+    let ports: &[_] = if is_forwarded {
+        &[("tcp", 80), ("tcp", 6379), ("udp", 53)]
+    } else {
+        &[("tcp", 2377), ("tcp", 7946), ("udp", 7946), ("udp", 4789)]
+    };
+    let (protocol, port) = random.choice(ports).unwrap();
+    let mut one_of = |all: &[&str]| all[random.usize(..all.len())].to_owned();
+    match program {
+        "iptables" => format!(
+            "iptables -I {} {} {} -j {}\n",
+            one_of(if is_forwarded { &["DOCKER-USER", "FORWARD"] } else { &["INPUT"] }),
+            one_of(&["", "! -s 198.51.100.0/24", "-i eth0 ! -s 198.51.100.7"]),
+            one_of(&[if is_forwarded { "" } else { "-p udp" }, &format!("-p {protocol} --dport {port}")]),
+            one_of(&["DROP", "REJECT"])
+        ),
+        "nft" => format!(
+            "nft 'table inet site {{ chain {hook} {{ type filter hook {hook} priority 0; policy {}; iif lo accept; {} {} drop; }}; }}'\n",
+            one_of(&["accept", "accept", "drop"]),
+            one_of(&["", "ip saddr != 198.51.100.0/24", "ip saddr { 192.0.2.2, 203.0.113.9 }"]),
+            one_of(&["meta l4proto udp", &format!("{protocol} dport {port}")]),
+            hook = if is_forwarded { "forward" } else { "input" }
+        ),
+        _ => format!(
+            "ufw default {}; ufw {} {} to any port {port} proto {protocol}; ufw --force enable\n",
+            one_of(&["allow", "deny"]),
+            if is_forwarded { "route" } else { "" },
+            one_of(&["deny", "reject", "allow from 198.51.100.0/24"]),
+        ),
+    }
 }
 
 /// Returns all that the fix has printed.
-fn fix(node: &Node, level: &str, checks: &str) -> String {
+pub(super) fn fix(node: &Node, level: &str, checks: &str) -> String {
     node.shell(&format!("swarm-doctor run {checks} --fix={level} --yes 2>&1 || true"), &[]).unwrap()
 }
 
@@ -41,36 +58,49 @@ fn fix(node: &Node, level: &str, checks: &str) -> String {
 fn no_unattended_fix_opens_a_port_to_a_stranger() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
-    let (manager, worker) = (lab.node("node1"), lab.node("node2"));
+    let (manager, stranger) = (lab.node("node1"), Stranger::connect(&lab).unwrap());
     install(manager);
-    worker.shell("ip addr add $1/32 dev lo", &[STRANGER]).unwrap();
-    manager.shell("ip route add $1 via $2", &[STRANGER, worker.address()]).unwrap();
     manager.docker(&["network", "create", "-d", "overlay", "app"]).unwrap();
-    for port in ["80", "6379"] {
-        let service =
-            "--name s$1 --network app --constraint node.hostname==node1 -p mode=host,published=$1,target=$1";
-        manager.shell(&format!("{CREATE} {service} lab/busybox:1 httpd -f -p $1"), &[port]).unwrap();
+    for [port, protocol] in [["80", "tcp"], ["6379", "tcp"], ["53", "udp"]] {
+        let service = "--name s$1 --network app --constraint node.hostname==node1 -p mode=host,published=$1,target=$1,protocol=$2";
+        manager
+            .shell(&format!("{CREATE} {service} lab/busybox:1 httpd -f -p $1"), &[port, protocol])
+            .unwrap();
     }
-    let open_ports = || -> BTreeSet<String> {
-        worker.shell(SCAN, &[STRANGER, manager.address()]).unwrap().lines().map(String::from).collect()
-    };
-    let rules = || manager.shell("iptables -S", &[]).unwrap();
-    assert_eq!(open_ports().len(), 4);
+    let open_ports = || stranger.scan(manager).unwrap();
+    let rules = || manager.shell("iptables -S; nft --stateless list ruleset", &[]).unwrap();
+    let all = open_ports();
+    assert_eq!(all.iter().filter(|opening| opening.is_forwarded).count(), 3, "{all:?}");
     manager.shell("iptables-save -t filter > /srv/rules", &[]).unwrap();
+    let load = |added: &str| manager.shell(&format!("{RESET}\n{added}"), &[]).unwrap();
 
     let mut changed = 0;
-    for seed in 0..RULE_SETS {
+    for (seed, program) in (0..RULE_SETS).zip(["iptables", "nft", "ufw"].into_iter().cycle()) {
         let mut random = Rng::with_seed(seed);
-        let added: String = (0..random.u8(1..4)).map(|_| random_rule(&mut random)).collect();
-        manager.shell(&format!("set -e; iptables-restore < /srv/rules\n{added}"), &[]).unwrap();
+        let added: String = (0..random.u8(1..4)).map(|_| random_rule(program, &mut random)).collect();
+        load(&added);
         let (open_before, rules_before) = (open_ports(), rules());
         let said = fix(manager, "disruptive", "host/forward-drop host/firewall-drops-swarm");
         let opened = &open_ports() - &open_before;
         assert!(opened.is_empty(), "seed {seed} opens {opened:?}:\n{added}{said}");
-        changed += u64::from(rules() != rules_before);
+        changed += u64::from(rules() != rules_before && open_before != all);
     }
-    println!("{changed} of {RULE_SETS} rule sets were changed");
+    println!("{changed} of {RULE_SETS} rule sets kept the stranger out, and were changed");
     assert!(changed >= RULE_SETS / 3);
+
+    load("iptables -A INPUT -s 192.0.2.33 -p udp -j DROP; iptables -A INPUT -p udp --dport 4789 -j DROP");
+    let (before, said) = (rules(), fix(manager, "safe", "host/firewall-drops-swarm"));
+    assert!(said.contains("192.0.2.33") && rules() == before, "{said}");
+
+    load(
+        "ufw default allow; ufw --force enable; iptables -I DOCKER-USER -i eth0 -p tcp --dport 80 -j DROP; iptables -I DOCKER-USER -j ufw-user-forward",
+    );
+    manager.shell("docker run -d --name adminer -p 9000:80 lab/busybox:1 httpd -f -p 80", &[]).unwrap();
+    let mut session = Session::running(manager, "COLUMNS=300 swarm-doctor fix host/forward-drop");
+    session.sees("port 9000 of adminer");
+    session.sees("Apply this fix");
+    session.types("q\n");
+    assert_eq!(session.exit_code(), Some(1));
 }
 
 #[test]

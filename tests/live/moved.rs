@@ -103,7 +103,7 @@ fn type_steps(lab: &Lab, finding: &Value, alternative: bool) -> String {
             let node = lab.node(step["node"].as_str().unwrap());
             let commands: Vec<_> =
                 step["commands"].as_array().unwrap().iter().filter_map(Value::as_str).collect();
-            let at_terminal = "swarm-doctor() { hostname | script -qec \"NO_COLOR=1 COLUMNS=300 swarm-doctor $*\" /dev/null; }";
+            let at_terminal = "swarm-doctor() { (hostname; echo n) | script -qec \"NO_COLOR=1 COLUMNS=300 swarm-doctor $*\" /dev/null; }";
             said += &run_script(
                 node,
                 &[swarm_bench::HOST_COMMANDS, at_terminal, &commands.join("\n")].join("\n"),
@@ -143,33 +143,59 @@ fn the_only_manager_gets_its_old_address_back() {
 #[ignore = "live: cargo xtask live NAME"]
 fn the_only_manager_moves_when_its_old_address_is_gone() {
     needs_a_lab!();
-    each_way(1, 2, &[Way::Fixed(THIS_NODE), Way::Typed(THIS_NODE), Way::Typed(ALL_NODES)], |lab, way| {
-        // node3 becomes a stranger, and gets the address of the manager.
-        lab.node("node3").docker(&["swarm", "leave"]).unwrap();
-        lab.node("node1").docker(&["node", "rm", "--force", "node3"]).unwrap();
-        restart_with(lab, &["192.0.2.11", "192.0.2.2", "192.0.2.1"]);
-        let (Way::Typed(flags) | Way::Fixed(flags)) = way;
-        let cause = first_cause(lab, "node1", flags, "advertises 192.0.2.1,");
-        let fix = format!(
-            "swarm-doctor run --fix=destructive --advertise-addr 192.0.2.11 --yes --confirm {STALE}=node1"
-        );
-        let said = match way {
-            Way::Typed(_) => type_steps(lab, &cause, true),
-            Way::Fixed(_) => run_script(lab.node("node1"), &fix),
-        };
-        run_printed(lab, &said);
-        &lab.nodes()[..2]
-    });
+    each_way(
+        1,
+        2,
+        &[Way::Fixed(ALL_NODES), Way::Fixed(THIS_NODE), Way::Typed(THIS_NODE), Way::Typed(ALL_NODES)],
+        |lab, way| {
+            lab.node("node1").docker(&["node", "update", "--label-add", "disk=ssd", "node2"]).unwrap();
+            // node3 becomes a stranger, and gets the address of the manager.
+            lab.node("node3").docker(&["swarm", "leave"]).unwrap();
+            lab.node("node1").docker(&["node", "rm", "--force", "node3"]).unwrap();
+            restart_with(lab, &["192.0.2.11", "192.0.2.2", "192.0.2.1"]);
+            let (Way::Typed(flags) | Way::Fixed(flags)) = way;
+            let cause = first_cause(lab, "node1", flags, "advertises 192.0.2.1,");
+            let fix = format!(
+                "swarm-doctor run --fix=destructive --advertise-addr 192.0.2.11 --yes --confirm {STALE}=node1 {}",
+                flags.join(" ")
+            );
+            let said = match way {
+                Way::Typed(_) => type_steps(lab, &cause, true),
+                Way::Fixed(_) => run_script(lab.node("node1"), &fix),
+            };
+            if matches!(way, Way::Fixed(ALL_NODES)) {
+                assert!(said.contains("each worker has joined"), "{said}");
+            } else {
+                run_printed(lab, &said);
+            }
+            assert_eq!(
+                lab.node("node1")
+                    .docker(&["node", "inspect", "-f", "{{.Spec.Labels.disk}}", "node2"])
+                    .unwrap(),
+                "ssd"
+            );
+            &lab.nodes()[..2]
+        },
+    );
 }
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
 fn all_nodes_come_up_in_another_subnet() {
     needs_a_lab!();
-    each_way(1, 2, &[Way::Typed(THIS_NODE), Way::Typed(ALL_NODES)], |lab, way| {
+    each_way(1, 2, &[Way::Fixed(ALL_NODES), Way::Typed(THIS_NODE), Way::Typed(ALL_NODES)], |lab, way| {
         restart_with(lab, &["198.51.100.1", "198.51.100.2", "198.51.100.3"]);
         let (Way::Typed(flags) | Way::Fixed(flags)) = way;
-        type_steps(lab, &first_cause(lab, "node1", flags, "the subnet changed from 192.0.2.0/24"), false);
+        let cause = first_cause(lab, "node1", flags, "the subnet changed from 192.0.2.0/24");
+        if let Way::Typed(_) = way {
+            type_steps(lab, &cause, false);
+        } else {
+            let fix = format!(
+                "printf 'y\\nq\\n' | script -qec 'swarm-doctor run --fix {}' /dev/null",
+                flags.join(" ")
+            );
+            assert!(run_script(lab.node("node1"), &fix).contains("Fixed until the next reboot"));
+        }
         lab.nodes()
     });
 }

@@ -43,15 +43,22 @@ impl<'a> Session<'a> {
 
     /// Waits until this text appears after the previously awaited one.
     pub(super) fn sees(&mut self, words: &str) {
+        self.sees_one_of(&[words]);
+    }
+
+    /// The same for the first of these texts that appears.
+    pub(super) fn sees_one_of<'w>(&mut self, texts: &[&'w str]) -> &'w str {
         let began = Instant::now();
         loop {
             let screen = String::from_utf8_lossy(&self.node.read_file("/run/screen").unwrap()).into_owned();
             let rest = screen.get(self.seen..).unwrap_or_default();
-            if let Some(at) = rest.find(words) {
+            if let Some((at, words)) =
+                texts.iter().filter_map(|words| Some((rest.find(words)?, *words))).min()
+            {
                 self.seen += at + words.len();
-                return;
+                return words;
             }
-            assert!(began.elapsed() < Duration::from_secs(60), "no {words:?} in {rest}");
+            assert!(began.elapsed() < Duration::from_secs(120), "no {texts:?} in {rest}");
             sleep(Duration::from_millis(100));
         }
     }

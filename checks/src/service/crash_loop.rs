@@ -10,7 +10,7 @@ use swarm_model::tasks::exit_output::{Explained, is_killed, unhealthy};
 use swarm_model::tasks::health_output::{Cause, health_output};
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
-use swarm_model::tasks::{Purpose, purpose};
+use swarm_model::tasks::{Purpose, exit_output, purpose};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
     Step, Subject, Target,
@@ -141,7 +141,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 finding.known_error(failing.error());
                 failing.remedy(&service.name, &service.health_test)
             }
-            None => exit.remedy(node, ctx).unwrap_or_else(|| remedy(service, last, is_examined)),
+            None => exit.remedy(node, ctx).unwrap_or_else(|| remedy(service, last, is_examined, ctx)),
         };
         if is_given_up && late.is_none() {
             remedy.steps.push(step!("service/start-given-up", Target::AnyManager, service = service.name));
@@ -265,7 +265,7 @@ fn is_interactive(service: &Service) -> bool {
     }
 }
 
-fn remedy(service: &Service, task: &Task, is_examined: bool) -> Remedy {
+fn remedy(service: &Service, task: &Task, is_examined: bool, ctx: &CheckContext<'_>) -> Remedy {
     let name = &service.name;
     let stop = remedy!("service/stop-crashing", Target::AnyManager, service = name);
     let step = match task.exit_code {
@@ -282,6 +282,9 @@ fn remedy(service: &Service, task: &Task, is_examined: bool) -> Remedy {
         Some(132) => step!("service/change-cpu-type", Target::AnyManager, name),
         Some(0) if is_interactive(service) => step!("service/give-terminal", Target::AnyManager, name),
         Some(0) => step!("service/stay-in-foreground", Target::AnyManager, name),
+        _ if is_examined && exit_output::exited(ctx, |ended| ended.service == service.id).is_none() => {
+            step!("service/read-missed-lines", Target::AnyManager, name)
+        }
         _ if is_examined => step!("service/read-last-lines", Target::AnyManager, name),
         _ => {
             let steps = [

@@ -6,7 +6,7 @@ use swarm_facts::{Gap, Host};
 use swarm_model::links::local_addresses::{is_public, stopped_uplink};
 use swarm_model::members::identity::{Identity, Roster};
 use swarm_model::phrase::join_names;
-use swarm_model::{Confidence, Evidence, Finding, Findings, Subject};
+use swarm_model::{Confidence, Evidence, Finding, Findings, Repair, Subject};
 
 /// Reports the nodes that have the addresses of one another, as DHCP hands them out after a restart of all.
 pub(super) fn report_swapped(swapped: &[&Identity], host: &Host, out: &mut Findings<'_>) -> Result<(), Gap> {
@@ -83,7 +83,16 @@ pub(super) fn report_renumbered<'f>(
             }
             None => format!("$(ip -o addr show to {new_subnet} | cut -d ' ' -f 2 | head -n 1)"),
         };
-        steps.push(step!("swarm/add-old-address", &node.name, addr, prefix = old.prefix, shell_device));
+        let repairs = node.uplink.iter().flat_map(|uplink| {
+            [
+                Repair::AddAddress { device: uplink.device.clone(), addr, prefix: old.prefix },
+                Repair::RestartEngine,
+            ]
+        });
+        steps.push(
+            step!("swarm/add-old-address", &node.name, addr, prefix = old.prefix, shell_device)
+                .offering(repairs),
+        );
     }
     // That the other nodes have moved too is a guess, until one of them is examined.
     let confidence = if evidence.len() > 1 { Confidence::High } else { Confidence::Medium };

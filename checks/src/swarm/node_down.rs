@@ -5,7 +5,7 @@ use swarm_model::members::node_entries::{is_promoted, replacement};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::remove_node::remove_node;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Step, Subject, Target};
 
 check! {
     /// The managers receive no heartbeat from a node.
@@ -73,6 +73,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             ));
         }
         steps.push(remove_node(here, node, present));
+        steps.extend(read_logs_by_task(node, ctx));
         finding.remedy(remedy!("swarm/remove-stale-entry", &node.name).then(steps));
         return Ok(());
     }
@@ -113,6 +114,13 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     finding.remedy(remedy!("swarm/restore-or-remove-node", &node.name).then(steps));
     Ok(())
+}
+
+/// `docker service logs` asks the node of each old task, even after that node was removed (moby#37336).
+fn read_logs_by_task(gone: &Node, ctx: &CheckContext<'_>) -> Option<Step> {
+    let task = ctx.snapshot.tasks.peek()?.iter().find(|task| task.node.as_ref() == Some(&gone.id))?;
+    let service = ctx.snapshot.services.peek()?.iter().find(|service| service.id == task.service)?;
+    Some(step!("swarm/read-logs-by-task", Target::AnyManager, service = service.name))
 }
 
 /// Whether a host received a certificate and began no session since. manager-unreachable reports a manager.

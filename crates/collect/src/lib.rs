@@ -138,6 +138,8 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::GossipCapture => Box::pin(gossip_capture::gossip_capture(session)),
         Id::Clocks => Box::pin(clocks::clocks(session)),
         Id::Stack => Box::pin(stack::stack(session)),
+        // The fixer reads its own journal.
+        Id::OpenReceipts => Box::pin(async { Vec::new() }),
         Id::Programs => Box::pin(programs::programs(session)),
     }
 }

@@ -92,7 +92,8 @@ impl Bundle {
         Self { manifest, artifacts: BTreeMap::new() }
     }
 
-    pub(crate) fn put_answer<A: Artifact>(&mut self, origin: &str, content: Vec<u8>) {
+    /// Puts in the content of an artifact.
+    pub fn put_answer<A: Artifact>(&mut self, origin: &str, content: Vec<u8>) {
         let (artifact, origin, status) = (A::PATH.into(), origin.into(), ArtifactStatus::Collected);
         self.put(Entry { need: A::NEED, artifact, origin, status, written: None, took_us: 0 }, Some(content));
     }

@@ -276,6 +276,8 @@ declare! {
         volumes: Vec<Volume> = Volumes(Connections, "volumes.json", RawArtifact::json);
         /// The addresses that completed a connection to its 7946/tcp within the last two minutes.
         gossip_clients: BTreeSet<IpAddr> = GossipClients(Conntrack, "host/gossip-clients.json", RawArtifact::json);
+        /// The ids of the fixes that were interrupted on it. Only a bundle for a run on another node has them.
+        open_receipts: Vec<String> = OpenReceipts(Info, "host/open-receipts.json", RawArtifact::json);
         /// The swarm that it would join, for `preflight --join`.
         join: Join = Join(Join, "join.json", RawArtifact::json);
         /// The request of `why URL`.

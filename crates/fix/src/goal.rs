@@ -142,6 +142,12 @@ impl Goal {
         restored.rev().find(|vital| vital.health == Health::Holds).map(|vital| vital.part.success())
     }
 
+    /// Whether only a request to a site can show the effect.
+    pub(crate) fn needs_requests(&self) -> bool {
+        self.restores.iter().any(|part| matches!(part, Part::Site(_)))
+            || self.problem.check == swarm_checks::service::REQUEST_FAILED.id
+    }
+
     fn failure(&self, after: &Diagnosis) -> Option<String> {
         if let Some(finding) = self.problem.find(after) {
             return Some(format!("{} still finds: {}", finding.check, finding.summary));

@@ -33,7 +33,7 @@ mod unsettled;
 mod work;
 mod workload;
 
-pub use interrupted::interrupted_fixes;
+pub use interrupted::{interrupted_fixes, interrupted_fixes_on, note_interrupted_fixes};
 pub use order::{serve_order, serve_preview};
 pub use plan::Plan;
 pub use script::script;
@@ -209,7 +209,8 @@ pub async fn fix(
     let interrupts = Interrupts::default();
     let plans_only = fixing.dry_run || fixing.emit_script.is_some();
     let work = async {
-        if run.fleet.all_nodes && allowed == Some(Level::Destructive) {
+        // The move of the only manager is made on that node, and its workers follow.
+        if run.fleet.all_nodes && allowed == Some(Level::Destructive) && fixing.advertise_addr.is_none() {
             let why = "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive";
             return Err(ExpectedError::usage(why));
         }

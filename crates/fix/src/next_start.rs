@@ -18,8 +18,12 @@ const NEXT_START: [&str; 5] = [
 ];
 
 /// Refuses to stop a dockerd that would stay down, whichever checks the user has selected or ignored. `check` is that of the fix.
-pub(crate) async fn ensure_possible(check: &str, source: &Source, context: &FixContext<'_>) -> Result<()> {
-    if context.system.engine_pid().is_none() || NEXT_START.contains(&check) {
+pub(crate) async fn ensure_possible(
+    check: Option<&str>,
+    source: &Source,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    if context.system.engine_pid().is_none() || check.is_some_and(|check| NEXT_START.contains(&check)) {
         return Ok(());
     }
     let catalogue = Policy::default().catalogue;

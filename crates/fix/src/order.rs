@@ -4,13 +4,16 @@ use crate::error::{FixError, Result};
 use crate::journal::{self, Outcome};
 use crate::lock::State;
 use crate::ops::Planned;
+use crate::sequence::Heading;
 use crate::system::real::RealSystem;
-use crate::work::{Heading, HostSteps, Preview, Work, Worker};
+use crate::work::{HostSteps, Preview, Work, Worker};
 use crate::{FixContext, Interrupts, Level, Plan, ensure_here};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::io::Read as _;
 use std::time::Duration;
+use swarm_collect::Secret;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::Login;
 use swarm_examine::request::{ExtraFacts, options};
@@ -21,6 +24,9 @@ use swarm_terminal::{Console, Stream, Terminal};
 
 /// The node finishes its operations, or rolls them back, also without the connection.
 const TIMEOUT: Duration = Duration::from_secs(600);
+/// An order may hold a secret, so it is no argument. 1.0.0 sends it as one.
+const FROM_INPUT: &str = "-";
+const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Order {
@@ -43,10 +49,18 @@ impl Order {
     pub(crate) async fn send<T: DeserializeOwned>(&self, login: &Login) -> Result<T> {
         // An undo needs the program on the node.
         let keeps_program = !matches!(self, Self::Preview(_));
-        let command = ["fix", "order", "--order", &json!(self).to_string()];
-        let output = login.run(&command, TIMEOUT, keeps_program).await.map_err(failed)?;
+        let command = ["fix", "order", "--order", FROM_INPUT];
+        let output = login
+            .run_with_input(&command, &json!(self).to_string(), TIMEOUT, keeps_program)
+            .await
+            .map_err(failed)?;
         if let Some(why) = output.failure {
-            return Err(failed(why));
+            let hint = if matches!(self, Self::Apply { .. }) {
+                ". The change may be in effect; `swarm-doctor run --fix` on that node finishes it"
+            } else {
+                ""
+            };
+            return Err(failed(format!("{why}{hint}")));
         }
         let answer: std::result::Result<T, String> = serde_json::from_slice(&output.bytes)
             .map_err(|error| failed(format!("the answer of the node is malformed: {error}")))?;
@@ -87,9 +101,16 @@ impl Order {
         let interrupts = Interrupts::default();
         let work = async {
             let state = State::lock(&run.fixing.receipts.state_dir)?;
-            let context = &FixContext::new(&system, system.hostname(), interrupts.clone()).await;
+            let mut context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
+            if let Self::Preview(work) | Self::Apply { work, .. } = &self
+                && let Some(rejoin) = &work.rejoin
+            {
+                (context.token, context.manager) =
+                    (Some(Secret(rejoin.token.clone())), Some(rejoin.manager.clone()));
+            }
             let console = &Console::new(Terminal::PLAIN, Stream::Discard);
-            let worker = Worker { context, source: &run.source, receipts: &state.receipts, console };
+            let worker =
+                Worker { context: &context, source: &run.source, receipts: &state.receipts, console };
             Box::pin(self.carry_out(&worker, run)).await
         };
         let answer =
@@ -129,8 +150,11 @@ async fn own_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
 /// # Errors
 /// If the order is malformed, or this is not the host of the engine.
 pub async fn serve_order(order: &str, fix: &Fix) -> std::result::Result<String, ExpectedError> {
-    let order: Order =
-        serde_json::from_str(order).map_err(|error| ExpectedError::usage(format!("--order: {error}")))?;
+    let parsed = match order {
+        FROM_INPUT => serde_json::from_reader(std::io::stdin().lock().take(MAX_BYTES)),
+        _ => serde_json::from_str(order),
+    };
+    let order: Order = parsed.map_err(|error| ExpectedError::usage(format!("--order: {error}")))?;
     order.serve(&fix.clone().into()).await
 }
 

@@ -4,9 +4,11 @@
 
 use crate::error::{FixError, Result};
 use crate::journal::{self, Event, Receipt, ReceiptHeader};
+use crate::lasting::Expiry;
 use crate::ops::{Operation, path_segment, show_aftermath};
 use crate::run::{self, Interrupted};
 use crate::{FixContext, show, workload};
+use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::Duration;
@@ -24,18 +26,24 @@ pub struct Sequence<'a> {
     console: &'a Console,
     /// The uptime at which the wait for the tasks ended, if dockerd was stopped or started.
     pub(crate) engine_cycled: Option<Duration>,
+    /// What is left to do for the resumed fixes that had lost their other half.
+    pub(crate) cut_off: Vec<Expiry>,
 }
 
-/// What a fix is for, as its receipt records it.
-pub struct Purpose<'a> {
+/// What the receipt records beside the operations.
+#[derive(Serialize, Deserialize)]
+pub struct Heading {
     /// The id of the check.
-    pub check: &'a str,
+    pub check: String,
     /// The subject of the finding.
-    pub subject: &'a str,
+    pub subject: String,
     /// The title of the remedy.
-    pub title: &'a str,
+    pub title: String,
     /// Other nodes have steps to do as well, so this part alone cannot be verified.
+    #[serde(default)]
     pub is_shared: bool,
+    /// What the user has agreed to.
+    pub shown: Shown,
 }
 
 /// A fix that has failed.
@@ -59,7 +67,7 @@ pub async fn prepare(steps: &[Step], backups: &Path, context: &FixContext<'_>) -
 impl<'a> Sequence<'a> {
     /// The caller has to hold the lock on the folder of the receipts.
     pub fn new(context: &'a FixContext<'a>, receipts: &'a Path, console: &'a Console) -> Self {
-        Self { context, receipts, console, engine_cycled: None }
+        Self { context, receipts, console, engine_cycled: None, cut_off: Vec::new() }
     }
 
     /// Applies the operations, and returns the id of a receipt that stays open for the verification. If one fails, all are rolled back.
@@ -68,15 +76,21 @@ impl<'a> Sequence<'a> {
     /// Where the engine is another one by now, or the journal cannot be written.
     pub async fn begin(
         &mut self,
-        purpose: &Purpose<'_>,
+        heading: Heading,
         planned: &mut Planned,
-        shown: Shown,
     ) -> Result<ControlFlow<Attempt, String>> {
         let Self { context, console, .. } = *self;
-        let Purpose { check, subject, title, is_shared } = *purpose;
+        let Heading { check, subject, title, is_shared, shown } = heading;
         let identity = context.ensure_same_engine().await?;
-        let header =
-            ReceiptHeader::new(check, subject, title, planned.operations.len(), is_shared, identity, context);
+        let header = ReceiptHeader::new(
+            &check,
+            &subject,
+            &title,
+            planned.operations.len(),
+            is_shared,
+            identity,
+            context,
+        );
         let mut receipt = Receipt::begin(self.receipts, ReceiptHeader { shown, ..header }, context.system)?;
         if let Err(error) = run::apply_all(&mut planned.operations, &mut receipt, context, console).await {
             return self.fail(receipt, error).await.map(ControlFlow::Break);
@@ -182,6 +196,7 @@ impl<'a> Sequence<'a> {
             console
                 .say(MessageKind::Bad, "Its stack file may lack the change, so the next deploy may undo it.");
             show::to_make_it_last(console, lost);
+            self.cut_off.extend_from_slice(lost);
         }
         run::close(receipts, record, outcome, context).await?;
         Ok(outcome)

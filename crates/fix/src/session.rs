@@ -1,5 +1,6 @@
 //! One run of `--fix`: it goes through the root causes of the examined nodes, and holds a conversation about each.
 
+mod moved;
 mod recheck;
 mod secrets;
 mod swarm;
@@ -39,9 +40,6 @@ pub(crate) use tally::{Applied, Tally};
 
 /// How long the effects of a fix on other checks may take to settle.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
-
-const MOVED: &str =
-    "The swarm has moved. Let each worker join again first, with the commands above this report.";
 
 /// One run of `--fix`.
 pub(super) struct Session<'a> {
@@ -88,12 +86,11 @@ impl Session<'_> {
             let consent = self.consent(Level::Destructive, check, &context);
             Box::pin(relocate(relocation, consent, &self.run.source, self.fixing, &context, self.console))
                 .await?;
-            let summary = if plans_only { String::new() } else { MOVED.to_owned() };
-            return Ok(Ended {
-                diagnosis: Some(self.examine().await?.diagnosis),
-                summary,
-                ..Ended::default()
-            });
+            if plans_only {
+                return Ok(Ended { diagnosis: Some(swarm.diagnosis), ..Ended::default() });
+            }
+            context.renew(&swarm.diagnosis).await;
+            return Box::pin(self.finish_move(check, &context)).await;
         }
         if plans_only {
             self.show(&swarm.diagnosis, &context).await?;
@@ -163,7 +160,12 @@ impl Session<'_> {
                     *swarm = after;
                     context.renew(&swarm.diagnosis).await;
                     // What has gone wrong on one node is not repeated on the next.
-                    if swarm.uses_ssh() && (lost.has_outage() || self.permission.yes && tally.failed() > 0) {
+                    let has_gone_wrong = if self.permission.yes {
+                        lost.has_outage() || tally.failed() > 0
+                    } else {
+                        lost.has_outage() && tally.engine_cycled.is_some()
+                    };
+                    if swarm.uses_ssh() && has_gone_wrong {
                         self.console.say(MessageKind::Bad, "No further node is changed after that.");
                         return Ok(lost);
                     }
@@ -223,7 +225,7 @@ impl Session<'_> {
         let mut lines = tally.verdicts(&swarm.diagnosis);
         let has_verdict = !lines.is_empty();
         let problems = swarm.diagnosis.findings.iter().filter(|cause| cause.severity() > Severity::Info);
-        let mut left = Vec::new();
+        let mut left = Vec::from_iter(tally.cut_off.iter().map(|expiry| format!("Left: {}.", expiry.advice)));
         for finding in problems.map(|cause| &cause.finding).filter(|finding| self.wanted(finding)) {
             let why = if tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding) {
                 "it is a former manager; see above".to_owned()
@@ -298,7 +300,7 @@ impl Session<'_> {
         let worker = self.worker(context)?;
         let mut sequence = worker.sequence();
         let outcomes = sequence.resume(verify).await?;
-        tally.engine_cycled = sequence.engine_cycled;
+        (tally.engine_cycled, tally.cut_off) = (sequence.engine_cycled, sequence.cut_off);
         Ok(!outcomes.is_empty())
     }
 }

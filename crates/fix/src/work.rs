@@ -1,10 +1,10 @@
 //! One node's part in a fix, and what a person reads before agreeing to it.
 
 use crate::error::{FixError, Result};
-use crate::journal::{self, Outcome, Shown};
+use crate::journal::{self, Outcome};
 use crate::lasting::Expiry;
 use crate::ops::{Operation, Planned, Reversal};
-use crate::sequence::{Purpose, Sequence, prepare};
+use crate::sequence::{Heading, Sequence, prepare};
 use crate::settings::ServiceDiff;
 use crate::{FixContext, Level, next_start};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,7 @@ pub(crate) struct Work {
     /// The services to pin to their data, before an engine restarts.
     pub(crate) pins: Vec<String>,
     pub(crate) host: Option<HostSteps>,
+    pub(crate) rejoin: Option<Rejoin>,
     pub(crate) repairs: Vec<Repair>,
     pub(crate) stack_edits: Vec<(PathBuf, ServiceDiff)>,
 }
@@ -36,15 +37,14 @@ pub(crate) struct HostSteps {
     pub(crate) steps: Vec<Step>,
 }
 
-/// What the receipt records beside the operations.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Heading {
-    pub(crate) check: String,
-    pub(crate) subject: String,
-    pub(crate) title: String,
-    #[serde(default)]
-    pub(crate) is_shared: bool,
-    pub(crate) shown: Shown,
+/// A worker leaves the swarm, and joins it again at the new address of its manager.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Rejoin {
+    /// The ID under which the manager lists it.
+    pub(crate) id: String,
+    pub(crate) availability: String,
+    pub(crate) manager: String,
+    pub(crate) token: String,
 }
 
 /// What some work would change. A person may read it on another node, and the digest binds their consent to it.
@@ -124,8 +124,14 @@ impl Worker<'_> {
             planned = prepare(steps, self.receipts, context).await?;
             // A fix that edits the engine's configuration has dockerd validate it.
             if planned.operations.iter().any(Operation::cycles_engine) && planned.files().next().is_none() {
-                Box::pin(next_start::ensure_possible(check, self.source, context)).await?;
+                Box::pin(next_start::ensure_possible(Some(check), self.source, context)).await?;
             }
+        }
+        if let Some(rejoin) = &work.rejoin {
+            planned.rejoin(&rejoin.id, &rejoin.availability, context).await?;
+        }
+        if work.repairs.contains(&Repair::RestartEngine) {
+            Box::pin(next_start::ensure_possible(None, self.source, context)).await?;
         }
         for service in &work.pins {
             planned.pin(service, context).await?;
@@ -141,9 +147,7 @@ impl Worker<'_> {
 
     /// Returns the id of a receipt that is still open.
     pub(crate) async fn apply(&self, mut planned: Planned, heading: Heading) -> Result<String> {
-        let Heading { check, subject, title, is_shared, shown } = heading;
-        let purpose = Purpose { check: &check, subject: &subject, title: &title, is_shared };
-        match self.sequence().begin(&purpose, &mut planned, shown).await? {
+        match self.sequence().begin(heading, &mut planned).await? {
             ControlFlow::Continue(id) => Ok(id),
             ControlFlow::Break(failed) => {
                 Err(FixError::Failed(format!("{}. {}", failed.error, fate(&failed.id, failed.outcome))))

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use swarm_collect::Secret;
 use swarm_fix::error::Result;
-use swarm_fix::sequence::{Outcome, Planned, Purpose, Record, Sequence, Shown, Verification, prepare};
+use swarm_fix::sequence::{Heading, Outcome, Planned, Record, Sequence, Shown, Verification, prepare};
 use swarm_fix::settings::ServiceDiff;
 use swarm_fix::system::System as _;
 use swarm_fix::{FixContext, Interrupts, Level};
@@ -15,8 +15,6 @@ use swarm_options::Confirmation;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, Stream, Terminal};
-
-const PURPOSE: Purpose<'_> = Purpose { check: "a/b", subject: "node1", title: "title", is_shared: false };
 
 pub(super) struct Trial<'a> {
     system: &'a FakeSystem,
@@ -68,7 +66,14 @@ impl<'a> Trial<'a> {
         context: &FixContext<'_>,
     ) -> Result<Option<Outcome>> {
         let mut sequence = Sequence::new(context, Path::new(RECEIPTS), &self.console);
-        match sequence.begin(&PURPOSE, &mut planned, Shown::default()).await? {
+        let heading = Heading {
+            check: "a/b".into(),
+            subject: "node1".into(),
+            title: "title".into(),
+            is_shared: false,
+            shown: Shown::default(),
+        };
+        match sequence.begin(heading, &mut planned).await? {
             ControlFlow::Break(failed) => Ok(failed.outcome),
             ControlFlow::Continue(id) => {
                 sequence

@@ -31,7 +31,7 @@ pub(super) fn a_saved_copy_runs_only_if_it_is_intact_and_protected(node: &Node) 
     const SAVED: &str = "/root/.cache/swarm-doctor/swarm-doctor";
     const PROGRAM: &str = "#!/bin/sh\n[ $1 = version ] && echo other || echo ran $0\n";
     let digest = node.command(&["sha256sum"]).unwrap().stdin(PROGRAM).run().unwrap().stdout;
-    let input = format!("{}\n{PROGRAM}", digest.split(' ').next().unwrap());
+    let input = format!("\n{}\n{PROGRAM}", digest.split(' ').next().unwrap());
     // Whether the program was copied, and whether it ran from the cache.
     let exchange = || {
         let words =

@@ -19,6 +19,8 @@ on node1 --name sick -e DB_PASSWORD=sicktulip --secret usual --health-interval 1
     --health-cmd 'echo "sick rejects $DB_PASSWORD $(cat /run/secrets/usual)"; exit 1' lab/busybox:1 sleep 100000
 ends='--restart-delay 1s --restart-max-attempts 2'
 on node1 --name dies $ends -e DB_PASSWORD=lasttulip lab/busybox:1 sh -c 'echo "FATAL dies rejects $DB_PASSWORD"; exit 1'
+on node1 --name parses $ends -e 'URL=postgres://app:port41tulip#q@pg/app' lab/busybox:1 sh -c \
+    'u=${URL%#*}; echo "panic: parse \"$URL\": invalid port \":${u##*:}\" after host"; exit 2'
 on node1 --name unsplit $ends lab/busybox:1 'sleep 100000 commandtulip'
 on node1 --name unmounted $ends \
     --mount dst=/data,volume-opt=type=tmpfs,volume-opt=device=tmpfs,volume-opt=o=thing=optiontulip lab/busybox:1 sleep 100000
@@ -32,11 +34,12 @@ done
 "#;
 
 /// What the report has to quote, so that the test cannot pass by silence.
-const QUOTED: [&str; 9] = [
+const QUOTED: [&str; 10] = [
     "near rejects",
     "far rejects",
     "sick rejects",
     "dies rejects",
+    "invalid port",
     "sleep 100000 ",
     "thing=*",
     "Point byargument at",

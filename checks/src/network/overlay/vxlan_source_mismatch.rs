@@ -2,11 +2,11 @@ use std::net::IpAddr;
 use swarm_facts::host::{Address, Interface, Route};
 use swarm_facts::overlay::{Echo, Overlay};
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{Gap, Host, Sourced};
+use swarm_facts::{Gap, Host, NodeName, Sourced};
 use swarm_model::links::overlay_echo::probed_overlays;
 use swarm_model::links::overlay_echo::{NodeEchoes, accepted_source, by_node, data_path_addr};
-use swarm_model::remedies::rejoin::rejoin;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
+use swarm_model::remedies::rejoin::{rejoin, was_manager};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 check! {
     /// The VXLAN packets of a node leave from another address than the address that the swarm knows for the node.
@@ -20,7 +20,8 @@ check! {
     ///
     /// ## How to fix it
     /// Make the kernel prefer the advertised address on the route to the other nodes (`ip route ... src`), or leave the
-    /// swarm and join again with the address that the kernel prefers.
+    /// swarm and join again with the address that the kernel prefers. If two nodes advertise addresses of different networks,
+    /// such as a public and a private one, one of them has to join again in the network of the other.
     ///
     /// ## When it is wrong
     /// If the address is translated on the path (NAT). The check runs only if no echo is answered.
@@ -36,7 +37,7 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let peers = by_node(overlays);
-    if !peers.iter().any(NodeEchoes::is_silent) || own(host, overlays, &peers, out)? {
+    if !peers.iter().any(NodeEchoes::is_silent) || own(host, overlays, &peers, ctx, out)? {
         return Ok(());
     }
     other(host, ctx, overlays, &peers, out)
@@ -47,6 +48,7 @@ fn own(
     host: &Host,
     overlays: &Sourced<Vec<Overlay>>,
     peers: &[NodeEchoes<'_>],
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> Result<bool, Gap> {
     let Some((advertised, proof)) = accepted_source(host)? else { return Ok(false) };
@@ -69,23 +71,63 @@ fn own(
     let Some((peer, (route, source))) = found else { return Ok(false) };
     let Some(echo) = peer.echoes.first() else { return Ok(false) };
     let interface = route.interface.as_deref().unwrap_or_default();
-    let summary = format!(
-        "VXLAN packets to {} leave from {source}, but the other nodes accept {}'s packets only from {advertised}",
-        peer.node, host.name
-    );
     let network = format!("{}/{}", route.network, route.prefix);
     let via = route.gateway.map(|gateway| format!(" via {gateway}")).unwrap_or_default();
+    let seen = Evidence::value(routes, format!("{network}{via} dev {interface}, from {source}"));
+    let (summary, remedy) = match other_network(advertised, route, interfaces) {
+        Some(own) => (
+            format!(
+                "{} advertises {advertised} and {} advertises {}, which are in different networks",
+                host.name,
+                ctx.name_of(peer.node),
+                peer.node
+            ),
+            join_one_network(host, (own, source), &ctx.name_of(peer.node), ctx),
+        ),
+        None => (
+            format!(
+                "VXLAN packets to {} leave from {source}, but the other nodes accept {}'s packets only from {advertised}",
+                peer.node, host.name
+            ),
+            remedy!("network/set-route-source", host, advertised, interface, shell_route = network + &via),
+        ),
+    };
     out.report(host, summary, proof)
-        .with(Evidence::value(routes, format!("{network}{via} dev {interface}, from {source}")))
+        .with(seen)
         .with(Evidence::value(overlays, echo.describe()))
-        .remedy(remedy!(
-            "network/set-route-source",
-            host,
-            advertised,
-            interface,
-            shell_route = network + &via
-        ));
+        .remedy(remedy);
     Ok(true)
+}
+
+/// The subnet of the advertised address, if the route leads directly into that of another interface. A route with another
+/// source would be needed on both nodes, and clouds drop such packets.
+fn other_network(advertised: IpAddr, route: &Route, interfaces: &[Interface]) -> Option<Address> {
+    let others =
+        interfaces.iter().filter(|other| other.name != "lo" && Some(&other.name) != route.interface.as_ref());
+    let own = others.flat_map(|other| &other.addresses).find(|own| own.addr == advertised)?;
+    (route.gateway.is_none() && own.network() != own.addr).then_some(*own)
+}
+
+/// A worker joins again in the network of its peer, where it has the address `source`. A manager lets the peer come into its `own`.
+fn join_one_network(
+    host: &Host,
+    (own, source): (Address, IpAddr),
+    peer: &NodeName,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
+    if !was_manager(host) {
+        return rejoin(&host.name, &source.to_string(), ctx);
+    }
+    let examined = ctx.snapshot.hosts.iter().filter(|other| other.name == *peer);
+    let held = examined.flat_map(|other| other.interfaces.items()).flat_map(|interface| &interface.addresses);
+    let listed =
+        ctx.snapshot.nodes.items().iter().filter(|node| node.name == *peer).filter_map(|node| node.addr);
+    if let Some(addr) = held.map(|held| held.addr).chain(listed).find(|addr| own.covers(*addr)) {
+        return rejoin(peer, &addr.to_string(), ctx);
+    }
+    let mut remedy = rejoin(peer, "ADDRESS", ctx);
+    remedy.warn(&format!("ADDRESS is the one that {peer} has in the network of {}.", own.addr));
+    remedy
 }
 
 /// The route to an address, and the source address that the kernel prefers for it. Packets to an own address do not leave.

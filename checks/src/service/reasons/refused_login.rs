@@ -78,10 +78,15 @@ fn line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
             shell_quote(&format!("source={new},target={file}"))
         ),
     ];
+    let in_stack_file = client
+        .service
+        .and_then(Service::stack)
+        .map(|stack| step!("service/name-new-secret", Target::AnyManager, stack, secret, new));
     Reason {
         clause: format!("its secret {secret} ends with a line break, as echo writes it"),
         remedy: remedy!("service/secret-without-line-break", client.node(), client = client.name)
-            .running(commands),
+            .running(commands)
+            .then(in_stack_file),
     }
 }
 

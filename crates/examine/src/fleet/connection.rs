@@ -85,17 +85,23 @@ impl Connection {
         })
     }
 
-    /// Runs the script with these arguments.
-    pub(super) async fn run(&mut self, arguments: &[String], stage: &Stage) -> Result<Ended, GapReason> {
+    /// Runs the script with these arguments, and with one line of input.
+    pub(super) async fn run(
+        &mut self,
+        arguments: &[String],
+        input: &str,
+        stage: &Stage,
+    ) -> Result<Ended, GapReason> {
         let line = quoted(arguments.iter().map(String::as_str))?;
-        if line.contains('\n') {
+        if line.contains('\n') || input.contains('\n') {
             return Err(GapReason::Undecidable { what: "an argument has a line break".into() });
         }
         let span = &self.span;
         debug!(parent: span, "run {}", without_urls(arguments));
         let began = Instant::now();
         let mut errors = Vec::new();
-        let mut exchange = std::pin::pin!(self.session.exchange(&line, stage).instrument(span.clone()));
+        let mut exchange =
+            std::pin::pin!(self.session.exchange(&line, input, stage).instrument(span.clone()));
         let ended = tokio::select! {
             ended = &mut exchange => ended,
             () = read_errors(&mut self.stderr, &mut errors) => exchange.await,
@@ -119,9 +125,9 @@ impl Connection {
 }
 
 impl Session {
-    async fn exchange(&mut self, line: &str, stage: &Stage) -> io::Result<Ended> {
+    async fn exchange(&mut self, line: &str, input: &str, stage: &Stage) -> io::Result<Ended> {
         // Where the other side ends early and a write fails, its exit code tells why.
-        let _ = self.stdin.write_all(format!("{} {line}\n", self.mark).as_bytes()).await;
+        let _ = self.stdin.write_all(format!("{} {line}\n{input}\n", self.mark).as_bytes()).await;
         let mut answer = greeting(&mut self.stdout).await;
         if answer == Some(Answer::Digest) {
             let digest = PROGRAM_DIGEST.get_or_try_init(digest).await?;

@@ -97,8 +97,20 @@ impl Login {
         timeout: Duration,
         keep: bool,
     ) -> Result<Output, ExpectedError> {
+        self.run_with_input(command, "", timeout, keep).await
+    }
+
+    /// The same with one line of standard input, which may hold a secret.
+    pub async fn run_with_input(
+        &self,
+        command: &[&str],
+        input: &str,
+        timeout: Duration,
+        keep: bool,
+    ) -> Result<Output, ExpectedError> {
         let words = command.iter().chain(&OWN_ENGINE).map(|word| (*word).to_owned()).collect();
-        let ssh = Ssh::new(self.template.clone(), timeout, keep, words)?;
+        let mut ssh = Ssh::new(self.template.clone(), timeout, keep, words)?;
+        ssh.input = input.to_owned();
         let output = ssh.output(&self.target, &Stage::hidden()).await;
         Ok(output.unwrap_or_else(|why| Output { bytes: Vec::new(), failure: Some(why) }))
     }

@@ -1,4 +1,5 @@
 # Runs swarm-doctor on the other side of ssh. Standard input and output carry the exchange:
+#   there -> here  a line for the standard input of swarm-doctor, which other users cannot read
 #   here -> there  "swarm-doctor: digest" unless this version is installed
 #   there -> here  after "digest": a line with the SHA-256 digest of the program
 #   here -> there  "swarm-doctor: ready" where the program is here, else "swarm-doctor: send"
@@ -10,6 +11,7 @@ umask 077
 PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin
 version=$1 machine=$2 size=$3 keep=$4
 shift 4
+IFS= read -r input || exit 75
 saved=${HOME:-/nonexistent}/.cache/swarm-doctor
 dir=
 trap "if [ -n \"\$dir\" ]; then rm -rf -- \"\$dir\"; fi" EXIT
@@ -71,9 +73,9 @@ else
     fi
 fi
 if [ "$user" -ne 0 ] && sudo -n -l -- "$program" "$@" >/dev/null 2>&1; then
-    sudo -n -- "$program" "$@" </dev/null
+    printf %s "$input" | sudo -n -- "$program" "$@"
     status=$?
     # sudo also lists a command that needs a password, and then ends with 1. Collecting never does, and works without root.
     [ "$status" -eq 1 ] && [ "$1" = collect ] || exit "$status"
 fi
-"$program" "$@" </dev/null
+printf %s "$input" | "$program" "$@"

@@ -33,6 +33,8 @@ pub(super) struct Ssh {
     keep: bool,
     /// The command of swarm-doctor, with its arguments.
     arguments: Vec<String>,
+    /// Its standard input.
+    pub(super) input: String,
     size: u64,
 }
 
@@ -45,7 +47,7 @@ impl Ssh {
     ) -> Result<Self, ExpectedError> {
         let failed = |error| ExpectedError::usage(format!("cannot read {PROGRAM}: {error}"));
         let size = std::fs::metadata(PROGRAM).map_err(failed)?.len();
-        Ok(Self { template, timeout, keep, arguments, size })
+        Ok(Self { template, timeout, keep, arguments, input: String::new(), size })
     }
 
     /// The command as a person would type it to reach a node.
@@ -95,7 +97,7 @@ impl Ssh {
         stage.set("connecting");
         let command = self.script_arguments();
         if let Some(mut connection) = idle {
-            let ended = connection.run(&command, stage).await?;
+            let ended = connection.run(&command, &self.input, stage).await?;
             // Otherwise the connection has broken since its last command, say in a reboot.
             if ended.answered {
                 return Ok((connection, ended));
@@ -104,7 +106,7 @@ impl Ssh {
         let mut refusals = Vec::new();
         for account in pool::accounts(destination) {
             let mut connection = Connection::open(&self.ssh_arguments(destination), account)?;
-            let ended = connection.run(&command, stage).await?;
+            let ended = connection.run(&command, &self.input, stage).await?;
             if ended.answered || ended.code == Some(OTHER_PROCESSOR) || ended.code == Some(NO_ROOM) {
                 return Ok((connection, ended));
             }

@@ -5,8 +5,9 @@ use crate::error::Result;
 use crate::journal::Outcome;
 use crate::ops::Planned;
 use crate::order::Order;
+use crate::sequence::Heading;
 use crate::session::{Place, Session};
-use crate::work::{Heading, Preview, Undo, Work};
+use crate::work::{Preview, Undo, Work};
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
 

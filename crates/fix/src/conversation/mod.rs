@@ -9,8 +9,9 @@ use crate::consent::Consent;
 use crate::error::{FixError, Result};
 use crate::goal::{Goal, Verification};
 use crate::journal::Shown;
+use crate::sequence::Heading;
 use crate::session::{Applied, Session, Swarm, Tally};
-use crate::work::{Heading, fate};
+use crate::work::fate;
 use crate::{FixContext, Level, Plan, Signal, show};
 use proposal::{Part, Proposal};
 use std::collections::BTreeSet;
@@ -209,8 +210,11 @@ impl Conversation<'_> {
 
         show::to_make_it_last(self.session.console, &proposal.expiries);
         let mut plan = with_lost_role(&plan, self.context).await;
-        let node = proposal.jobs().next().map_or(Target::AnyManager, |job| (&job.node).into());
-        plan.rest.extend(proposal.expiries.iter().map(|expiry| expiry.step(node.clone())));
+        for expiry in &proposal.expiries {
+            let owner =
+                proposal.jobs().find(|job| job.preview.expiries.contains(expiry)).or(proposal.jobs().next());
+            plan.rest.push(expiry.step(owner.map_or(Target::AnyManager, |job| (&job.node).into())));
+        }
         let undo = proposal.jobs().rev().filter_map(|job| job.how_to_undo(self.session)).collect();
         tally.note(Applied { plan, goal, verification, expiries: proposal.expiries, remarks: undo });
         Ok(())

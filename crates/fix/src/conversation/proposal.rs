@@ -6,11 +6,10 @@ use crate::lasting::Expiry;
 use crate::session::Place;
 use crate::work::{HostSteps, Work};
 use crate::{Level, Plan, show};
-use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
 use swarm_model::remedies::local_data::{LocalData, Safeguard};
 use swarm_model::remedies::trade_offs::trade_offs;
-use swarm_model::{CheckContext, Effect, Remedy, Repair, Risk, ServiceChange, Step, Subject, Target};
+use swarm_model::{CheckContext, Effect, Remedy, Repair, Risk, Step, Subject, Target};
 use swarm_terminal::text::sentence;
 
 /// What is done about one cause, in order.
@@ -46,18 +45,6 @@ impl Proposal {
     }
 }
 
-/// An order is a command line on its node, which other users can read.
-fn has_secret(repair: &Repair) -> bool {
-    match repair {
-        Repair::SetVariable { name, .. } => swarm_redaction::is_secret(name),
-        Repair::Update { changes, .. } => changes.iter().any(|change| {
-            matches!(change, ServiceChange::Unprinted { .. })
-                || change.text().is_some_and(|text| swarm_redaction::redact(text) != text)
-        }),
-        _ => false,
-    }
-}
-
 impl Conversation<'_> {
     /// The node that can make the repairs of a step, unless a person has to.
     pub(super) fn place_of(&self, step: &Step) -> Option<&Place> {
@@ -66,8 +53,7 @@ impl Conversation<'_> {
             return None;
         }
         let target = if repairs.first()?.service().is_some() { &Target::AnyManager } else { step.target() };
-        let place = self.swarm.find(target).or_else(|| self.swarm.find(step.target()))?;
-        (matches!(place.1, Reach::Here) || !repairs.iter().any(has_secret)).then_some(place)
+        self.swarm.find(target).or_else(|| self.swarm.find(step.target()))
     }
 
     /// The node of a plan that changes a host, or the members of the swarm. Its steps are applied together or not at all.
@@ -137,10 +123,11 @@ impl Conversation<'_> {
             for repair in step.repairs().into_iter().filter(|_| place.is_some()) {
                 repairs.push(self.answered(repair).await?);
             }
-            let place =
-                place.filter(|(_, reach)| matches!(reach, Reach::Here) || !repairs.iter().any(has_secret));
             match (place, proposal.parts.last_mut()) {
                 (Some(place), _) => {
+                    if step.effect() == Effect::RestartsEngine {
+                        self.add_pins(proposal, &place.0);
+                    }
                     proposal.notes.extend(repairs.iter().filter_map(|repair| self.data_left_behind(repair)));
                     proposal.add(place, Work { repairs, ..Work::default() });
                     proposal.level = proposal.level.max(Level::of(step));

@@ -21,6 +21,12 @@ impl Conversation<'_> {
                 let Some(obstacle) = self.obstacle(file, &diff).await? else {
                     let work = Work { stack_edits: vec![(file.path.clone(), diff)], ..Work::default() };
                     proposal.add(&(self.context.here.clone(), Reach::Here), work);
+                    if file.path.metadata().is_ok_and(|about| about.permissions().readonly()) {
+                        proposal.notes.push(format!(
+                            "{} is read-only. The fix writes it all the same, and keeps its mode.",
+                            file.path.display()
+                        ));
+                    }
                     proposal.averted.push(expiry);
                     continue;
                 };

@@ -44,7 +44,9 @@ pub(super) async fn plan(planned: &mut Planned, add: AddressAdd, context: &FixCo
     if is_taken(addr, context).await {
         return Err(FixError::Refused(format!("another host holds {addr}")));
     }
-    planned.expiries.push(add.expiry());
+    if !super::boot_address::plan(planned, &add, context)? {
+        planned.expiries.push(add.expiry());
+    }
     planned.push(Operation::Address(add));
     Ok(())
 }
@@ -62,7 +64,6 @@ async fn is_taken(addr: IpAddr, context: &FixContext<'_>) -> bool {
 }
 
 impl AddressAdd {
-    /// Too many programs can own the network configuration, and a mistake there locks the user out.
     fn expiry(&self) -> Expiry {
         let Self { device, addr, prefix, as_source } = self;
         let order =

@@ -1,4 +1,4 @@
-//! Creating a folder that a service mounts.
+//! Creating a folder.
 
 use super::{Change, Operation, Planned};
 use crate::error::Result;
@@ -16,7 +16,8 @@ pub(crate) struct FolderCreate {
     path: PathBuf,
 }
 
-pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
+/// Plans the folder and its parents, as far as they are missing.
+pub(super) fn create(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
     let missing: Vec<&Path> =
         path.ancestors().take_while(|folder| !context.system.is_directory(folder)).collect();
     for folder in missing.into_iter().rev() {
@@ -25,6 +26,11 @@ pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>)
             planned.push(operation);
         }
     }
+}
+
+/// The same for one that a service mounts.
+pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
+    create(planned, path, context);
     planned.notes.push(format!(
         "{} will be empty. If it should have data, mount or copy that instead.",
         path.display()

@@ -173,6 +173,7 @@ pub(super) async fn plan_join(
     planned: &mut Planned,
     advertise: Option<&str>,
     as_manager: bool,
+    availability: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
     let info = context.get("/info").await?;
@@ -200,10 +201,31 @@ pub(super) async fn plan_join(
         "ListenAddr": old["ListenAddr"].as_str().unwrap_or(LISTEN),
         "AdvertiseAddr": advertise.unwrap_or_default(),
         "DataPathAddr": held("DataPathAddr").unwrap_or_default(),
-        "Availability": "active",
+        "Availability": availability,
     });
     planned.push(Operation::Join(Join { request }));
     Ok(())
+}
+
+impl Planned {
+    /// Lets the worker with this ID leave, and join the manager of the context.
+    pub(crate) async fn rejoin(
+        &mut self,
+        id: &str,
+        availability: &str,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
+        let info = context.get("/info").await?;
+        // An engine that has not reached a manager since its start reports no ID.
+        let certificate = context.system.read(&swarm_state(&info).join(CERTIFICATE))?.unwrap_or_default();
+        let is_that_worker = swarm_facts::parse::certificate_of_pem(&certificate)
+            .is_ok_and(|own| own.common_name == id && own.unit == "swarm-worker");
+        if !is_that_worker {
+            return Err(FixError::Refused(format!("{} is not the worker {id}", context.here)));
+        }
+        plan_leave(self, false, context).await?;
+        plan_join(self, None, false, availability, context).await
+    }
 }
 
 pub(super) async fn plan_init(

@@ -4,6 +4,7 @@ mod address;
 mod aftermath;
 mod attachment;
 mod before_undo;
+mod boot_address;
 mod boot_rules;
 mod config;
 mod container;
@@ -162,6 +163,7 @@ operations! {
     Engine(engine::EngineAction),
     Unit(unit::UnitChange),
     Address(address::AddressAdd),
+    ProfileAddress(boot_address::ProfileAddress),
     Service(service::ServiceEdit),
     Config(config::ConfigSwap),
     Container(container::ContainerStart),
@@ -219,6 +221,11 @@ impl Planned {
         let mut planned = Self::default();
         for step in steps {
             planned.step(step, context).await?;
+        }
+        if !steps.iter().any(|step| matches!(step, Step::EnableUnit { .. }))
+            && steps.iter().any(|step| matches!(step, Step::StartEngine { .. }))
+        {
+            planned.expiries.extend(engine::expiry_of_start(context));
         }
         Ok(planned)
     }
@@ -280,7 +287,7 @@ impl Planned {
         })
     }
 
-    async fn step(&mut self, step: &Step, context: &FixContext<'_>) -> Result<()> {
+    pub(super) async fn step(&mut self, step: &Step, context: &FixContext<'_>) -> Result<()> {
         match step {
             Step::EditJson { file, pointer, to, rejected, .. } => {
                 file::plan_edit(self, Path::new(file), pointer, to.as_deref(), *rejected, context)
@@ -319,7 +326,7 @@ impl Planned {
             Step::Unlock { .. } => membership::plan_unlock(self, context),
             Step::Leave { force, .. } => membership::plan_leave(self, *force, context).await,
             Step::Join { advertise, manager, .. } => {
-                membership::plan_join(self, advertise.as_deref(), *manager, context).await
+                membership::plan_join(self, advertise.as_deref(), *manager, "active", context).await
             }
             Step::Init { advertise, .. } => membership::plan_init(self, advertise, context).await,
             Step::ForceNewCluster { .. } => new_cluster::plan(self, context).await,

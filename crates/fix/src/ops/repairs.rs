@@ -1,6 +1,8 @@
 //! The operations of an ordinary repair.
 
-use super::{Planned, attachment, config, container, file, folder, node_label, opening, service};
+use super::{
+    Planned, address, attachment, config, container, engine, file, folder, node_label, opening, service,
+};
 use crate::error::{FixError, Result};
 use crate::lasting::Owner;
 use crate::settings::ServiceDiff;
@@ -39,6 +41,16 @@ impl Planned {
             Repair::ConnectContainer { name, network } => {
                 attachment::plan(self, name, network, context).await
             }
+            Repair::AddAddress { device, addr, prefix } => {
+                let add = address::AddressAdd {
+                    device: device.clone(),
+                    addr: *addr,
+                    prefix: *prefix,
+                    as_source: false,
+                };
+                address::plan(self, add, context).await
+            }
+            Repair::RestartEngine => engine::plan(self, engine::Action::Restart, context),
             Repair::SetVariable { .. } | Repair::SetImage { .. } => {
                 Err(FixError::Refused("it needs a value from you".into()))
             }

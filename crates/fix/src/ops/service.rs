@@ -33,6 +33,9 @@ pub(crate) struct ServiceEdit {
     /// The old specification with the pin that the new one got. The way back restarts the tasks too, so it leads through this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pinned: Option<Saved>,
+    /// The new specification is the previous one, perhaps with a pin.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_rollback: bool,
     /// The published ports change.
     ports: bool,
     /// It is a job; false in receipts that do not record it.
@@ -61,7 +64,7 @@ pub(super) async fn plan(
     plan_spec(planned, &service, after, context).await
 }
 
-/// Plans the return to the previous specification. Unlike swarm's own rollback, this is compared, journaled and can be undone.
+/// Plans the return to the previous specification. It is compared, journaled and can be undone.
 pub(super) async fn plan_rollback(planned: &mut Planned, name: &str, context: &FixContext<'_>) -> Result<()> {
     let service = context.get(&format!("/services/{}", path_segment(name)?)).await?;
     if !service["PreviousSpec"].is_object() {
@@ -76,7 +79,7 @@ async fn plan_spec(
     mut after: Value,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let mut pinned = None;
+    let (mut pinned, is_rollback) = (None, after == service["PreviousSpec"]);
     if restarts_tasks(&service["Spec"], &after)
         && let Some(pin) = planned.pin_for(service, &after, context).await?
     {
@@ -100,7 +103,7 @@ async fn plan_spec(
         planned.notes.push(side_effects(&diff.service, is_job(service), "revert this fix"));
     }
     planned.services.push(diff);
-    planned.push(Operation::Service(ServiceEdit { pinned, ..ServiceEdit::new(service, after) }));
+    planned.push(Operation::Service(ServiceEdit { pinned, is_rollback, ..ServiceEdit::new(service, after) }));
     Ok(())
 }
 
@@ -112,6 +115,7 @@ impl ServiceEdit {
             name: text(&before["Name"]).to_owned(),
             job: is_job(service),
             pinned: None,
+            is_rollback: false,
             ports: before["EndpointSpec"] != after["EndpointSpec"],
             before: Saved::new(Some(before.to_string().into_bytes())),
             after: Saved::new(Some(after.to_string().into_bytes())),
@@ -149,7 +153,15 @@ impl ServiceEdit {
         let body: Value = serde_json::from_slice(&body).map_err(|error| {
             FixError::Failed(format!("the saved service {} is damaged: {error}", self.name))
         })?;
-        update(&service, &body, context).await?;
+        // Swarm's own rollback follows `rollback_config`. Either way, the earlier image gets the earlier registry login.
+        let options = if !self.is_rollback || *to != self.after {
+            ""
+        } else if body == service["PreviousSpec"] {
+            "&rollback=previous"
+        } else {
+            "&registryAuthFrom=previous-spec"
+        };
+        update_with(options, &service, &body, context).await?;
         Ok(true)
     }
 }
@@ -161,8 +173,12 @@ pub(super) async fn find(id: &str, context: &FixContext<'_>) -> Result<Option<Va
 
 /// Gives a service another specification. The manager refuses if the service has changed since it was read.
 pub(super) async fn update(service: &Value, spec: &Value, context: &FixContext<'_>) -> Result<()> {
+    update_with("", service, spec, context).await
+}
+
+async fn update_with(options: &str, service: &Value, spec: &Value, context: &FixContext<'_>) -> Result<()> {
     let (id, version) = (path_segment(text(&service["ID"]))?, &service["Version"]["Index"]);
-    let path = format!("/services/{id}/update?version={version}");
+    let path = format!("/services/{id}/update?version={version}{options}");
     let mut answer = context.change(Method::POST, &path, spec).await;
     if let Err(FixError::Api { why: GapReason::Refused { what, .. }, .. }) = &mut answer {
         *what = without_secrets(what, spec);
@@ -198,11 +214,17 @@ pub(super) fn side_effects(name: &str, is_job: bool, rollback_would: &str) -> St
 
 /// Waits until the tasks of a service are replaced; an update that was paused has failed.
 pub(super) async fn rolled_out(id: &str, context: &FixContext<'_>) -> Result<()> {
+    wait_for_tasks(id, false, context).await
+}
+
+/// Unless a rollback `is_wanted`, it shows that the update has failed.
+async fn wait_for_tasks(id: &str, is_wanted: bool, context: &FixContext<'_>) -> Result<()> {
     let began = context.system.uptime();
     loop {
         let Some(service) = find(id, context).await? else { return Ok(()) };
         let update = &service["UpdateStatus"];
-        match text(&update["State"]) {
+        let state = text(&update["State"]);
+        match if is_wanted { state.trim_start_matches("rollback_") } else { state } {
             "completed" => return Ok(()),
             "paused" | "rollback_started" | "rollback_paused" | "rollback_completed" => {
                 let (name, why) = (text(&service["Spec"]["Name"]), text(&update["Message"]));
@@ -245,7 +267,7 @@ impl Change for ServiceEdit {
 
     async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
         if self.set(&self.before, &self.after, saved, context).await? {
-            rolled_out(&self.id, context).await?;
+            wait_for_tasks(&self.id, self.is_rollback && self.pinned.is_none(), context).await?;
         }
         Ok(())
     }

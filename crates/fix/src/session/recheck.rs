@@ -43,10 +43,12 @@ impl Session<'_> {
     /// The swarm once it has started, or at the time limit.
     pub(super) async fn after_start(&self, context: &FixContext<'_>) -> Expected<Swarm> {
         let deadline = context.system.uptime() + STARTING_GRACE;
+        // The sites get no request while it waits.
+        let quiet = self.policy.clone().with_sites(false);
         loop {
-            let swarm = self.examine().await?;
+            let swarm = self.interrupts.unless_caught(Box::pin(self.examine_by(&quiet))).await??;
             if swarm.diagnosis.is_settled() || context.system.uptime() >= deadline {
-                return Ok(swarm);
+                return if self.policy.sites { self.examine().await } else { Ok(swarm) };
             }
             self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
         }
@@ -61,6 +63,7 @@ impl Session<'_> {
         context: &FixContext<'_>,
     ) -> Result<Verification> {
         self.console.say(MessageKind::Plain, "Checking again...");
+        let policy = &policy.clone().with_sites(policy.sites && goal.needs_requests());
         let (deadline, mut pause) = (context.system.uptime() + limit, POLL_INTERVAL);
         loop {
             let after = self.interrupts.unless_caught(Box::pin(self.examine_by(policy))).await?;

@@ -29,10 +29,7 @@ impl Swarm {
     /// The node for a step. This one is the first choice among managers.
     pub(crate) fn find(&self, target: &Target) -> Option<&Place> {
         let is_manager = |name: &NodeName| {
-            let mut managers = self.diagnosis.map.spots.iter().filter(|spot| spot.role <= Role::Manager);
-            managers.any(|spot| {
-                spot.label == name.as_str() && spot.state.as_deref() == Some(NodeState::Ready.as_str())
-            })
+            self.diagnosis.map.spots.iter().any(|spot| spot.label == name.as_str() && is_ready_manager(spot))
         };
         let fitting = self
             .places
@@ -77,12 +74,15 @@ impl Swarm {
     }
 }
 
+fn is_ready_manager(spot: &MapNode) -> bool {
+    spot.role <= Role::Manager && spot.state.as_deref() == Some(NodeState::Ready.as_str())
+}
+
 /// Whether the node is a working manager while another manager does not work: its restart would make two.
 fn is_needed_for_quorum(node: &NodeName, spots: &[MapNode]) -> bool {
     let managers = spots.iter().filter(|spot| spot.role <= Role::Manager);
-    let ready = Some(NodeState::Ready.as_str());
     let (working, others): (Vec<_>, Vec<_>) =
-        managers.partition(|spot| spot.looked_at && spot.state.as_deref() == ready);
+        managers.partition(|spot| spot.looked_at && is_ready_manager(spot));
     !others.is_empty() && working.iter().any(|spot| spot.label == node.as_str())
 }
 

@@ -17,6 +17,8 @@ pub(crate) struct Tally {
     pub(crate) failures: Vec<String>,
     /// The root causes from before the first fix, without those that a fix resolved.
     pub(crate) earlier: Vec<Finding>,
+    /// What interrupted fixes have left to do.
+    pub(crate) cut_off: Vec<Expiry>,
     /// When the wait for the tasks ended, if a fix stopped or started dockerd.
     pub(crate) engine_cycled: Option<Duration>,
 }
@@ -94,7 +96,7 @@ impl Applied {
                 let until = limit(&self.expiries).map(|limit| format!(" {limit}")).unwrap_or_default();
                 match self.goal.proof(last) {
                     Some(proof) => format!("Fixed{until}. Now {proof}."),
-                    None => format!("Fixed{until}. The problem {problem} is gone."),
+                    None => format!("Fixed{until}. This is no longer so: {}.", self.plan.finding.summary),
                 }
             }
             Verification::Failed(why) => format!("Failed: {why}."),

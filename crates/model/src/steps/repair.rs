@@ -2,8 +2,9 @@
 
 use crate::{FirewallChange, ServiceChange};
 use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
 
-/// An ordinary repair. It is data, so that the node which finds a problem can hand it to the node which can mend it.
+/// An ordinary repair. It is data, so that the node which finds a problem can hand it to the node which can repair it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Repair {
@@ -65,6 +66,13 @@ pub enum Repair {
         name: String,
         network: String,
     },
+    /// Gives an interface a second address.
+    AddAddress {
+        device: String,
+        addr: IpAddr,
+        prefix: u8,
+    },
+    RestartEngine,
 }
 
 /// Where a firewall rule is inserted.
