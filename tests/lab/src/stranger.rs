@@ -21,20 +21,22 @@ mkdir -p /etc/systemd/network/10-eth0.network.d
 printf '[Route]\nDestination=%s/32\n' "$1" > /etc/systemd/network/10-eth0.network.d/stranger.conf
 "#;
 
-/// Notes the packets of $1 that have passed all other chains.
+/// Counts the packets of $1 to the ports $2. These chains come after all filters.
 const WATCH: &str = r#"
-for hook in input forward; do echo "table ip scan {
-    set of_$hook { type inet_proto . inet_service; flags dynamic; }
-    chain $hook {
-        type filter hook $hook priority 1000
-        ip saddr $1 meta l4proto { tcp, udp } add @of_$hook { meta l4proto . ct original proto-dst }
-    }
-}"; done | nft -f -
+{
+    echo '*nat'
+    for chain in INPUT POSTROUTING; do for protocol in tcp udp; do for port in $2; do
+        echo "-I $chain -s $1 -p $protocol -m conntrack --ctorigdstport $port"
+    done; done; done
+    echo COMMIT
+} > /run/scan
+iptables-restore --wait --noflush < /run/scan
 "#;
 
+/// Prints the chain, the protocol and the port of each of those rules that has counted a packet, and removes the rules.
 const COLLECT: &str = r#"
-for hook in input forward; do nft list set ip scan of_$hook | grep -oE '(tcp|udp) \. [0-9]+' | sed "s/^/$hook /"; done
-nft delete table ip scan
+iptables-save -c -t nat | sed -nE 's/^\[[1-9].* -A (\w+) .* -p (\w+) .* --ctorigdstport ([0-9]+) *$/\1 \2 \3/p'
+sed s/^-I/-D/ /run/scan | iptables-restore --wait --noflush
 "#;
 
 /// A host outside the swarm's network.
@@ -71,7 +73,7 @@ impl Stranger {
 
     /// Sends a TCP and a UDP packet to each port that the swarm or a test may use.
     pub fn scan(&self, node: &Node) -> Result<BTreeSet<Opening>> {
-        node.shell(WATCH, &[ADDRESS])?;
+        node.shell(WATCH, &[ADDRESS, &PORTS.map(|port| port.to_string()).join(" ")])?;
         namespaces::in_network(self.0.pid, || {
             for port in PORTS {
                 let target = SocketAddr::new(node.address().parse()?, port);
@@ -82,11 +84,13 @@ impl Stranger {
         })?;
         sleep(Duration::from_millis(200));
         let opening = |line: &str| {
-            let [hook, protocol, _, port] = Vec::from_iter(line.split(' '))[..] else { return None };
+            let [chain, protocol, port] = Vec::from_iter(line.split(' '))[..] else { return None };
             let (node, protocol) = (node.name().to_owned(), protocol.to_owned());
-            Some(Opening { node, port: port.parse().ok()?, protocol, is_forwarded: hook == "forward" })
+            Some(Opening { node, port: port.parse().ok()?, protocol, is_forwarded: chain == "POSTROUTING" })
         };
         let seen = node.shell(COLLECT, &[])?;
-        seen.lines().map(|line| opening(line).with_context(|| format!("nft has printed {line:?}"))).collect()
+        seen.lines()
+            .map(|line| opening(line).with_context(|| format!("iptables has printed {line:?}")))
+            .collect()
     }
 }

@@ -33,7 +33,7 @@ const OF_HOSTS: [(&str, &str); 10] = [
     ("node2", "ufw allow 22/tcp; ufw --force enable; systemctl enable ufw"),
     (
         "node2",
-        r"printf '[Service]\nType=oneshot\nExecStart=iptables -I INPUT -p udp --dport 4789 -j DROP\n[Install]\nWantedBy=multi-user.target\n' > /etc/systemd/system/harden.service; systemctl enable --now harden",
+        r"printf '[Service]\nType=oneshot\nExecStart=iptables -w -I INPUT -p udp --dport 4789 -j DROP\n[Install]\nWantedBy=multi-user.target\n' > /etc/systemd/system/harden.service; systemctl enable --now harden",
     ),
     ("node1", "echo net.ipv4.ip_forward=0 > /etc/sysctl.d/99-harden.conf; sysctl -w net.ipv4.ip_forward=0"),
     ("node2", "systemctl disable --now docker docker.socket"),

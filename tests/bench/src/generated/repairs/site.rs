@@ -31,9 +31,9 @@ const GUARD: &str = "[Unit]
 After=docker.service firewalld.service
 [Service]
 Type=oneshot
-ExecStart=-iptables -N DOCKER-USER
-ExecStart=iptables -I DOCKER-USER -i eth0 ! -s 198.51.100.0/24 -p tcp --dport 5432 -j DROP
-ExecStart=iptables -I INPUT -i eth0 ! -s 198.51.100.0/24 -p tcp --dport 5432 -j DROP
+ExecStart=-iptables -w -N DOCKER-USER
+ExecStart=iptables -w -I DOCKER-USER -i eth0 ! -s 198.51.100.0/24 -p tcp --dport 5432 -j DROP
+ExecStart=iptables -w -I INPUT -i eth0 ! -s 198.51.100.0/24 -p tcp --dport 5432 -j DROP
 [Install]
 WantedBy=multi-user.target firewalld.service
 ";
@@ -117,6 +117,11 @@ impl<'a> Site<'a> {
         self.set_availability("pause")?;
         self.deploy(SHOP_FILE, "shop")?;
         thread::sleep(slowed(Duration::from_secs(3)));
+        // Its new task has no node until the old one has freed the port.
+        let nodes = || self.manager.docker(&["service", "ps", "--format", "on:{{.Node}}", "shop_db"]);
+        self.lab.wait("a node for the database", RECOVERY_LIMIT, || {
+            Ok(nodes()?.lines().all(|line| line == "on:node1"))
+        })?;
         self.set_availability("active")
     }
 

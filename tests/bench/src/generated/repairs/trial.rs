@@ -89,6 +89,7 @@ impl Trial {
         let scene = Scene::start(Swarm { managers: 1, workers: 1, nodes: 0 }, true, bench)?;
         let site = Site::broken(&scene.lab, &self.fault)?;
         let open_before = site.scan()?;
+        ensure!(open_before.iter().any(|opening| opening.port == 22), "the scan does not even see ssh");
         ensure!(Site::is_guarded(&open_before), "the database is open before the fix");
         ensure!(!site.lacks_row(), "the database has left its row before the fix");
 
