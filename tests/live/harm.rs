@@ -93,7 +93,9 @@ fn no_unattended_fix_opens_a_port_to_a_stranger() {
     assert!(said.contains("192.0.2.33") && rules() == before, "{said}");
 
     load(
-        "ufw default allow; ufw --force enable; iptables -I DOCKER-USER -i eth0 -p tcp --dport 80 -j DROP; iptables -I DOCKER-USER -j ufw-user-forward",
+        "ufw default allow; ufw --force enable
+        iptables -I DOCKER-USER -i eth0 ! -s 198.51.100.7 -p tcp --dport 6379 -j DROP
+        iptables -I DOCKER-USER -i eth0 -p tcp --dport 80 -j DROP; iptables -I DOCKER-USER -j ufw-user-forward",
     );
     manager.shell("docker run -d --name adminer -p 9000:80 lab/busybox:1 httpd -f -p 80", &[]).unwrap();
     let mut session = Session::running(manager, "COLUMNS=300 swarm-doctor fix host/forward-drop");

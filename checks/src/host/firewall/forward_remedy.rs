@@ -13,7 +13,7 @@ use swarm_facts::firewall::{Direction, Hook, Location, Ruleset};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{Effect, FirewallChange, Remedy, Repair, RuleChain, Step, Target};
+use swarm_model::{Effect, FirewallChange, Remedy, Repair, RuleChain, ServiceChange, Step, Target};
 
 /// A list of allowed clients is often meant for all ports but these.
 const WEB_PORTS: [u16; 2] = [80, 443];
@@ -212,6 +212,10 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
         services = Vec::from_iter(services.iter().copied()).join(", ")
     )
     .running(services.iter().map(|it| format!("docker service update --force {}", shell_quote(it))))
+    .offering(services.iter().map(|service| Repair::Update {
+        service: (*service).to_owned(),
+        changes: vec![ServiceChange::Force],
+    }))
 }
 
 /// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.

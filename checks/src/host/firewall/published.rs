@@ -7,7 +7,8 @@ use super::rule_owner::render;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_facts::firewall::{
-    Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
+    Expr, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, conditions, evaluate,
+    evaluate_before_routing,
 };
 use swarm_facts::host::{Interface, Protocol};
 use swarm_facts::{Gap, Host};
@@ -140,10 +141,18 @@ impl Block<'_> {
     }
 }
 
-/// Whether a rule on the way looks at the client, as a list of allowed addresses does.
+/// Whether a rule on the way looks at the client, as a list of allowed addresses does. Another rule that drops admits no one.
 pub(super) fn admits_some(location: &Location<'_>) -> bool {
     let passed = location.table.chains.iter().filter(|chain| location.path.contains(&chain.name.as_str()));
-    passed.flat_map(|chain| &chain.rules).flat_map(|rule| &rule.exprs).any(|expr| match expr {
+    let is_blocking = |rule: &Rule| location.rule.is_some_and(|(_, blocking)| blocking == rule);
+    let drops = |rule: &Rule| {
+        conditions(location.table, rule)
+            .1
+            .iter()
+            .any(|action| action == "drop" || action.starts_with("reject"))
+    };
+    let deciding = passed.flat_map(|chain| &chain.rules).filter(|rule| is_blocking(rule) || !drops(rule));
+    deciding.flat_map(|rule| &rule.exprs).any(|expr| match expr {
         Expr::Load { what: Load::Network { offset, .. }, .. } => *offset == SOURCE_ADDRESS,
         Expr::Match { ask, .. } => matches!(ask, Xt::Source(_) | Xt::Set { .. } | Xt::AddressRange { .. }),
         _ => false,
