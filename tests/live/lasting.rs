@@ -1,4 +1,4 @@
-//! On servers: a fix outlasts a reboot, or says that it will not.
+//! On servers: a fix outlasts a reboot.
 
 use super::doctor::run;
 use super::harm::fix;
@@ -41,7 +41,7 @@ fn a_second_address_outlasts_a_reboot() {
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
-fn an_engine_that_is_disabled_is_not_called_fixed_for_good() {
+fn a_disabled_engine_is_started_and_enabled() {
     needs_a_lab!();
     let lab = servers(0);
     let node = lab.node("node1");
@@ -53,7 +53,6 @@ fn an_engine_that_is_disabled_is_not_called_fixed_for_good() {
     ] {
         node.shell(&format!("{fail_to_start}; {then}"), &[options]).unwrap();
         let said = fix(node, "disruptive", "");
-        let is_enabled = node.shell("systemctl is-enabled docker", &[]).is_ok();
-        assert!(said.contains(if is_enabled { "Fixed." } else { "Fixed until the next reboot" }), "{said}");
+        assert!(said.contains("Fixed.") && node.shell("systemctl is-enabled docker", &[]).is_ok(), "{said}");
     }
 }

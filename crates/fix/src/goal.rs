@@ -6,9 +6,9 @@ use crate::problem::Problem;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
-use swarm_model::Subject;
 use swarm_model::conditions::State;
 use swarm_model::vitals::{Health, Part, Vital};
+use swarm_model::{Severity, Subject};
 
 /// How much longer a fix waits for a swarm that is still starting.
 pub(crate) const STARTING_GRACE: Duration = Duration::from_secs(100);
@@ -95,8 +95,11 @@ impl Goal {
         if let Some(why) = self.failure(after) {
             return (Verification::Failed(why), Some(Duration::ZERO));
         }
-        let concerned =
-            after.vitals.iter().filter(|vital| self.aims_at(vital) || self.held.contains(&vital.part));
+        let concerned = after.vitals.iter().filter(|vital| {
+            self.aims_at(vital)
+                || self.held.contains(&vital.part)
+                || vital.health == Health::Starting && self.is_peer(vital, after)
+        });
         let (foreign, own): (Vec<&Vital>, _) = concerned
             .clone()
             .filter(|vital| vital.state() == State::Broken)
@@ -127,7 +130,10 @@ impl Goal {
             let grace = if after.is_starting() { STARTING_GRACE } else { Duration::ZERO };
             return (Verification::Unknown(why), Some(grace));
         }
-        match concerned.clone().find(|vital| self.is_unproven(vital)) {
+        match concerned
+            .clone()
+            .find(|vital| self.is_unproven(vital) && !self.is_closed_otherwise(vital, after))
+        {
             Some(vital) => {
                 let why = format!("nothing shows yet that {}: {}", vital.part.success(), vital.evidence);
                 (Verification::Unknown(why), vital.failed_hops().next().map(|_| Duration::ZERO))
@@ -140,6 +146,23 @@ impl Goal {
     pub(crate) fn proof(&self, after: &Diagnosis) -> Option<String> {
         let restored = self.restores.iter().filter_map(|part| after.vitals.get(part));
         restored.rev().find(|vital| vital.health == Health::Holds).map(|vital| vital.part.success())
+    }
+
+    /// Whether it is a member of the same program as one that the fix is about. One member alone is no cluster.
+    fn is_peer(&self, vital: &Vital, after: &Diagnosis) -> bool {
+        let Part::Member { program: own, .. } = vital.part else { return false };
+        after.vitals.iter().any(|other| {
+            matches!(other.part, Part::Member { program, .. } if program == own) && self.aims_at(other)
+        })
+    }
+
+    /// Whether it is the port of a bystander that a firewall closes on purpose, so that no probe can show it to work.
+    fn is_closed_otherwise(&self, vital: &Vital, after: &Diagnosis) -> bool {
+        let Part::Port { port, .. } = vital.part else { return false };
+        !self.services.contains(&vital.part.subject())
+            && after
+                .all_findings()
+                .any(|finding| finding.severity == Severity::Warning && finding.flows.contains(&port))
     }
 
     /// Whether only a request to a site can show the effect.

@@ -2,7 +2,6 @@
 
 use super::{Change, Operation, Planned, Reversal};
 use crate::error::{FixError, Result};
-use crate::lasting::Expiry;
 use crate::system::ServiceManager;
 use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
@@ -64,14 +63,6 @@ pub(super) fn plan(planned: &mut Planned, action: Action, context: &FixContext<'
     };
     planned.push(Operation::Engine(EngineAction { action, argv }));
     Ok(())
-}
-
-/// A start of dockerd does not outlast a reboot if its unit is disabled.
-pub(super) fn expiry_of_start(context: &FixContext<'_>) -> Option<Expiry> {
-    let manager @ ServiceManager::Systemd { .. } = context.system.service_manager()? else { return None };
-    let answer = context.system.run(&manager.argv("is-enabled"), COMMAND_TIMEOUT);
-    let enable = || Expiry::at_reboot("let dockerd start at boot", vec![manager.argv("enable").join(" ")]);
-    answer.is_err_and(|error| error.exited_with(1)).then(enable)
 }
 
 /// Plans to start dockerd after a planned stop.

@@ -222,11 +222,6 @@ impl Planned {
         for step in steps {
             planned.step(step, context).await?;
         }
-        if !steps.iter().any(|step| matches!(step, Step::EnableUnit { .. }))
-            && steps.iter().any(|step| matches!(step, Step::StartEngine { .. }))
-        {
-            planned.expiries.extend(engine::expiry_of_start(context));
-        }
         Ok(planned)
     }
 

@@ -3,6 +3,7 @@
 use super::listening::{self, ListenerMismatch};
 use super::remedy::{copied_network, is_internal, is_scaled_down, network_of, remedy, rests_on_claim};
 use super::{PathFailure, Trace};
+use crate::remedies::app_naming::name_like_sibling;
 use crate::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Subject};
 use swarm_facts::connection::Origin;
 use swarm_facts::link::Outcome;
@@ -52,6 +53,12 @@ pub fn report<'f>(
         PathFailure::NoSharedNetwork => finding.rests_on(Condition::Name),
         PathFailure::Stray(_) => finding.also_affects(Subject::Service(name.to_owned())),
         PathFailure::NoTask => finding.needs_service(name),
+        // The client has the right name, and the server lacks it.
+        PathFailure::NoSuchName(Some(meant))
+            if name_like_sibling(meant, ctx).as_ref() == Some(&dependency.host) =>
+        {
+            finding.needs_service(&meant.name)
+        }
         PathFailure::NoRecord => {
             finding.also_affects(Subject::Service(name.to_owned())).rests_on(Condition::Records)
         }

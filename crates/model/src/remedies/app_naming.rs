@@ -7,6 +7,7 @@ use crate::remedy::shell_quote;
 use crate::service_edit::{edit_command, edit_config};
 use crate::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
 use swarm_facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME, Setting};
+use swarm_facts::service::Service;
 
 /// Gives each task a unique hostname and puts it into these settings.
 pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &CheckContext<'_>) -> Remedy {
@@ -21,7 +22,8 @@ pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &Check
     {
         return remedy;
     }
-    let name = name(member);
+    let name =
+        known_name(member).or_else(|| name_like_sibling(member.spec?, ctx)).unwrap_or_else(|| name(member));
     let mut changes = Vec::new();
     if member.hostname() != Some(&name) {
         changes.push(ServiceChange::Hostname(name.clone()));
@@ -260,19 +262,41 @@ fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &CheckCon
 
 /// A hostname that is not the name of a service, so that it resolves to the task everywhere. Java takes no `_` in one.
 pub fn name(member: &Member<'_>) -> String {
-    let several = member.spec.map_or(member.has_twins(), |spec| spec.replicas != Some(1));
-    // Peers and certificates know the present or the earlier hostname, and not one that is made up.
-    let earlier = member.spec.and_then(|spec| spec.previous_hostname.as_deref());
-    let mut known = member.hostname().into_iter().chain(certified_name(member)).chain(earlier);
-    if !several && let Some(chosen) = known.find(|name| !name.contains("{{") && is_own(name, member)) {
-        return chosen.to_owned();
+    if let Some(known) = known_name(member) {
+        return known;
     }
     let base = member.service.rsplit('_').next().unwrap_or_default();
     match member.spec.map(|spec| spec.replicas) {
         Some(None) => unique_name(base, true, true),
         Some(Some(replicas)) => unique_name(base, replicas > 1, false),
-        None => unique_name(base, several, false),
+        None => unique_name(base, member.has_twins(), false),
     }
+}
+
+/// Peers and certificates know the present or the earlier hostname, and not one that is made up.
+fn known_name(member: &Member<'_>) -> Option<String> {
+    if member.spec.map_or(member.has_twins(), |spec| spec.replicas != Some(1)) {
+        return None;
+    }
+    let earlier = member.spec.and_then(|spec| spec.previous_hostname.as_deref());
+    let mut known = member.hostname().into_iter().chain(certified_name(member)).chain(earlier);
+    known.find(|name| !name.contains("{{") && is_own(name, member)).map(str::to_owned)
+}
+
+/// The hostname that a service lacks, going by its siblings: `node1.example` for nifi1, where nifi2 has `node2.example`.
+pub(crate) fn name_like_sibling(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
+    let stem = service.name.trim_end_matches(|char: char| char.is_ascii_digit());
+    let number = &service.name[stem.len()..];
+    if number.is_empty() || service.hostname.is_some() || service.replicas != Some(1) {
+        return None;
+    }
+    let all = ctx.snapshot.services.peek()?;
+    let mut names = all.iter().filter_map(|sibling| {
+        let (its_number, hostname) = (sibling.name.strip_prefix(stem)?, sibling.hostname.as_ref()?);
+        let is_numbered = its_number.parse::<u32>().is_ok() && hostname.matches(its_number).count() == 1;
+        is_numbered.then(|| hostname.replace(its_number, number))
+    });
+    names.find(|name| !service.is_called(name) && !all.iter().any(|other| other.has_hostname(name)))
 }
 
 /// The name in the certificate of a single task that is meant for it: its earlier hostname, or one like that of its service.

@@ -65,6 +65,9 @@ fn of_nifi(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
         return Standing::Joined;
     }
     match (logged_by_nifi(&app.log), by_api) {
+        (Some((line, _)), None) if line.is(Kind::Connected) && !is_late && awaits_admission(&app.log) => {
+            Standing::NotJoined { is_late }
+        }
         (Some((line, _)), None | Some(true)) if line.is(Kind::Connected) => Standing::Joined,
         (Some((line, _)), _) if line.row.ambiguous => Standing::Unknown,
         (Some((line, _)), _) if !line.is(Kind::Connected) => {
@@ -76,6 +79,18 @@ fn of_nifi(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
         _ if is_late || app.unseen.is_some() => Standing::Unknown,
         _ => Standing::NotJoined { is_late: false },
     }
+}
+
+/// A node also sends heartbeats while the coordinator lists it as CONNECTING.
+fn awaits_admission(log: &[String]) -> bool {
+    log.iter().enumerate().any(|(at, line)| {
+        let found = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line);
+        found.is_some_and(|found| {
+            found.is(Kind::Joining)
+                && !found.row.over.is_empty()
+                && !log[at..].iter().any(|later| found.row.is_ended_by(later))
+        })
+    })
 }
 
 /// Whether it may still be starting.
@@ -142,7 +157,15 @@ pub fn last_sign<'a>(program: &str, log: &'a [String]) -> Option<Sign<'a>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Sign, last_sign};
+    use super::{Sign, awaits_admission, last_sign};
+
+    #[test]
+    fn a_heartbeat_does_not_show_that_the_coordinator_has_admitted_a_node() {
+        let log = ["o.a.nifi.controller.StandardFlowService Connecting Node: nifi-1:8443",
+"Heartbeat created at 2027-01-02T06:26:19.781Z and sent to nifi-2:11443",
+"Status of nifi-1:8443 changed from NodeConnectionStatus[state=CONNECTING] to NodeConnectionStatus[nodeId=nifi-1:8443, state=CONNECTED]"].map(str::to_owned);
+        assert!(awaits_admission(&log[..2]) && !awaits_admission(&log));
+    }
 
     #[test]
     fn a_member_that_found_its_cluster_later_is_in_order() {
