@@ -107,6 +107,7 @@ pub(crate) fn run(
     println!("{} of {} trials ran", trials.len(), selection.numbers.len());
     let agrees = print_exit_codes(&trials);
     print_named_settings(&trials, &selection.layouts);
+    print_right_causes(&trials);
     if bench.as_printed {
         println!("the printed remedy repaired {}", trials.iter().filter(|trial| trial.is_repaired).count());
     }
@@ -144,6 +145,28 @@ fn print_named_settings(trials: &[Trial], layouts: &[Layout]) {
     }
 }
 
+fn print_right_causes(trials: &[Trial]) {
+    for (title, is_on_node, is_update) in [
+        ("an update", false, true),
+        ("a first deployment", false, false),
+        ("a change of a node", true, false),
+    ] {
+        let fits = |trial: &&Trial| {
+            trial.is_update == is_update
+                && trial.change.as_ref().is_some_and(|change| change.is_on_node() == is_on_node)
+        };
+        let broken =
+            Vec::from_iter(trials.iter().filter(fits).filter(|trial| trial.outcome == Outcome::Broken));
+        println!("curl fails after {title}: {}", broken.len());
+        println!("{}", row("the first cause of run is right", &broken, |answers| answers.run.is_right));
+        println!("{}", row("that of why URL is right", &broken, |answers| answers.url.is_right));
+        println!(
+            "{}",
+            row("one of the two is right", &broken, |answers| answers.run.is_right || answers.url.is_right)
+        );
+    }
+}
+
 fn row(text: &str, trials: &[&Trial], counts: fn(&Answers) -> bool) -> String {
     let doctor = trials.iter().filter(|trial| counts(&trial.doctor)).count();
     let baselines: Vec<&Answers> = trials.iter().filter_map(|trial| trial.baseline.as_ref()).collect();
@@ -174,6 +197,7 @@ fn describe(trial: &Trial) -> String {
 
 fn grade(answer: &Answer) -> String {
     let named = match (answer.names_setting, answer.names_place) {
+        _ if answer.is_right => " (right)",
         (true, _) => " (setting)",
         (false, true) => " (place)",
         (false, false) => "",

@@ -24,6 +24,8 @@ pub struct Answer {
     pub names_place: bool,
     /// Whether that cause or its remedy also names the changed setting.
     pub names_setting: bool,
+    /// Whether the cause alone does.
+    pub is_right: bool,
     #[serde(skip)]
     finding: Value,
 }
@@ -109,7 +111,8 @@ impl Answer {
             advice += &format!(" {} {}", step["text"], step["commands"]);
         }
         let names_setting = names_place && expected.words.iter().any(|word| has_word(&advice, word));
-        Self { exit, cause, names_place, names_setting, finding }
+        let is_right = names_place && expected.words.iter().any(|word| has_word(&cause, word));
+        Self { exit, cause, names_place, names_setting, is_right, finding }
     }
 
     /// Types the remedy as it is printed, without its alternatives. Returns whether it had a command that changes anything.

@@ -138,7 +138,7 @@ impl Site {
 
     /// Runs the commands of a change, if it has any, at one container of its part. Returns the node, which keeps the undo in a file.
     pub(super) fn run_commands(&self, setup: &Setup, change: &Change) -> Result<Option<&'static str>> {
-        let Some((make, undo)) = change.commands else { return Ok(None) };
+        let Some((make, undo)) = &change.commands else { return Ok(None) };
         let name = setup.layout().workload(change.part);
         for node in MEMBERS {
             if self.lab.node(node).shell("docker ps -q -f name=$1", &[&name])?.is_empty() {
@@ -156,7 +156,11 @@ impl Site {
 
     /// Waits until swarm has done what it can about a deployment. It sends no request to the site.
     pub(super) fn wait_for_swarm(&self) -> Result<()> {
-        self.lab.wait("end of the deployment", START_TIMEOUT, || {
+        self.wait_for_swarm_within(START_TIMEOUT)
+    }
+
+    pub(super) fn wait_for_swarm_within(&self, limit: Duration) -> Result<()> {
+        self.lab.wait("end of the deployment", limit, || {
             sleep(POLL_INTERVAL);
             let services = self.manager().engine_api("/services", None)?;
             let tasks = self.manager().engine_api("/tasks", None)?;

@@ -55,7 +55,7 @@ impl Selection {
         for (name, share, make) in
             FAULTS.iter().filter(|(name, ..)| wanted.is_none_or(|wanted| wanted == name))
         {
-            lots.extend(std::iter::repeat_n((*name, make), *share));
+            lots.extend(std::iter::repeat_n((*name, make), (*share).max(usize::from(wanted.is_some()))));
         }
         ensure!(
             !lots.is_empty(),

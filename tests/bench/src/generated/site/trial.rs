@@ -134,7 +134,8 @@ fn deployment_name(layout: Layout, part: &str) -> String {
 }
 
 fn ask_run(site: &Site, plan: &Plan, doctors: &[Doctor<'_>], expected: &Expected) -> Result<Vec<Answer>> {
-    site.wait_for_swarm()?;
+    // A deployment that never ends is a trial too.
+    drop(site.wait_for_swarm_within(Duration::from_secs(30)));
     thread::sleep(Duration::from_secs(plan.after.circumstances.asked_after_seconds));
     // A fault shows more clearly after a few more seconds, so neither binary may run later than the other.
     thread::scope(|scope| {

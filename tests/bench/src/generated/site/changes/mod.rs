@@ -1,5 +1,6 @@
 //! What goes wrong with sites. Nothing here knows whether a change breaks anything, or what the doctor can detect.
 
+mod any_value;
 mod nodes;
 mod routes;
 mod services;
@@ -39,10 +40,16 @@ pub struct Change {
     /// An answer names the setting if it has one of these.
     pub(super) words: Vec<String>,
     /// Commands that make and undo it on a node of the part. Without them it is a change of the setup.
-    pub(super) commands: Option<(&'static str, &'static str)>,
+    pub(super) commands: Option<(String, String)>,
 }
 
 impl Change {
+    /// Whether it is made on a node, and not by a deployment.
+    #[must_use]
+    pub fn is_on_node(&self) -> bool {
+        self.commands.is_some()
+    }
+
     fn new(kind: Kind, part: &'static str, said: impl Into<String>, words: &[&str]) -> Self {
         let words = words.iter().map(|word| (*word).to_owned()).collect();
         Self { kind, part, said: said.into(), words, commands: None }
@@ -52,8 +59,9 @@ impl Change {
 /// Makes a fault in the setup. `None` if this site cannot have it.
 type Make = fn(&mut Setup, &mut Random) -> Option<Change>;
 
-/// The name of each fault, and how often it is drawn compared with the others.
+/// The name of each fault, and how often it is drawn compared with the others. One with 0 has to be asked for.
 pub(super) const FAULTS: &[(&str, usize, Make)] = &[
+    ("any-value", 0, any_value::change),
     ("route-port", 3, routes::wrong_port),
     ("route-backend", 2, routes::wrong_backend),
     ("route-host", 1, routes::wrong_host),

@@ -55,7 +55,7 @@ outer_addr=$(address 172.16.0.0/12 4); outer=$(peer 172.16.0.0/12 "")
 "#;
 
 fn on_node(kind: Kind, part: &'static str, (make, undo, words): Way) -> Change {
-    Change { commands: Some((make, undo)), ..Change::new(kind, part, make, words) }
+    Change { commands: Some((make.to_owned(), undo.to_owned())), ..Change::new(kind, part, make, words) }
 }
 
 pub(super) fn process(_: &mut Setup, random: &mut Random) -> Option<Change> {
