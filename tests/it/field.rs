@@ -33,9 +33,11 @@ fn the_true_cause_comes_first() {
     for (name, right) in [
         ("container-ports-unserved", r"target-port-closed.*publishes 18080:18080.*listens on 80, 443"),
         ("disk-without-a-block", r"disk-full.*truncate -s 0.*image prune"),
+        ("docker0-covers-server", r"because docker0 on node1 uses 172\.17\.0\.0/16"),
         ("ended-with-engine", "not-restarted.*--restart-condition any"),
         ("firewall-on-each-node", "firewall-drops-swarm.*--dport 4789 -j ACCEPT.*swarm-doctor run --fix"),
         ("gwbridge-hides-route", "subnet-overlap.*network disconnect.*docker_gwbridge"),
+        ("health-check-inherited", "changed the health check of desk_worker.*rollback desk_worker"),
         ("host-rule-cut", r"value-lost.*Host\(`swarmpit\.`\)"),
         ("image-on-one-node", r"node2 does not have image.*ssh 192\.0\.2\.2 docker load.*--force"),
         ("join-given-up", "manager-port-blocked.*leave --force; docker swarm join"),
@@ -49,6 +51,7 @@ fn the_true_cause_comes_first() {
         ("loopback-on-other-node", r"only on 127\.0\.0\.1.*LISTEN_ADDRESS=0\.0\.0\.0:7050"),
         ("manager-left", "lost-quorum.*node1 left it.*init --force-new-cluster.*node rm"),
         ("subnet-changed", r"subnet changed from 192\.0\.2\.0/24(.*ip addr replace 192\.0\.2\.\d/24){3}"),
+        ("manager-listed-twice", "2 of 4 managers.*node3.*an earlier manager"),
         ("manager-new-address", r"stale-advertise-addr.*src 192\.0\.2\.1\b"),
         ("managers-renumbered", "stale-advertise-addr.*ip addr add.*swarm-doctor run"),
         ("mesh-port-leads-elsewhere", "mesh-connection-refused.*on node2 refuses connections to port 81"),
@@ -61,6 +64,7 @@ fn the_true_cause_comes_first() {
         ),
         ("node-firewall", r"the firewall of node1.*ufw allow in on docker_gwbridge to any port 9323"),
         ("own-domain-inside", "cannot resolve auth.*alias=auth.docker.domain.com app_proxy"),
+        ("password-not-sent", "shop_cart.*it sends none.*shop_cache"),
         ("peers-wait-for-health", "health-check-deadlock.*--no-healthcheck store_minio4"),
         ("pending-overlooked", "unschedulable.*could use node2 now.*--force reports"),
         ("promotion-unreached", r"join-failed.*10\.0\.2\.15.*--advertise-addr 192\.0\.2\.2 "),
@@ -100,6 +104,13 @@ fn a_remedy_says_what_its_first_step_leaves_open() {
         let steps = &causes(&diagnosis).next().unwrap().finding.remedy.as_ref().unwrap().steps;
         assert!(steps.last().unwrap().text().contains(last_step), "{steps:?}");
     }
+}
+
+#[test]
+fn a_lead_is_looked_up_in_the_catalogue() {
+    let (snapshot, diagnosis) = examined("upload-too-large");
+    let leads = explain("captain-nginx", None, &snapshot, &diagnosis).unwrap().leads;
+    assert!(leads[0].contains("client_max_body_size"), "{leads:?}");
 }
 
 #[test]

@@ -33,7 +33,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let recent =
         |line: &&Line| line.at.is_some_and(|at| ctx.snapshot.taken.duration_since(at) < freshness::RECENT);
     let contains = |line: &Line, words: &str| line.message.contains(words) || line.error().contains(words);
-    let of_engine = |line: &&Line| line.program == Program::Engine;
+    // The start of a container fails at the limits of that container.
+    let of_engine =
+        |line: &&Line| line.program == Program::Engine && !contains(line, "error during container init");
     let lines = || since_start(log).iter().rev().filter(of_engine).filter(recent);
     let files = "too many open files";
     let forks = "resource temporarily unavailable";

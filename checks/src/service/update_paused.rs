@@ -3,7 +3,7 @@ use swarm_catalogue::claim::Writer;
 use swarm_catalogue::{ErrorSource, Kind, shows};
 use swarm_facts::TaskState;
 use swarm_facts::UpdateState;
-use swarm_facts::service::{Service, Task};
+use swarm_facts::service::{Changed, Service, Task};
 use swarm_model::freshness;
 use swarm_model::remedies::roll_back::{has_way_back, reverts};
 use swarm_model::tasks::exit_output::{exited, explained, is_killed, last_lines};
@@ -70,7 +70,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
         let state = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or_default();
         let why = failed.map(|task| format!(" ({}{state})", task.error)).unwrap_or_default();
-        let summary = format!("the update of {} {what}{why}", service.name);
+        let summary = if failed.is_none() && is_stopped_by_new_check(service, ctx) {
+            format!("the last update changed the health check of {}, which now stops its tasks", service.name)
+        } else {
+            format!("the update of {} {what}{why}", service.name)
+        };
         let shown = format!("{}: UpdateStatus: {}: {}", service.name, update.state, update.message);
         let subject = Subject::Service(service.name.clone());
         let finding = out.report(subject, summary, Evidence::value(services, shown));
@@ -111,6 +115,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         finding.remedy(remedy!("service/finish-update", Target::AnyManager, name).then(steps));
     }
     Ok(())
+}
+
+/// A program that obeys SIGTERM leaves a task without an error when its health check ends it.
+fn is_stopped_by_new_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    let is_stopped = |task: &Task| task.template == service.template && task.state == TaskState::Complete;
+    service.changed == [Changed::HealthCheck]
+        && service.health_test != ["NONE"]
+        && ctx.tasks_of(service).any(is_stopped)
 }
 
 /// The step that changes the update order, where the new task exited beside an old one with the same volume.

@@ -195,6 +195,12 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     for manager in managers.silent() {
         steps.push(manager.standing.advice(Target::Peer(manager.label.to_string())));
     }
+    steps.extend(
+        managers
+            .old_entries
+            .iter()
+            .map(|addr| step!("swarm/remove-earlier-manager", Target::AnyManager, addr)),
+    );
     if managers.present() + managers.recoverable() >= managers.needed() {
         // A host whose engine left the swarm refuses connections like one whose engine is stopped.
         if managers.silent().any(|manager| matches!(manager.standing, Standing::EngineOff)) {

@@ -111,7 +111,7 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
         lead.clause = timing_out(caller, ctx)
             .or_else(|| waiting(caller, ctx).filter(|_| symptom == Symptom::Delay))
             .unwrap_or_default();
-        return lead.with_update(caller.service, false, ctx);
+        return lead.with_update(updated_last(caller, ctx), false, ctx);
     };
     lead.clause = format!("; {name} logs: {}", without_time(error).trim());
     let suspect = setting::quoted_by(error, caller);
@@ -142,6 +142,15 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
     let Some(relayed) = of_server.filter(|_| !lead.is_reason) else { return lead };
     let behind = relayed.lead(lead.remedy, ctx);
     Hypothesis { clause: lead.clause + &behind.clause, ..behind }
+}
+
+/// Of a service and its servers, the one with the latest update.
+fn updated_last<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+    let on_path = servers(caller, ctx).into_iter().filter_map(|server| server.service).chain(caller.service);
+    // A deployment also touches the services that it does not change.
+    let changed = on_path
+        .filter(|service| service.was_just_updated(ctx.snapshot.taken) && main_edits(service, ctx).is_some());
+    changed.max_by_key(|service| service.updated)
 }
 
 /// What to do about a known error of a service or a plain container that keeps running.

@@ -1,7 +1,10 @@
 //! The managers as one node sees them: which of them answer, and what is wrong with the others.
 
 use crate::links::reachability::tested;
+use crate::phrase::join_names;
 use crate::{Command, Effect, Step, Target};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use swarm_facts::engine::EngineAction;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::{Attempt, Outcome};
@@ -12,6 +15,8 @@ use swarm_facts::{Gap, Host, NodeId};
 pub struct Managers {
     /// The managers other than this node.
     pub others: Vec<Manager>,
+    /// The addresses that have a second ID in raft. A manager that was reinstalled leaves such an entry, which counts and never votes.
+    pub old_entries: Vec<IpAddr>,
     /// 1 where this node is itself a manager, else 0.
     own: usize,
 }
@@ -20,7 +25,7 @@ pub struct Managers {
 pub struct Manager {
     /// Its hostname, else its address.
     pub label: String,
-    pub addr: std::net::IpAddr,
+    pub addr: IpAddr,
     /// Its node id, where it is known.
     pub id: Option<NodeId>,
     /// What the probes of it showed.
@@ -121,12 +126,12 @@ impl Managers {
                 standing,
             });
         }
-        Ok(Self { others, own })
+        Ok(Self { others, old_entries: old_entries(host), own })
     }
 
     /// The number of all managers.
     pub fn known(&self) -> usize {
-        self.own + self.others.len()
+        self.own + self.others.len() + self.old_entries.len()
     }
 
     /// The majority that raft needs.
@@ -152,13 +157,19 @@ impl Managers {
     /// `1 of 3 managers answer and 2 are needed, with no answer from node2, node3`.
     pub fn count(&self) -> String {
         let silent: Vec<_> = self.silent().map(|other| other.label.as_str()).collect();
-        format!(
-            "{} of {} managers answer and {} are needed, with no answer from {}",
+        let mut count = format!(
+            "{} of {} managers answer and {} are needed",
             self.present(),
             self.known(),
-            self.needed(),
-            silent.join(", ")
-        )
+            self.needed()
+        );
+        if !silent.is_empty() {
+            count += &format!(", with no answer from {}", silent.join(", "));
+        }
+        if !self.old_entries.is_empty() {
+            count += &format!("; raft still counts an earlier manager at {}", join_names(&self.old_entries));
+        }
+        count
     }
 
     /// Each of the other managers with its state.
@@ -172,8 +183,17 @@ impl Managers {
     }
 }
 
+fn old_entries(host: &Host) -> Vec<IpAddr> {
+    let listed = host.info.peek().into_iter().flat_map(|info| &info.swarm.managers);
+    let known =
+        listed.filter(|manager| !manager.node_id.as_str().is_empty() && !manager.addr.ip().is_unspecified());
+    let members = BTreeMap::from_iter(known.map(|manager| (&manager.node_id, manager.addr)));
+    let mut seen = BTreeSet::new();
+    members.into_values().filter(|addr| !seen.insert(*addr)).map(|addr| addr.ip()).collect()
+}
+
 /// Whether the gossip cluster, which works otherwise, no longer lists an address among its peers.
-fn lost_from_gossip(host: &Host, addr: std::net::IpAddr) -> bool {
+fn lost_from_gossip(host: &Host, addr: IpAddr) -> bool {
     let Ok(networks) = host.networks.get() else { return false };
     let mut peers =
         networks.iter().filter(|network| network.ingress).filter_map(|network| network.peers.as_ref());

@@ -25,7 +25,8 @@ struct Key {
 const FIXED: [&str; 7] =
     ["mode", "endpoint_mode", "networks", "secrets", "stop_grace_period", "update_config", "restart_policy"];
 
-const RESTART_ENGINE: &str = "/etc/init.d/docker restart < /dev/null > /dev/null 2>&1 || true; sleep 10";
+/// It waits for the tasks, so that the restart itself does not count as the fault.
+const RESTART_ENGINE: &str = "/etc/init.d/docker restart < /dev/null > /dev/null 2>&1 || true; sleep 40";
 
 /// Only for layouts with stack files.
 pub(super) fn change(setup: &mut Setup, random: &mut Random) -> Option<Change> {
