@@ -51,7 +51,7 @@ fn the_true_cause_comes_first() {
         ("loopback-on-other-node", r"only on 127\.0\.0\.1.*LISTEN_ADDRESS=0\.0\.0\.0:7050"),
         ("manager-left", "lost-quorum.*node1 left it.*init --force-new-cluster.*node rm"),
         ("subnet-changed", r"subnet changed from 192\.0\.2\.0/24(.*ip addr replace 192\.0\.2\.\d/24){3}"),
-        ("manager-listed-twice", "2 of 4 managers.*node3.*an earlier manager"),
+        ("manager-listed-twice", r"2 of 4 managers.*an earlier manager at 192\.0\.2\.3"),
         ("manager-new-address", r"stale-advertise-addr.*src 192\.0\.2\.1\b"),
         ("managers-renumbered", "stale-advertise-addr.*ip addr add.*swarm-doctor run"),
         ("mesh-port-leads-elsewhere", "mesh-connection-refused.*on node2 refuses connections to port 81"),
