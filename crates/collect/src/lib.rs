@@ -50,6 +50,7 @@ mod stack;
 mod swarm_config;
 mod tls;
 mod trace;
+mod upgrades;
 mod usage;
 
 use concurrency::{join_all, join_at_most, spawn_detached};
@@ -93,6 +94,7 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::Containers => Box::pin(engine_api::containers(session)),
         Id::DaemonJson => Box::pin(files::daemon_json(session)),
         Id::EngineProcess => Box::pin(engine_process::engine_process(session)),
+        Id::Upgrades => Box::pin(upgrades::upgrades(session)),
         Id::DockerState => Box::pin(files::docker_state(session)),
         Id::RemoteManagers => Box::pin(files::remote_managers(session)),
         Id::RaftLog => Box::pin(raft::log_end(session)),

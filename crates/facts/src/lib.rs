@@ -43,6 +43,7 @@ pub mod stack;
 mod states;
 pub mod swarm;
 mod text;
+pub mod upgrade;
 pub mod usage;
 pub mod volume;
 

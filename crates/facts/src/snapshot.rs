@@ -25,6 +25,7 @@ use crate::program::ProgramRun;
 use crate::service::{Service, Task};
 use crate::stack::Stack;
 use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManager, SwarmState};
+use crate::upgrade::Upgrade;
 use crate::usage::Usage;
 use crate::volume::Volume;
 use crate::{Fact, FactGroup, Gap, NodeId, NodeName, own_service, parallel};
@@ -276,6 +277,8 @@ declare! {
         volumes: Vec<Volume> = Volumes(Connections, "volumes.json", RawArtifact::json);
         /// The addresses that completed a connection to its 7946/tcp within the last two minutes.
         gossip_clients: BTreeSet<IpAddr> = GossipClients(Conntrack, "host/gossip-clients.json", RawArtifact::json);
+        /// The upgrades of the last two days, the oldest first.
+        upgrades: Vec<Upgrade> = Upgrades(EngineProcess, "host/upgrades.json", RawArtifact::json);
         /// The ids of the fixes that were interrupted on it. Only a bundle for a run on another node has them.
         open_receipts: Vec<String> = OpenReceipts(Info, "host/open-receipts.json", RawArtifact::json);
         /// The swarm that it would join, for `preflight --join`.

@@ -79,11 +79,13 @@ pub(super) fn conclude(
     let mut causes = model.root_causes(&counts, &checks);
     keep_selected(&mut causes, &verdicts);
     model.log_ranking(&causes);
+    let upgrade = causes.first_mut().and_then(|first| super::upgrades::mention(first, snapshot));
 
     let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
     let secrets = MountedSecrets::new(ctx, !manifest.unprivileged);
     let mut notes = Vec::from_iter(policy.selection.note());
     notes.extend(ignore_notes);
+    notes.extend(upgrade);
     notes.extend(swarm_model::engine::tested::newer_engine_note(ctx.snapshot));
     notes.extend(super::sites::notes(ctx, policy.sites));
     notes.extend(secrets.warning_for(reported.iter().copied()));

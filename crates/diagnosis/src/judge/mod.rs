@@ -16,6 +16,7 @@ mod sighting;
 mod sites;
 mod swarm;
 mod too_early;
+mod upgrades;
 
 use crate::policy::Policy;
 use conclude::conclude;
