@@ -120,7 +120,7 @@ fn a_repaired_service_stays_with_its_volume() {
         {CREATE} --name db --network app --mount src=data,dst=/data -p mode=host,published=8000,target=8001 \
             lab/busybox:1 httpd -f -p 8000 -h /data
         {CREATE} --name ballast --replicas 2 lab/busybox:1 sleep 9999
-        docker exec $(docker ps -q -f name=db) sh -c 'echo kept > /data/row'
+        docker exec $(docker ps -q -f label=com.docker.swarm.service.name=db) sh -c 'echo kept > /data/row'
         docker node update --availability active node2"
     );
     manager.shell(&setup, &[]).unwrap();
