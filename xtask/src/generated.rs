@@ -52,6 +52,9 @@ pub(crate) struct Generated {
     /// Give the site these faults in turn, in place of random ones; `none` is a healthy site
     #[arg(long = "fault", value_name = "NAME", value_delimiter = ',', requires = "site")]
     site_faults: Vec<String>,
+    /// Run the second application on the site; only for the faults `any-value` and `none`
+    #[arg(long, requires = "site_faults", conflicts_with = "guest")]
+    ledger: bool,
     /// Only the sites, swarms or repairs with these numbers
     #[arg(long = "trial", value_name = "NUMBER", value_delimiter = ',', requires = "numbered")]
     trials: Vec<u64>,
@@ -133,7 +136,9 @@ impl Generated {
         let (faults, hold) = (1 + usize::from(self.pairs), Duration::from_secs(self.hold));
         let generate = Generate { count, seed: self.seed, faults, hold, baseline: self.baseline, layers_of };
         if self.site {
-            let selection = Selection { numbers, layouts, faults: self.site_faults, kept_lab: self.keep };
+            let application = if self.ledger { site::Application::Ledger } else { site::Application::Shop };
+            let selection =
+                Selection { numbers, layouts, application, faults: self.site_faults, kept_lab: self.keep };
             return crate::sites::run(&generate, &selection, bench, json).map(Some);
         }
         let trials: Vec<Trial> = generate.run(bench, show).into_iter().flatten().collect();

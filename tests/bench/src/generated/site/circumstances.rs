@@ -1,6 +1,7 @@
 //! What differs between sites that work, and between the people who ask about them.
 
 use super::super::parts::Random;
+use super::application::Application;
 use super::layout::Layout;
 use serde::Serialize;
 use std::fmt;
@@ -34,6 +35,7 @@ pub(super) enum Oddity {
 pub struct Circumstances {
     /// The proxy and the way in which services are deployed.
     pub layout: Layout,
+    pub(super) application: Application,
     pub(super) entrance: Entrance,
     pub(super) oddities: Vec<Oddity>,
     pub(super) replicas: usize,
@@ -56,6 +58,7 @@ impl Circumstances {
     pub(super) fn plain(layout: Layout) -> Self {
         Self {
             layout,
+            application: Application::Shop,
             entrance: Entrance::Https,
             oddities: Vec::new(),
             replicas: 1,

@@ -1,5 +1,6 @@
 //! A lab of a manager, a worker and a host outside the swarm, in which one site after another is deployed.
 
+use super::application::Application;
 use super::changes::{Change, TASK};
 use super::circumstances::{MANAGER, MEMBERS};
 use super::deploy::{deploy, items};
@@ -33,7 +34,12 @@ pub(super) struct Site {
 
 impl Site {
     /// Starts a lab for these layouts. One with a name is fit for all layouts, stays up, and is used again.
-    pub(super) fn up(layouts: &[Layout], name: Option<&str>, bench: &Bench) -> Result<Self> {
+    pub(super) fn up(
+        layouts: &[Layout],
+        application: Application,
+        name: Option<&str>,
+        bench: &Bench,
+    ) -> Result<Self> {
         let lab = match name.map(Lab::open) {
             Some(Ok(lab)) => {
                 lab.node(MANAGER)
@@ -41,7 +47,7 @@ impl Site {
                     .context("that lab was not made for a site")?;
                 lab
             }
-            _ => new_lab(if name.is_some() { &Layout::ALL } else { layouts }, name, bench)?,
+            _ => new_lab(if name.is_some() { &Layout::ALL } else { layouts }, application, name, bench)?,
         };
         for node in MEMBERS {
             lab.node(node).install(&bench.doctor)?;
@@ -179,7 +185,7 @@ impl Site {
     }
 }
 
-fn new_lab(layouts: &[Layout], name: Option<&str>, bench: &Bench) -> Result<Lab> {
+fn new_lab(layouts: &[Layout], application: Application, name: Option<&str>, bench: &Bench) -> Result<Lab> {
     let engines: Vec<&str> = bench.engines.iter().map(String::as_str).collect();
     let mut builder = Lab::builder().managers(1).workers(1).nodes(1).engines(&engines);
     if let Some(name) = name {
@@ -187,7 +193,7 @@ fn new_lab(layouts: &[Layout], name: Option<&str>, bench: &Bench) -> Result<Lab>
     }
     let mut lab = builder.up()?;
     lab.start_ssh()?;
-    supplies::provide(&lab, layouts)?;
+    supplies::provide(&lab, layouts, application)?;
     Outside(&lab).start()?;
     if name.is_some() {
         lab.keep()?;

@@ -1,6 +1,7 @@
 //! Sites in random circumstances, most with one fault. `run`, `why URL` and `why --wait` have to agree with curl on another host.
 
 mod answer;
+mod application;
 mod changes;
 mod circumstances;
 mod deploy;
@@ -15,6 +16,7 @@ mod supplies;
 mod trial;
 
 pub use answer::{Answer, Answers};
+pub use application::Application;
 pub use changes::{Change, Kind};
 pub use circumstances::Circumstances;
 pub use layout::Layout;
@@ -66,7 +68,7 @@ impl Generate {
     }
 
     fn site(&self, selection: &Selection, bench: &Bench) -> Result<Site> {
-        let site = Site::up(&selection.layouts, selection.kept_lab.as_deref(), bench)?;
+        let site = Site::up(&selection.layouts, selection.application, selection.kept_lab.as_deref(), bench)?;
         if let Some(baseline) = &self.baseline {
             site.manager().write_file(BASELINE, std::fs::read(baseline)?)?;
             site.manager().shell(r#"chmod 755 "$1""#, &[BASELINE])?;

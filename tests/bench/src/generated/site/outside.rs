@@ -1,8 +1,9 @@
 //! The host outside the swarm. It has the name server, the load balancer, the visitors and the oracle.
 
+use super::application::image;
 use super::circumstances::{Circumstances, Entrance, MANAGER};
 use super::proxies::LOGIN;
-use super::setup::{Setup, image};
+use super::setup::Setup;
 use super::supplies;
 use anyhow::Result;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! Draws a trial from its seed and its number.
 
 use super::super::parts::Random;
+use super::application::Application;
 use super::changes::{Change, FAULTS};
 use super::circumstances::Circumstances;
 use super::layout::Layout;
@@ -18,6 +19,8 @@ pub struct Selection {
     pub numbers: Vec<u64>,
     /// The layouts, which take turns.
     pub layouts: Vec<Layout>,
+    /// The programs behind the proxy.
+    pub application: Application,
     /// Faults that take turns. Without any, each third trial of a layout is healthy and the others draw their fault.
     pub faults: Vec<String>,
     /// The name of a lab that stays up.
@@ -37,13 +40,20 @@ pub(super) struct Plan {
 }
 
 impl Selection {
+    fn setup(&self, layout: Layout, is_healthy: bool, random: &mut Random) -> Setup {
+        Setup::new(Circumstances {
+            application: self.application,
+            ..Circumstances::draw(layout, is_healthy, random)
+        })
+    }
+
     pub(super) fn draw(&self, seed: u64, number: u64) -> Result<Plan> {
         let (mut random, turn) = (Random::new(seed, number), usize::try_from(number)?);
         let wanted = self.faults.iter().cycle().nth(turn);
         let (round, position) = (turn / self.layouts.len(), turn % self.layouts.len());
         let (is_update, page) = (random.one_in(2), *random.pick(&PAGES));
         let is_healthy = wanted.map_or((round + position).is_multiple_of(3), |name| name == NO_FAULT);
-        let mut before = Setup::new(Circumstances::draw(self.layouts[position], is_healthy, &mut random));
+        let mut before = self.setup(self.layouts[position], is_healthy, &mut random);
         if is_healthy {
             let mut after = before.clone();
             if is_update {
@@ -68,7 +78,7 @@ impl Selection {
                 return Ok(Plan { number, before, after, fault, change: Some(change), is_update, page });
             }
             if wanted.is_some() {
-                before = Setup::new(Circumstances::draw(*random.pick(&self.layouts), false, &mut random));
+                before = self.setup(*random.pick(&self.layouts), false, &mut random);
             }
         }
         bail!("none of these layouts can have the fault {}", lots[0].0)
@@ -80,7 +90,13 @@ mod tests {
     use super::*;
 
     fn selection(faults: Vec<String>) -> Selection {
-        Selection { numbers: Vec::new(), layouts: Layout::ALL.to_vec(), faults, kept_lab: None }
+        Selection {
+            numbers: Vec::new(),
+            layouts: Layout::ALL.to_vec(),
+            application: Application::Shop,
+            faults,
+            kept_lab: None,
+        }
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! The proxy of each layout, with its routes.
 
+use super::application::image;
 use super::circumstances::{Circumstances, Entrance, Oddity};
 use super::layout::Layout;
-use super::setup::{Setup, image};
+use super::setup::Setup;
 use serde_json::json;
 
 pub(super) const DOKPLOY_ROUTE: &str = "/etc/dokploy/traefik/dynamic/shop-api-k3x9qa.yml";

@@ -1,23 +1,14 @@
-//! The site as its owner has written it down: a proxy (`front`), an API, PostgreSQL (`db`) and Redis (`cache`).
+//! The site as its owner has written it down: a proxy (`front`), an API, a database (`db`) and a cache.
 
+use super::application::{Application, Configs, image};
 use super::circumstances::{Circumstances, MANAGER, Oddity};
 use super::layout::Layout;
 use super::proxies;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use swarm_lab::REGISTRY;
 
 /// The parts that a request passes.
 pub(super) const PARTS: [&str; 4] = ["front", "api", "db", "cache"];
-
-const API: &str = r#"{
-  "table": "products",
-  "column": "title",
-  "template": "/assets/report.html",
-  "version": 1 }
-"#;
-
-const REDIS: &str = "port 6379\nprotected-mode no\nmaxmemory 64000000\ndatabases 16\n";
 
 /// All settings of a site.
 #[derive(Clone)]
@@ -25,8 +16,7 @@ pub(super) struct Setup {
     pub(super) circumstances: Circumstances,
     /// Each part, as a service of a stack file.
     pub(super) services: Value,
-    /// The path in the container and the text, for each part that has a config.
-    pub(super) configs: BTreeMap<&'static str, (&'static str, String)>,
+    pub(super) configs: Configs,
     /// The files that a platform writes on the manager for its proxy.
     pub(super) files: BTreeMap<&'static str, String>,
     /// Whether the application's stack declares the proxy's network as external.
@@ -35,35 +25,11 @@ pub(super) struct Setup {
     pub(super) wrong_address: Option<&'static str>,
 }
 
-pub(super) fn image(name: &str) -> String {
-    format!("{REGISTRY}/{name}")
-}
-
 impl Setup {
     pub(super) fn new(circumstances: Circumstances) -> Self {
         let layout = circumstances.layout;
-        let services = json!({
-            "front": {},
-            "api": {
-                "image": image("shop:1"),
-                "environment": {
-                    "PORT": "8000", "DB_HOST": layout.host("db"), "DB_PORT": "5432", "DB_USER": "clerk", "DB_NAME": "store",
-                    "DB_PASSWORD": "made-up-4-the-lab", "SPOOL_DIR": "/spool",
-                    "REDIS_URL": format!("redis://{}:6379/2", layout.host("cache")),
-                },
-                "volumes": ["/srv/site/assets:/assets", "spool:/spool"],
-            },
-            "db": {
-                "image": image("postgres:15"),
-                "environment": {"POSTGRES_PASSWORD": "made-up-4-the-lab"},
-                "volumes": ["db:/var/lib/postgresql/data"],
-            },
-            "cache": {"image": image("redis:7"), "command": ["redis-server", "/etc/redis.conf"]},
-        });
-        let configs = BTreeMap::from([
-            ("api", ("/etc/shop/api.json", API.to_owned())),
-            ("cache", ("/etc/redis.conf", REDIS.to_owned())),
-        ]);
+        let (services, configs) =
+            (circumstances.application.services(layout), circumstances.application.configs());
         let mut setup = Self {
             circumstances,
             services,
@@ -119,6 +85,7 @@ impl Setup {
                 // The proxy has it.
                 Oddity::BasicAuth => {}
                 Oddity::LoginPage => self.services["api"]["environment"]["LOGIN"] = json!("required"),
+                Oddity::FinishedMigration if self.circumstances.application == Application::Ledger => {}
                 Oddity::FinishedMigration => {
                     self.services["migrate"] = json!({
                         "image": image("shop:1"),

@@ -1,5 +1,6 @@
 //! Many runs on healthy sites: busy ones, where no alarm is allowed, and idle ones, where no line may be logged.
 
+use super::application::Application;
 use super::circumstances::{Circumstances, Entrance, MEMBERS, Oddity, WORKER};
 use super::deployed::Site;
 use super::layout::Layout;
@@ -28,7 +29,7 @@ pub fn soak(
     time: Duration,
     print: impl Fn(&str),
 ) -> Result<usize> {
-    let site = Site::up(layouts, kept_lab, bench)?;
+    let site = Site::up(layouts, Application::Shop, kept_lab, bench)?;
     let share = time / u32::try_from(layouts.len())?;
     let mut alarms = 0;
     for layout in layouts {
@@ -85,7 +86,7 @@ pub fn count_log_lines(
     const LOGS: &str = r#"sleep 2; for name in $(docker ps --format '{{.Names}}'); do
         docker logs --timestamps $name 2>&1 | sed "s/^/${name%%.*} /"
     done"#;
-    let site = Site::up(layouts, kept_lab, bench)?;
+    let site = Site::up(layouts, Application::Shop, kept_lab, bench)?;
     let mut total = 0;
     for layout in layouts {
         site.start(&Setup::new(Circumstances::plain(*layout)))?;

@@ -1,9 +1,10 @@
 //! What each site needs before it is deployed: images in the lab's registry, and certificates.
 
+use super::application::Application;
+use super::application::image;
 use super::circumstances::{MANAGER, MEMBERS, WORKER};
 use super::layout::Layout;
 use super::proxies::HASHED_LOGIN;
-use super::setup::image;
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -41,6 +42,31 @@ const IMAGES: [(&str, &[&str]); 4] = [
     ("redis:7", &[r#"CMD ["redis-server"]"#, "EXPOSE 6379"]),
 ];
 
+const LEDGER_PACKAGES: &str = "nginx dnsmasq-base mariadb-server-core memcached gunicorn python3-flask python3-pymysql python3-pymemcache tzdata sed grep";
+
+/// The image has an empty database, which the engine copies into a new volume.
+const MARIADB: &str = r#"set -e; small='--innodb-log-file-size=4M --innodb-buffer-pool-size=8M --innodb-use-native-aio=0 --datadir=/var/lib/mysql'
+[ "$1" != install ] || exec mariadb-install-db --cross-bootstrap --skip-test-db --user=root $small
+echo "create database if not exists accounts;
+create user if not exists '$MARIADB_USER' identified by '$MARIADB_PASSWORD';
+grant all on accounts.* to '$MARIADB_USER';
+create table if not exists accounts.bookings as select seq from accounts.seq_1_to_900;" > /var/lib/mysql/start.sql
+exec mariadbd $small --skip-name-resolve --socket=/tmp/socket --init-file=/var/lib/mysql/start.sql"#;
+
+const LEDGER_BASE_IMAGE: &str = r#"docker run --name base --network none -v /srv/site/app:/new servers sh -ec 'cp -r /new /app; chmod -R a+rX /app; chmod 1777 /tmp
+    echo mysql:x:999:999::/tmp:/bin/sh >> /etc/passwd; echo root:x:0: > /etc/group; rm -rf /etc/mysql
+    sh /app/mariadb.sh install; chown -R 999 /var/lib/mysql
+    python3 -c "import flask, gunicorn.app.wsgiapp, gunicorn.workers.gthread, pymemcache, pymysql, configparser, zoneinfo"'
+docker commit base base; docker rm base"#;
+
+const LEDGER_IMAGES: [(&str, &[&str]); 5] = [
+    IMAGES[0],
+    IMAGES[1],
+    ("ledger:1", &[r#"CMD ["gunicorn", "ledger:app"]"#, "WORKDIR /app"]),
+    ("mariadb:10.11", &[r#"CMD ["sh", "/app/mariadb.sh"]"#, "USER 999", "EXPOSE 3306"]),
+    ("memcached:1.6", &[r#"CMD ["memcached"]"#, "USER 999", "EXPOSE 11211"]),
+];
+
 /// A valid certificate, an expired one, one for another name, and one that is not valid yet.
 const CERTIFICATES: &str = r#"mkdir /srv/site/certs; cd /srv/site/certs; key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
 openssl req -x509 $key -keyout ca.key -out ca.pem -days 3650 -subj /CN=ca; openssl req $key -keyout site.key -out site.csr -subj /CN=site
@@ -57,12 +83,12 @@ docker secret create site.key site.key; docker secret create htpasswd htpasswd"#
 pub fn images() -> Images {
     let load = |lab: &Lab| {
         lab.start_registry()?;
-        publish_images(lab.node(MANAGER), &Layout::ALL)
+        publish_images(lab.node(MANAGER), &Layout::ALL, Application::Shop)
     };
     Images { recipe: format!("{PACKAGES}{POSTGRES}{BASE_IMAGE}{IMAGES:?}{:?}{SHOP}", Layout::ALL), load }
 }
 
-pub(super) fn provide(lab: &Lab, layouts: &[Layout]) -> Result<()> {
+pub(super) fn provide(lab: &Lab, layouts: &[Layout], application: Application) -> Result<()> {
     let manager = lab.node(MANAGER);
     lab.start_registry()?;
     for node in MEMBERS {
@@ -70,7 +96,7 @@ pub(super) fn provide(lab: &Lab, layouts: &[Layout]) -> Result<()> {
         lab.node(node).shell(assets, &[])?;
     }
     if !swarm_lab::in_guest() {
-        publish_images(manager, layouts)?;
+        publish_images(manager, layouts, application)?;
         pull(lab.node(WORKER), "shop:1")?;
     }
     manager.shell(CERTIFICATES, &[HASHED_LOGIN])?;
@@ -80,12 +106,22 @@ pub(super) fn provide(lab: &Lab, layouts: &[Layout]) -> Result<()> {
         .try_for_each(|node| node.write_file("/etc/ssl/certs/ca-certificates.crt", authority.clone()))
 }
 
-fn publish_images(manager: &Node, layouts: &[Layout]) -> Result<()> {
-    manager.import_packages(PACKAGES, "servers")?;
-    manager.write_file("/srv/site/app/shop.py", SHOP)?;
-    manager.write_file("/srv/site/app/postgres.sh", POSTGRES)?;
-    slow_shell(manager, BASE_IMAGE)?;
-    for (name, instructions) in IMAGES {
+fn publish_images(manager: &Node, layouts: &[Layout], application: Application) -> Result<()> {
+    let (packages, base, images) = match application {
+        Application::Shop => (PACKAGES, BASE_IMAGE, &IMAGES[..]),
+        Application::Ledger => (LEDGER_PACKAGES, LEDGER_BASE_IMAGE, &LEDGER_IMAGES[..]),
+    };
+    manager.import_packages(packages, "servers")?;
+    for (name, text) in [
+        ("shop.py", SHOP),
+        ("postgres.sh", POSTGRES),
+        ("ledger.py", include_str!("ledger.py")),
+        ("mariadb.sh", MARIADB),
+    ] {
+        manager.write_file(&format!("/srv/site/app/{name}"), text)?;
+    }
+    slow_shell(manager, base)?;
+    for (name, instructions) in images {
         publish(manager, "base", name, instructions)?;
     }
     let proxies: BTreeSet<&str> = layouts.iter().filter_map(|layout| layout.conda_package()).collect();

@@ -3,8 +3,9 @@
 use super::typos::mistyped;
 use super::{Change, Kind};
 use crate::generated::parts::Random;
+use crate::generated::site::application::image;
 use crate::generated::site::layout::Layout;
-use crate::generated::site::setup::{Setup, image};
+use crate::generated::site::setup::Setup;
 use serde_json::json;
 
 pub(super) fn published_port(setup: &mut Setup, random: &mut Random) -> Option<Change> {
