@@ -84,8 +84,16 @@ impl Session<'_> {
         let mut context = self.context(&system, &swarm).await;
         if let Some((check, relocation)) = self.requested_move(&swarm.diagnosis, &context.here) {
             let consent = self.consent(Level::Destructive, check, &context);
-            Box::pin(relocate(relocation, consent, &self.run.source, self.fixing, &context, self.console))
-                .await?;
+            Box::pin(relocate(
+                relocation,
+                check,
+                consent,
+                &self.run.source,
+                self.fixing,
+                &context,
+                self.console,
+            ))
+            .await?;
             if plans_only {
                 return Ok(Ended { diagnosis: Some(swarm.diagnosis), ..Ended::default() });
             }

@@ -3,7 +3,11 @@
 use super::{Expected, agree, restore, save};
 use crate::FixContext;
 use crate::consent::Consent;
-use crate::ops::{start_engine, stop_engine, swarm_state};
+use crate::journal::{Outcome, Shown};
+use crate::lock::State;
+use crate::ops::{Planned, items, start_engine, stop_engine, swarm_state, text};
+use crate::sequence::Heading;
+use crate::work::Worker;
 use swarm_model::remedy::Relocation;
 use swarm_options::{Backup, Fixing, Restore, Source};
 use swarm_terminal::error::ExpectedError;
@@ -13,6 +17,7 @@ use swarm_terminal::{Console, MessageKind};
 /// Moves the swarm, once that is confirmed. The backup stays in the state directory.
 pub(crate) async fn relocate(
     Relocation { old, new: addr, .. }: &Relocation,
+    check: &str,
     consent: Consent,
     source: &Source,
     fixing: &Fixing,
@@ -28,6 +33,11 @@ pub(crate) async fn relocate(
         "stop dockerd, and all tasks on this node with it".to_owned(),
         format!("restore the backup at {addr}. Each worker then has to leave and join again"),
     ]);
+    let mut pins = Planned::default();
+    for service in items(&context.get("/services").await?) {
+        pins.pin(text(&service["Spec"]["Name"]), context).await?;
+    }
+    console.lines(&[&pins.notes[..], &pins.decisions].concat());
     if fixing.dry_run {
         console.say(MessageKind::Plain, "Nothing was changed.");
         return Ok(());
@@ -39,6 +49,19 @@ pub(crate) async fn relocate(
         ));
     }
     agree(consent, "--yes with --confirm confirms it", context, console).await?;
+    if !pins.operations.is_empty() {
+        let state = State::lock(&fixing.receipts.state_dir)?;
+        let worker = Worker { context, source, receipts: &state.receipts, console };
+        let heading = Heading {
+            check: check.to_owned(),
+            title: "Pin services to their data".to_owned(),
+            subject: context.here.to_string(),
+            is_shared: false,
+            shown: Shown { changes: pins.changes(), ..Shown::default() },
+        };
+        let receipt = worker.apply(pins, heading).await?;
+        worker.sequence().close(&receipt, Ok(Outcome::Fixed)).await?;
+    }
 
     let (source, receipts) = (source.clone(), fixing.receipts.clone());
     let backup = Backup {

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::Duration;
+use swarm_facts::host::Address;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -70,10 +71,11 @@ fn profile(device: &str, context: &FixContext<'_>) -> Option<String> {
 
 /// The routes that make it the source of packets: both halves of its subnet, which win over the whole one in any order.
 fn source_routes(address: &AddressAdd) -> Vec<String> {
-    let (IpAddr::V4(addr), prefix @ 1..31, true) = (address.addr, address.prefix, address.as_source) else {
+    let network = Address { addr: address.addr, prefix: address.prefix }.network();
+    let (IpAddr::V4(network), prefix @ 1..31, true) = (network, address.prefix, address.as_source) else {
         return Vec::new();
     };
-    let (network, half) = (addr.to_bits() & (u32::MAX << (32 - prefix)), 1 << (31 - prefix));
+    let (network, half) = (network.to_bits(), 1 << (31 - prefix));
     [network, network + half].map(|start| format!("{}/{}", Ipv4Addr::from_bits(start), prefix + 1)).to_vec()
 }
 

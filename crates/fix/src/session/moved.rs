@@ -16,6 +16,7 @@ use swarm_facts::NodeName;
 use swarm_model::conditions::State;
 use swarm_model::{Repair, Step};
 use swarm_terminal::MessageKind;
+use swarm_terminal::exit::ExitCode;
 
 /// How long a worker that has joined may take to become Ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -61,7 +62,8 @@ impl Session<'_> {
             "Not confirmed: the swarm has moved with its workers, but the report above does not show that all works."
         };
         left.insert(0, verdict.to_owned());
-        Ok(Ended { diagnosis: Some(diagnosis), summary: left.join("\n"), ..Ended::default() })
+        let exit = (is_agreed && !goes_on).then_some(ExitCode::Refused);
+        Ok(Ended { exit, diagnosis: Some(diagnosis), summary: left.join("\n"), ..Ended::default() })
     }
 
     async fn rejoin(&self, old: &Value, login: &Login, check: &str, context: &FixContext<'_>) -> Result<()> {
