@@ -3,12 +3,12 @@
 use super::engine_rules::has_chain;
 use super::forwarding::{Forwarding, on_bridge};
 use super::mesh::{balancer_address, is_left_to_engine};
+use super::remedy::turns_away;
 use super::rule_owner::render;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_facts::firewall::{
-    Expr, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, conditions, evaluate,
-    evaluate_before_routing,
+    Expr, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, evaluate, evaluate_before_routing,
 };
 use swarm_facts::host::{Interface, Protocol};
 use swarm_facts::{Gap, Host};
@@ -145,13 +145,9 @@ impl Block<'_> {
 pub(super) fn admits_some(location: &Location<'_>) -> bool {
     let passed = location.table.chains.iter().filter(|chain| location.path.contains(&chain.name.as_str()));
     let is_blocking = |rule: &Rule| location.rule.is_some_and(|(_, blocking)| blocking == rule);
-    let drops = |rule: &Rule| {
-        conditions(location.table, rule)
-            .1
-            .iter()
-            .any(|action| action == "drop" || action.starts_with("reject"))
-    };
-    let deciding = passed.flat_map(|chain| &chain.rules).filter(|rule| is_blocking(rule) || !drops(rule));
+    let deciding = passed
+        .flat_map(|chain| &chain.rules)
+        .filter(|rule| is_blocking(rule) || !turns_away(location.table, rule));
     deciding.flat_map(|rule| &rule.exprs).any(|expr| match expr {
         Expr::Load { what: Load::Network { offset, .. }, .. } => *offset == SOURCE_ADDRESS,
         Expr::Match { ask, .. } => matches!(ask, Xt::Source(_) | Xt::Set { .. } | Xt::AddressRange { .. }),

@@ -5,7 +5,7 @@ use super::rule_owner::{BanProgram, RuleOwner};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::NodeName;
-use swarm_facts::firewall::{Condition, Field, Location, Rule, Ruleset, conditions};
+use swarm_facts::firewall::{Condition, Field, Location, Rule, Ruleset, Table, conditions};
 use swarm_facts::host::{Address, Protocol};
 use swarm_model::links::senders::{Sender, iptables_accept};
 use swarm_model::remedy::shell_quote;
@@ -114,9 +114,8 @@ fn banned_neighbour(one: &BlockingRule<'_>) -> Option<IpAddr> {
         let covers = |(_, sender): &(Port, Sender)| matches!(*sender, Sender::Subnet(addr, prefix) if Address { addr, prefix }.covers(*host));
         !is_specific(one) && !one.peers.contains(host) && one.inbound.iter().any(covers)
     };
-    one.location.chain.rules.iter().find_map(|rule| {
-        let (matches, actions) = conditions(one.location.table, rule);
-        actions.iter().find(|action| *action == "drop" || action.starts_with("reject"))?;
+    one.location.chain.rules.iter().filter(|rule| turns_away(one.location.table, rule)).find_map(|rule| {
+        let (matches, _) = conditions(one.location.table, rule);
         let sources =
             matches.iter().filter(|condition| condition.field == Field::Source && !condition.negated);
         sources
@@ -410,4 +409,10 @@ fn is_specific(one: &BlockingRule<'_>) -> bool {
     }
     matches.iter().any(esp)
         || !nodes.is_empty() && nodes.iter().all(|addr| addr.parse::<std::net::IpAddr>().is_ok())
+}
+
+/// Whether a rule drops or rejects the packets that it matches.
+pub(super) fn turns_away(table: &Table, rule: &Rule) -> bool {
+    let (_, actions) = conditions(table, rule);
+    actions.iter().any(|action| action == "drop" || action.starts_with("reject"))
 }
