@@ -50,6 +50,8 @@ fn the_true_cause_comes_first() {
         ("local-image-removed", "image-unavailable.*docker image ls img-platform--mydb"),
         ("loopback-on-other-node", r"only on 127\.0\.0\.1.*LISTEN_ADDRESS=0\.0\.0\.0:7050"),
         ("manager-left", "lost-quorum.*node1 left it.*init --force-new-cluster.*node rm"),
+        ("request-flood", "at shop_cart; loadgen.*scale loadgen=0"),
+        ("secret-ignored", "does not send the secret dokploy_postgres_password"),
         ("subnet-changed", r"subnet changed from 192\.0\.2\.0/24(.*ip addr replace 192\.0\.2\.\d/24){3}"),
         ("manager-listed-twice", r"2 of 4 managers.*an earlier manager at 192\.0\.2\.3"),
         ("manager-new-address", r"stale-advertise-addr.*src 192\.0\.2\.1\b"),

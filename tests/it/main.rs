@@ -16,6 +16,7 @@ mod harm;
 mod host_logs;
 mod imports;
 mod inputs;
+mod inquiry;
 mod isolated;
 mod limits;
 #[path = "../live/mod.rs"]

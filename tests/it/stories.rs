@@ -60,7 +60,7 @@ fn the_true_cause_is_the_only_error() {
         ("database-requires-tls", "requires a client certificate.*=> Roll back the last update of shop_db"),
         ("listens-at-own-name", r"HOST=nifi1 tells it to listen.*--env-add HOST=0\.0\.0\.0 nifi1"),
         ("database-stopped", "not-restarted.*--restart-condition any --force shop_db"),
-        ("update-hangs", r"changed the command => [^$]*\$ docker service rollback shop_api"),
+        ("update-hangs", r"in the command.* => [^$]*\$ docker service rollback shop_api"),
         ("nat-before-plain-proxy", "port 80 of the container dokploy-traefik.*NAT rule.*-D DOCKER"),
         ("service-removed", "cannot resolve cart.*=> Deploy the service cart"),
         ("descriptors-used-up", "shop_front has reached its limit of 64 open files"),

@@ -6,9 +6,13 @@ use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::network::Network;
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::freshness;
+use swarm_model::links::detour::Detour;
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target};
+use swarm_model::remedy::try_port;
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Severity, Target,
+};
 
 check! {
     /// An upstream DNS server of the node does not answer questions that containers ask.
@@ -96,6 +100,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let servers: Vec<IpAddr> = silent.iter().map(|(server, _)| *server).collect();
     finding.confidence(Confidence::Medium).remedy(remedy(host, &servers, fallback));
+    name_detour(finding, &servers, host);
     Ok(())
 }
 
@@ -125,10 +130,18 @@ fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
         Some(format!("DNS question to {}:53/udp from inside {}: {error}", server.addr, container.name))
     };
     let shown: Vec<String> = first.upstream.iter().filter_map(asks).collect();
-    out.report(host, summary, Evidence::value(first, shown.join("; ")))
+    let finding = out
+        .report(host, summary, Evidence::value(first, shown.join("; ")))
         .confidence(Confidence::Medium)
         .remedy(remedy(host, &servers, false));
+    name_detour(finding, &servers, host);
     Ok(())
+}
+
+fn name_detour(finding: &mut Finding, servers: &[IpAddr], host: &Host) {
+    if let Some(detour) = servers.iter().find_map(|server| Detour::to(*server, host)) {
+        finding.remedy(detour.remedy).summary += &format!("; {}", detour.cause);
+    }
 }
 
 /// The embedded DNS server drops questions of a container while too many of them wait for the upstream servers.
@@ -168,10 +181,7 @@ fn drops_questions(host: &Host, log: &Sourced<Log>, now: Timestamp, out: &mut Fi
     if let Ok(resolv_conf) = host.resolv_conf.get() {
         finding.with(Evidence::value(resolv_conf, format!("nameserver {}", servers.join(", "))));
     }
-    let dig = |server: &String| format!("dig @{} . NS | grep 'Query time'", shell_quote(server));
-    finding
-        .confidence(Confidence::Medium)
-        .remedy(remedy!("dns/use-faster-server", host, asking).running(servers.iter().map(dig)));
+    finding.confidence(Confidence::Medium).remedy(remedy!("dns/use-faster-server", host, asking));
     Ok(())
 }
 
@@ -246,7 +256,7 @@ fn remedy(host: &Host, servers: &[IpAddr], fallback: bool) -> Remedy {
     } else {
         step!("dns/check-server", host, names)
     };
-    let check = check.running(servers.iter().map(|server| format!("dig @{server} +time=2 +tries=1 . NS")));
+    let check = check.running(servers.iter().map(|server| try_port(server, 53)));
     remedy!("dns/configure-server", host).then(if fallback {
         [step!("dns/name-own-servers", host), check]
     } else {

@@ -12,8 +12,8 @@ use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
 use swarm_model::tasks::{Purpose, exit_output, purpose};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
-    Step, Subject, Target,
+    CheckContext, CheckResult, Condition, Confidence, Depth, Evidence, Findings, Remedy, ServiceChange,
+    Severity, Step, Subject, Target,
 };
 
 check! {
@@ -98,7 +98,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let quoted = if why.is_some() { String::new() } else { exit.why() };
         let of_code = meaning(last).filter(|_| !stopped && !unhealthy(last));
         let why = why.as_deref().or(of_code).map(because).unwrap_or_default();
-        let summary = format!("{what}{why} ({how} {times}{slots}){quoted}{}", exit.since());
+        let summary = format!("{what}{why} ({how} {times}{slots}){quoted}");
         let shown = |task: &Task| {
             let life = seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
             let error = if task.error.is_empty() { "exit code 0" } else { &task.error };
@@ -128,6 +128,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             finding.with(Evidence::value(services, format!("its health check: {}", command.join(" "))));
         }
         exit.show(finding, ctx);
+        if !why.is_empty() {
+            finding.depth = finding.depth.max(Depth::Meaning);
+        }
         // The program worked until its check was changed, so no fault of what it connects to is the reason.
         if unhealthy(last) && exit.began_with(&Changed::HealthCheck) {
             finding.role.shows = &[Condition::Healthy];
@@ -147,7 +150,6 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             remedy.steps.push(step!("service/start-given-up", Target::AnyManager, service = service.name));
         }
         finding.remedy(or_roll_back(remedy, service, ctx));
-        super::serving::name_setting_in_file(finding, &service.name, ctx);
     }
     Ok(())
 }
@@ -232,6 +234,10 @@ fn ending(service: &Service, task: &Task, nodes: &str, is_stopped: bool, is_oom:
             )
         }
         Some(137) => format!("{name} is killed on {nodes}"),
+        // A program that obeys SIGTERM leaves the same task behind.
+        Some(0) if service.health_test.len() > 1 => {
+            format!("{name} exits on {nodes}, by itself or because its health check fails")
+        }
         Some(0) => format!("{name} exits by itself on {nodes}"),
         _ => format!("{name} crashes on {nodes}"),
     };

@@ -1,4 +1,3 @@
-mod docker0;
 mod routes;
 
 use super::serving::name_port_setting;
@@ -98,7 +97,6 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// Adds what is known beyond the broken hop: where packets end, the setting with the port, and the route.
 fn complete(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
     super::lost_packet::add_reason(finding, trace, ctx);
-    docker0::name_overlap(finding, trace, ctx);
     if let Some(PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(ports)))) = &trace.fault
         && let Some(server) = trace.server.as_ref().and_then(|server| server.service)
     {

@@ -7,7 +7,9 @@ use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::listening::sockets;
 use swarm_model::paths::{ClientService, Trace, callers};
 use swarm_model::tasks::exit_output::{Explained, is_error};
-use swarm_model::{CheckContext, CheckResult, Confidence, Finding, Findings, Severity, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Depth, Finding, Findings, Severity, Subject, Target,
+};
 
 check! {
     /// A task, or a plain container that serves the swarm, writes the same known error again and again.
@@ -44,6 +46,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut explained = Vec::new();
     for (caller, client) in &tasks {
         let Some((cause, is_repeated)) = known_error(caller, client, ctx) else { continue };
+        if !is_repeated && cause.error.is(Kind::RequestLimit) {
+            // Anyone can send such a request, and the limit may be meant.
+            let summary = format!("{} has turned a request away: {}", caller.name, cause.error.cause());
+            out.report(Subject::workload(caller.name), summary, caller.evidence(cause.line.to_owned()))
+                .severity(Severity::Info)
+                .known_error(&cause.error)
+                .remedy(remedy_for(&cause, caller, ctx));
+            continue;
+        }
         let failing: Vec<_> = repeating()
             .filter(|(other, _)| !cause.error.is(Kind::Lasting) && needs(other, caller.name, ctx))
             .collect();
@@ -101,6 +112,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             explained.push(other.name);
         }
         if is_repeated && !has_reason {
+            finding.depth = Depth::Meaning;
             super::serving::name_quoted_setting(finding, caller, ctx);
         }
         explained.push(name);
@@ -157,7 +169,7 @@ fn unknown_error<'a>(
         relayed.is_newer_than(caller) && relayed.lead(read_log.clone(), ctx).is_reason
     });
     let Some((server, failure)) = missed_at_start(caller, ctx).filter(|_| !has_reason) else {
-        let summary = format!("{name} keeps writing an error: {}", without_time(line));
+        let summary = format!("{name} keeps writing an error: {}", without_time(&client.whole_message(line)));
         let finding = out.report(subject, summary, caller.evidence(repeated(client)));
         finding.severity(Severity::Info).remedy(read_log);
         if let Some(relayed) = relayed {
@@ -220,8 +232,9 @@ fn known_error<'a>(
         known_cause(&client.repeated, caller, ctx).filter(|it| is_own(it) || !is_database(caller, ctx));
     let once = || {
         client.errors.iter().find_map(|line| {
-            known_cause(std::slice::from_ref(line), caller, ctx)
-                .filter(|cause| is_own(cause) || cause.error.is(Kind::Lasting))
+            known_cause(std::slice::from_ref(line), caller, ctx).filter(|cause| {
+                is_own(cause) || cause.error.is(Kind::Lasting) || cause.error.is(Kind::RequestLimit)
+            })
         })
     };
     repeated.map(|it| (it, true)).or_else(|| Some((once()?, false)))

@@ -1,5 +1,6 @@
 //! Why the program of a task exited, and what to do about it: by its last lines, and by the specifications.
 
+use super::inquiry::is_due_to_override;
 use super::reasons::{Needed, Reason, correct_file, needed, reason, refusing, with_reason};
 use swarm_catalogue::claim::Writer;
 use swarm_facts::Sourced;
@@ -7,8 +8,8 @@ use swarm_facts::app::{Apps, Exited};
 use swarm_facts::service::{Changed, Service, Task};
 use swarm_model::remedies::roll_back::roll_back;
 use swarm_model::tasks::exit_output::{Explained, exit_output, exited, explained, is_killed, last_lines};
-use swarm_model::tasks::last_update::{SuspectUpdate, changes};
-use swarm_model::{CheckContext, Finding, Remedy, Target};
+use swarm_model::tasks::last_update::SuspectUpdate;
+use swarm_model::{CheckContext, Depth, Finding, Remedy, Target};
 
 /// The end of a task. Without its container, which is on a node that was not examined, no cause is known.
 pub(super) struct Exit<'a> {
@@ -34,6 +35,7 @@ impl<'a> Exit<'a> {
         let is_killed = tasks.first().is_some_and(|task| is_killed(task));
         let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
         let cause = cause.filter(|cause| !is_killed || also(cause));
+        let cause = cause.filter(|cause| !(cause.is_general() && is_due_to_override(cause.line, service)));
         let needed = cause.as_ref().and_then(|cause| needed(cause, service, ctx));
         let reason = cause.as_ref().and_then(|cause| reason(cause, service, ctx));
         Self { service, container, is_killed, cause, needed, reason, update: SuspectUpdate::of(service, ctx) }
@@ -61,14 +63,6 @@ impl<'a> Exit<'a> {
         self.known().map(|known| format!(": {known}")).or_else(quoted).unwrap_or_default()
     }
 
-    /// The update with which the exits began, where no other reason is known, as it ends a summary.
-    pub(super) fn since(&self) -> String {
-        let is_news = self.reason.is_none() && self.update.as_ref().is_some_and(|it| it.is_cause);
-        let since =
-            is_news.then(|| format!("; this began with the update that changed {}", changes(self.service)));
-        since.unwrap_or_default()
-    }
-
     /// Whether the exits began with an update that changed only this.
     pub(super) fn began_with(&self, change: &Changed) -> bool {
         self.update.as_ref().is_some_and(|it| it.is_cause) && self.service.changed.iter().eq([change])
@@ -78,6 +72,14 @@ impl<'a> Exit<'a> {
     pub(super) fn show(&self, finding: &mut Finding, ctx: &CheckContext<'a>) {
         last_lines(self.container, self.cause.as_ref()).into_iter().fold(&mut *finding, Finding::with);
         finding.known_error(self.cause.as_ref().map(|cause| &cause.error));
+        if self.reason.is_none() {
+            let ended_cleanly = self.container.is_some_and(|(_, exited)| exited.exit_code == 0);
+            finding.depth = if self.cause.is_some() || self.is_killed || ended_cleanly {
+                Depth::Meaning
+            } else {
+                Depth::Symptom
+            };
+        }
         if let Some(needed) = &self.needed {
             finding.needs_service(&needed.service.name).with(needed.evidence());
         } else if let Some(server) = self.cause.as_ref().and_then(|cause| refusing(cause, self.service, ctx))

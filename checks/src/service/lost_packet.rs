@@ -10,6 +10,7 @@ use swarm_facts::firewall::{
 };
 use swarm_facts::host::Protocol;
 use swarm_facts::loss::{Loss, Namespace, Obstacle};
+use swarm_model::links::detour::Detour;
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::paths::listening::ListenerMismatch;
 use swarm_model::paths::{PathFailure, Trace};
@@ -38,6 +39,13 @@ pub(super) fn add_reason(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &Che
     if let Some(lead) = at_server(trace, ctx) {
         finding.summary = format!("{} gets no answer from {}", trace.caller.name, trace.dependency);
         return lead.complete(finding);
+    }
+    if let Some(PathFailure::Outside(_)) = trace.fault
+        && let Some(host) = ctx.snapshot.hosts.iter().find(|host| trace.caller.node().is(&host.name))
+        && let Some(detour) = trace.connects().find_map(|probe| Detour::to(probe.addr, host))
+    {
+        finding.remedy(detour.remedy).summary += &format!("; {}", detour.cause);
+        return;
     }
     let is_of_other =
         |loss: &Loss| matches!(&loss.origin, Namespace::Task { service, .. } if service != trace.caller.name);

@@ -14,6 +14,7 @@ mod exit;
 mod health_check_failing;
 mod heap_exceeds_limit;
 mod image_unavailable;
+pub mod inquiry;
 mod limit_reached;
 mod log_driver_failing;
 pub mod lost_packet;

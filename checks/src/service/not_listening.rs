@@ -5,7 +5,7 @@ use swarm_model::paths::{ClientService, callers};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::exit_output::{explained, last_error};
 use swarm_model::tasks::task_slots::seconds_since;
-use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Confidence, Depth, Findings, Subject, Target};
 
 check! {
     /// The program of a running task wrote an error, opened no port, and has been silent since.
@@ -66,6 +66,9 @@ fn judge<'a>(caller: &ClientService<'a>, client: &Client, ctx: &CheckContext<'a>
     finding.confidence(Confidence::Medium).known_error(cause.as_ref().map(|it| &it.error));
     if let Some(server) = cause.as_ref().zip(service).and_then(|(cause, it)| refusing(cause, it, ctx)) {
         finding.needs_service(server);
+    }
+    if found.is_none() {
+        finding.depth = if cause.is_some() { Depth::Meaning } else { Depth::Symptom };
     }
     let of_cause =
         || Some(cause.as_ref()?.remedy(format!("Let {name} start"), name, service, caller.node(), ctx));

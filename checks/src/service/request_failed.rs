@@ -3,9 +3,10 @@ mod entrance;
 mod public;
 
 use super::serving::{Hypothesis, unrouted};
-use swarm_facts::connection::request::Exchange;
+use swarm_facts::connection::request::{Exchange, Reply};
 use swarm_facts::{Gap, GapReason};
 use swarm_model::conditions::State;
+use swarm_model::links::detour::Detour;
 use swarm_model::paths::{ClientService, callers};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::requests::{Outcome, Visit, describe, unsent, visits};
@@ -69,6 +70,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 impl<'a, 'c> Case<'a, 'c> {
     fn report_answer(&self, out: &mut Findings<'_>) {
         let (visit, server) = (self.visit, self.visit.server());
+        if let Some(detour) = self.detour() {
+            let summary =
+                format!("{} does not reach its task because {}", self.request_to(&server), detour.cause);
+            self.report(visit.subject(), summary, &[Condition::Request, Condition::Entrance], out)
+                .remedy(detour.remedy);
+            return;
+        }
         match visit.outcome(self.ctx) {
             Outcome::Failed if visit.has_arrived() => backends::report_failure(self, out),
             Outcome::Failed if visit.sent.request.is_default_site => {
@@ -104,7 +112,17 @@ impl<'a, 'c> Case<'a, 'c> {
                     .remedy(remedy!("paths/examine-port", &visit.node, port = visit.port()));
             }
         }
+        backends::report_behind_login(self, out);
         entrance::report_obstacles(self, out);
+    }
+
+    /// What keeps a request without an answer from the task behind the port.
+    fn detour(&self) -> Option<Detour> {
+        if matches!(self.visit.sent.request.front.reply, Reply::Status(_)) {
+            return None;
+        }
+        let host = self.ctx.snapshot.hosts.iter().find(|host| host.name == self.visit.node)?;
+        Detour::to_tasks(self.visit.workload?, host)
     }
 
     fn report_certificate(&self, out: &mut Findings<'_>) {

@@ -139,6 +139,11 @@ fn backend<'a, 'c>(
     if let Some(backend) = backends.iter().find(|backend| logs_route(backend, &requests.route)) {
         return Some(backend);
     }
+    if symptom(requests) == Symptom::Delay
+        && let Some(host) = logger.only_backend(&requests.route)
+    {
+        return Server::behind(host, logger, ctx).and_then(as_caller);
+    }
     // If the proxy logs no error itself, the only backend that does is the best lead for a 500.
     let is_passed_on = requests.status == INTERNAL_SERVER_ERROR && !repeats_error(logger);
     let mut failing = backends.into_iter().filter(|backend| repeats_error(backend));

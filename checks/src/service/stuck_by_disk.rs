@@ -20,6 +20,11 @@ pub(super) fn add_stuck_task(
     if !finding.rests_on.contains(&Condition::DiskSpace) {
         return;
     }
+    if finding.on_nodes.iter().any(|node| !ctx.is_examined(node))
+        && let Some(remedy) = &mut finding.remedy
+    {
+        remedy.steps.insert(1, step!("service/see-full-disk", Target::AnyManager));
+    }
     let is_stuck = |task: &&Task| {
         matches!(task.state, TaskState::Assigned | TaskState::Accepted)
             && ctx.age_of(task.since) > ACCEPT_TIMEOUT

@@ -9,7 +9,7 @@ use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::phrase::{because, join_names};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, slots};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Depth, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
     /// Nodes cannot start a container for the service.
@@ -148,6 +148,7 @@ fn report<'a>(
         finding.with(shown(other));
     }
     finding.on_nodes(nodes.iter().cloned()).known_error(failure);
+    finding.depth = if is_quoted { Depth::Symptom } else { Depth::Meaning };
     let of_node =
         ctx.errors.matching(ErrorSource::TaskStart, &first.error).filter(|row| row.condition.is_some());
     finding.rests_on_those_of(of_node.take(1));

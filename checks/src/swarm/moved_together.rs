@@ -1,12 +1,13 @@
 //! Stale addresses that no node can repair alone: nodes have swapped theirs, or the whole network has new ones.
 
+use swarm_facts::engine::{EngineAction, EngineService};
 use swarm_facts::host::Address;
 use swarm_facts::link::Outcome;
 use swarm_facts::{Gap, Host};
 use swarm_model::links::local_addresses::{is_public, stopped_uplink};
 use swarm_model::members::identity::{Identity, Roster};
 use swarm_model::phrase::join_names;
-use swarm_model::{Confidence, Evidence, Finding, Findings, Repair, Subject};
+use swarm_model::{Command, Confidence, Evidence, Finding, Findings, Repair, Subject};
 
 /// Reports the nodes that have the addresses of one another, as DHCP hands them out after a restart of all.
 pub(super) fn report_swapped(swapped: &[&Identity], host: &Host, out: &mut Findings<'_>) -> Result<(), Gap> {
@@ -89,8 +90,12 @@ pub(super) fn report_renumbered<'f>(
                 Repair::RestartEngine,
             ]
         });
+        // Without its address, dockerd may have failed so often that systemd refuses to start it.
+        let service = EngineService { has_failed: node.uplink.is_none(), ..EngineService::default() };
+        let restart = Command::Engine { action: EngineAction::Restart, service };
         steps.push(
             step!("swarm/add-old-address", &node.name, addr, prefix = old.prefix, shell_device)
+                .running([restart])
                 .offering(repairs),
         );
     }

@@ -330,6 +330,8 @@ pub enum Kind {
     MissingData,
     /// A program logs it once, and goes on without what has failed.
     Lasting,
+    /// A proxy has turned a request away at a limit of its own.
+    RequestLimit,
     /// The engine refuses the API version of a program.
     ApiTooOld,
     /// A program uses an address that its container lacks; its variables may show which.

@@ -7,6 +7,15 @@ use std::sync::Arc;
 
 pub use swarm_redaction::Withheld;
 
+/// The words of a command, with asterisks for what may be a secret.
+pub fn harmless_command(words: &[String]) -> Vec<String> {
+    let mut harmless = swarm_redaction::Harmless::new([], |_| false);
+    let kept = |(at, word): (usize, &String)| {
+        if at == 0 { harmless.command(word) } else { harmless.argument(&words[..at], word) }
+    };
+    words.iter().enumerate().map(kept).collect()
+}
+
 /// The key of a stored service under which its [`Hidden`] is.
 pub const KEY: &str = "Hidden";
 

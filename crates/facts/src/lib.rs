@@ -30,6 +30,7 @@ pub mod messages;
 pub mod network;
 pub mod overlay;
 pub mod own_service;
+pub mod panel;
 pub mod parallel;
 pub mod parse;
 mod peers;

@@ -103,9 +103,15 @@ pub struct Service {
     pub changed: Vec<Changed>,
     /// What else its last update changed.
     pub changed_parts: Vec<SpecPart>,
-    /// The values of variables, labels, limits and the image before and after that update.
+    /// The values of variables, labels, overrides and the image before and after that update.
     #[serde(skip)]
     pub edits: Vec<Edit>,
+    /// The entry point and the arguments before that update.
+    #[serde(skip)]
+    pub previous_command: Vec<String>,
+    /// Its user, its limits and what else replaces a default of the image or the engine, by the keys of a stack file.
+    #[serde(skip)]
+    pub overrides: BTreeMap<String, String>,
     /// The configs that it no longer has since that update.
     #[serde(skip)]
     pub replaced_configs: Vec<ConfigFile>,

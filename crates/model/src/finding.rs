@@ -38,6 +38,17 @@ impl Confidence {
     }
 }
 
+/// How far a check has followed a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Depth {
+    /// It knows what fails, and not why.
+    Symptom,
+    /// It knows what the error means, and not which setting leads to it.
+    Meaning,
+    /// It knows what has to change.
+    Setting,
+}
+
 /// One problem, with its evidence and its remedy.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finding {
@@ -64,6 +75,8 @@ pub struct Finding {
     pub gist: Option<String>,
     /// The service whose last update the remedy describes.
     pub named_update: Option<String>,
+    /// If this is less than the setting, the diagnosis asks further questions.
+    pub depth: Depth,
     /// A guess at the cause. It is added to the summary if no other finding turns out to be the cause.
     pub(crate) suspicion: Option<String>,
 
@@ -102,6 +115,10 @@ pub struct Finding {
     // What the diagnosis adds after the check has run.
     /// Names something unknown that may be the real root cause, and how to find out.
     pub unsettled: Option<String>,
+    /// Differences and changes that may be the cause, and that no second fact confirms.
+    pub leads: Vec<String>,
+    /// What was seen to work around a failure whose cause is not known.
+    pub working: Vec<String>,
     /// The node from which it was seen, if several were examined.
     pub vantage: Option<NodeName>,
 }
@@ -128,6 +145,16 @@ impl Finding {
     pub fn on_nodes(&mut self, nodes: impl IntoIterator<Item = NodeName>) -> &mut Self {
         self.on_nodes.extend(nodes);
         self
+    }
+
+    /// The service that fails, if the cause is not known.
+    pub fn unexplained_service(&self) -> Option<&str> {
+        match &self.subject {
+            Subject::Service(name) if self.depth == Depth::Symptom && self.severity > Severity::Info => {
+                Some(name)
+            }
+            _ => None,
+        }
     }
 
     /// Returns the evidence.

@@ -47,7 +47,7 @@ pub mod workloads;
 pub use check::{BuiltIn, Check, CheckResult, Meta, Run, Str};
 pub use conditions::{Condition, Role};
 pub use context::{CheckContext, Interest};
-pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Subject};
+pub use finding::{Confidence, Depth, Evidence, Finding, Findings, Flow, Subject};
 pub use firewall_change::FirewallChange;
 pub use index::Index;
 pub use links::overlay_echo::OverlayEcho;

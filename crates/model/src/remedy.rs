@@ -100,6 +100,11 @@ impl Remedy {
     }
 }
 
+/// A command that connects to a TCP port. Many servers have no `nc`.
+pub fn try_port(host: impl ToString, port: u16) -> String {
+    format!("timeout 3 bash -c ': </dev/tcp/$0/$1' {} {port} && echo open", shell_quote(&host.to_string()))
+}
+
 /// A move of the only manager to the address that its host has now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relocation {

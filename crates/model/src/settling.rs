@@ -3,6 +3,7 @@
 use crate::engine_history::engine_starts;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
 use crate::links::reachability::{Reach, by_peer};
+use crate::members::managers::old_entries;
 use crate::{CheckContext, Condition, Finding, Subject};
 use swarm_facts::link::Outcome;
 use swarm_facts::service::RestartCondition;
@@ -270,7 +271,9 @@ fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
     // The kernel accepts connections for a hung engine too, so only a handshake counts.
     let can_vote = |reach: &&Reach<'_>| answers(reach) && reach.has_shaken_hands() && !has_just_gone(reach);
     let answering = 1 + others.iter().filter(can_vote).count();
-    if answering * 2 <= 1 + others.len() || host.certificate.peek()?.as_ref()?.unit != "swarm-manager" {
+    if answering * 2 <= 1 + others.len() + old_entries(host).len()
+        || host.certificate.peek()?.as_ref()?.unit != "swarm-manager"
+    {
         return None;
     }
     let manager = ctx.name_of_peer(others.iter().find(has_just_gone)?.peer);

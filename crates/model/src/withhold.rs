@@ -15,7 +15,8 @@ impl Finding {
             | Evidence::Value { shown: text, .. }
             | Evidence::Absent { what: text, .. } => text,
         });
-        for text in evidence.chain([&mut self.summary]).chain(&mut self.suspicion).chain(&mut self.hops) {
+        let lists = [&mut self.hops, &mut self.leads, &mut self.working].into_iter().flatten();
+        for text in evidence.chain([&mut self.summary]).chain(&mut self.suspicion).chain(lists) {
             *text = withheld.mask(text);
         }
         let Some(remedy) = &mut self.remedy else { return };

@@ -38,6 +38,7 @@ pub(super) fn write(
     if let Some(unsettled) = &finding.unsettled {
         writer.flow(Indent(4, 4), &[Span::plain(unsettled.as_str())])?;
     }
+    super::leads::write(writer, 2, finding)?;
     if let Some(remedy) = &finding.remedy {
         writer.blank()?;
         remedy::write(writer, 2, remedy)?;

@@ -15,6 +15,7 @@ mod incomplete;
 mod json;
 mod jsonl;
 mod junit;
+mod leads;
 mod list;
 mod log_line;
 mod markdown;

@@ -175,6 +175,7 @@ fn details(
             &[Span::new(Style::Bold, "Effect: "), Span::plain(summary::sentence(worst) + &more)],
         )?;
     }
+    super::leads::write(writer, 0, finding)?;
     match &finding.remedy {
         Some(remedy) if level < DetailLevel::Ways && remedy.steps.iter().any(Step::is_alternative) => {
             let steps = remedy.steps.iter().filter(|step| !step.is_alternative()).cloned().collect();

@@ -74,7 +74,7 @@ pub(super) fn as_root(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> i
 /// The summary, behind its subject unless it names that itself.
 pub(super) fn sentence(finding: &Finding) -> String {
     let subject = finding.subject.to_string();
-    let names = |name: &str| finding.summary.split([' ', ',', ':', '\'']).any(|word| word == name);
+    let names = |name: &str| finding.summary.split([' ', ',', ':', ';', '\'']).any(|word| word == name);
     let is_named = match &finding.subject {
         Subject::Cluster => true,
         Subject::Link { from, to } => names(&from.to_string()) && names(&to.to_string()),

@@ -53,7 +53,7 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
     }
     if let Some(suspect) = &answer.suspect {
         writer.blank()?;
-        let verdict = if answer.state() == State::Holds && first.is_none() {
+        let verdict = if answer.state() != State::Broken && first.is_none() {
             "No fault was found"
         } else {
             "The exact cause is not known"
@@ -61,13 +61,10 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
         let has_ticks = answer.hops.iter().any(|hop| hop.state == State::Holds);
         let excluded = if has_ticks { "; the ticks above are ruled out" } else { "" };
         writer.flow(Indent(0, 2), &[Span::plain(format!("{verdict}{excluded}."))])?;
-        answer.leads.iter().try_for_each(|lead| {
-            writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Lead: "), Span::plain(lead.as_str())])
-        })?;
-        writer.whole(&[
-            Span::plain("All details: "),
-            Span::new(Style::Cyan, format!("swarm-doctor show {}", swarm_model::shell_quote(suspect))),
-        ])?;
+        super::leads::list(&mut writer, 0, &answer.leads)?;
+        super::leads::hand_over(&mut writer, 0, suspect)?;
+    } else if let Some(finding) = first {
+        super::leads::list(&mut writer, 0, &finding.leads)?;
     }
     if let Some(node) = answer.elsewhere.first() {
         writer.blank()?;

@@ -25,6 +25,7 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
     }
     // An address in a route was more likely copied from a container than from a host whose subnet the overlay hides.
     if let Some(PathFailure::Shadowed(network, addr)) = &trace.fault
+        && network.driver == "overlay"
         && trace.dependency.host.parse() == Ok(*addr)
     {
         let (proxy, network) = (trace.caller.name, &network.name);

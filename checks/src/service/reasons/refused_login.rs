@@ -27,7 +27,47 @@ pub(super) fn server<'a>(
     let databases = servers.filter(|it| it.service.is_some_and(|it| is_stateful(&it.image)));
     // Of several, the one that the line names.
     let is_named = |it: &Service| it.names().any(|name| cause.line.contains(name));
-    databases.min_by_key(|it| !it.service.is_some_and(is_named)).filter(|_| !cause.error.row.ambiguous)
+    let found = databases
+        .min_by_key(|it| !it.service.is_some_and(is_named))
+        .or_else(|| sharing_a_secret(caller, ctx));
+    found.filter(|_| !cause.error.row.ambiguous)
+}
+
+/// The only database that has a secret of the client, whose image may have the address.
+fn sharing_a_secret<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Server<'a>> {
+    let client = caller.service?;
+    let mut databases = ctx.known_services().iter().filter(|other| {
+        other.id != client.id && is_stateful(&other.image) && shared_secret(client, other).is_some()
+    });
+    let only = databases.next().filter(|_| databases.next().is_none())?;
+    Some(Server::of(only, &caller.networks(), ctx))
+}
+
+fn shared_secret<'a>(client: &'a Service, database: &Service) -> Option<&'a String> {
+    client
+        .secrets
+        .iter()
+        .map(|(secret, _)| secret)
+        .find(|secret| database.secrets.iter().any(|(own, _)| own == *secret))
+}
+
+/// A database that has made its data with its present secret accepts that secret, so the client sends something else.
+fn unused_secret(client: &Service, database: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
+    let secret = shared_secret(client, database)?;
+    let mount = database.mounts.iter().find(|mount| mount.is_local_volume())?;
+    let volumes = ctx.snapshot.hosts.iter().flat_map(|host| host.volumes.items());
+    let created =
+        volumes.filter(|volume| volume.name == mount.source).map(|volume| volume.created).min()??;
+    (created.as_second() >= database.updated?.as_second()).then(|| Reason {
+        clause: format!("it does not send the secret {secret}, with which {} was set up", database.name),
+        remedy: remedy!(
+            "service/read-the-secret",
+            Target::AnyManager,
+            client = client.name,
+            secret,
+            image = client.image
+        ),
+    })
 }
 
 pub(super) fn reason<'a>(
@@ -57,7 +97,7 @@ pub(super) fn reason<'a>(
     {
         // PostgreSQL answers an unknown user in the same words, and only its own log has the difference.
         true if lacks_user(database, ctx) => None,
-        true => older_in_data(&server, database),
+        true => unused_secret(client, database, ctx).or_else(|| older_in_data(&server, database)),
         false => different(client, database),
     }
 }

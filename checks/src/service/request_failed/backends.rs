@@ -3,6 +3,7 @@
 use super::{Case, complete, entrance};
 use crate::service::lost_packet;
 use crate::service::serving::{self, Hypothesis, Symptom};
+use swarm_facts::connection::access;
 use swarm_facts::connection::request::{Backend, Exchange, Reply};
 use swarm_facts::loss::Namespace;
 use swarm_model::Condition::{Delivery, Request, Response};
@@ -161,6 +162,28 @@ pub(super) fn report_delay(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     let finding =
         case.report(Subject::workload(last.name), summary, &[Request], out).severity(Severity::Warning);
     complete(finding, serving::lead(last, Symptom::Delay, case.ctx));
+}
+
+/// A login has stopped our request, but the access log shows that the last one to get past it failed, and the application says why.
+pub(super) fn report_behind_login(case: &Case<'_, '_>, out: &mut Findings<'_>) -> Option<()> {
+    let (request, proxy, ctx) = (case.visit.sent.request, case.proxy()?, case.ctx);
+    if !case.visit.sent.is_typed || !request.is_stopped_at_login() {
+        return None;
+    }
+    let backend = request.first_backends.first().or(request.backends.first())?;
+    let application = ClientService::failing_replica(Server::behind(&backend.host, proxy, ctx)?.name, ctx)?;
+    let (name, route) = (application.name, access::route(&ctx.interest.url.as_ref()?.path));
+    let logs = [proxy.read, application.read].into_iter().flatten().flat_map(|(client, _)| &client.requests);
+    let last = logs
+        .filter(|logged| logged.route == route && !logged.omits_successes)
+        .max_by_key(|logged| logged.at)?;
+    if last.status != 500 {
+        return None;
+    }
+    let summary = format!("the last request for {route} that passed the login got HTTP 500 from {name}");
+    let finding = case.report(Subject::workload(name), summary, &[Response], out);
+    complete(finding.needs_service(name), serving::lead(&application, Symptom::Error, ctx));
+    Some(())
 }
 
 /// The workloads behind the backends of the route.

@@ -1,6 +1,7 @@
 //! Why a service that runs does not serve its requests. `service/requests-failing` and `service/request-failed` share this.
 
 mod chain;
+mod flood;
 mod limits;
 mod named_setting;
 mod overload;
@@ -12,10 +13,11 @@ mod waiting;
 pub use chain::{chain, servers};
 pub use limits::{blocking_limit, describe as describe_gauge};
 pub(super) use limits::{raise, state};
-pub(super) use named_setting::{name_port_setting, name_quoted_setting, name_setting_in_file};
+pub(super) use named_setting::{name_port_setting, name_quoted_setting};
 pub use overload::overload;
 pub(super) use relayed::Relayed;
 pub use route::{scaled_down, unrouted};
+pub(super) use setting::quoted_by;
 
 use super::reasons::reason;
 use swarm_catalogue::claim::Writer;
@@ -26,7 +28,7 @@ use swarm_model::remedies::roll_back::{has_way_back, reverts, roll_back};
 use swarm_model::tasks::exit_output::{Explained, explained, is_error};
 use swarm_model::tasks::last_update::main_edits;
 use swarm_model::tasks::usage::usage_of;
-use swarm_model::{CheckContext, Confidence, Finding, Remedy, Target};
+use swarm_model::{CheckContext, Confidence, Depth, Effect, Finding, Remedy, Target};
 use waiting::{timing_out, waiting};
 
 /// How requests fail.
@@ -56,6 +58,10 @@ impl Hypothesis {
     /// Completes a finding whose summary is the symptom.
     pub fn complete(self, finding: &mut Finding) {
         finding.summary += &self.clause;
+        if !self.is_reason {
+            finding.depth =
+                if self.remedy.effect() == Effect::Reads { Depth::Symptom } else { Depth::Meaning };
+        }
         finding.confidence(Confidence::Medium).remedy(self.remedy);
     }
 
@@ -86,6 +92,9 @@ impl Hypothesis {
 
 /// The best lead at the service where requests fail. What the kernel shows comes before what the program says.
 pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext<'a>) -> Hypothesis {
+    // Another replica may have got the request.
+    let other = ClientService::failing_replica(caller.name, ctx);
+    let caller = other.as_ref().unwrap_or(caller);
     let (name, client) = (caller.name, caller.read.map(|(client, _)| client));
     let errors = client.into_iter().flat_map(|client| {
         if symptom == Symptom::Delay { &[][..] } else { &client.repeated }.iter().chain(&client.meanwhile)
@@ -95,7 +104,9 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
     if let Some(lead) = limits::lead(name, symptom, error.map(String::as_str), ctx) {
         return lead;
     }
-    if let Some(lead) = overload(name, None, ctx).filter(|_| symptom == Symptom::Delay) {
+    if symptom == Symptom::Delay
+        && let Some(lead) = flood::flood(name, ctx).or_else(|| overload(name, None, ctx))
+    {
         return lead;
     }
     let mut lead = Hypothesis {
@@ -113,7 +124,8 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
             .unwrap_or_default();
         return lead.with_update(updated_last(caller, ctx), false, ctx);
     };
-    lead.clause = format!("; {name} logs: {}", without_time(error).trim());
+    let message = client.map_or_else(|| error.clone(), |client| client.whole_message(error));
+    lead.clause = format!("; {name} logs: {}", without_time(&message).trim());
     let suspect = setting::quoted_by(error, caller);
     if let Some(found) =
         known.as_ref().zip(caller.service).and_then(|(cause, service)| reason(cause, service, ctx))
@@ -122,8 +134,11 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
     } else if let Some(suspect) = &suspect {
         lead = Hypothesis::reason(
             format!("{} ({})", lead.clause, suspect.text),
-            remedy!("paths/check-setting", Target::AnyManager, name, setting = suspect.name),
+            remedy!("paths/check-setting", Target::AnyManager, name = suspect.owner, setting = suspect.name),
         );
+        if let Some(server) = ctx.service_meant(&suspect.owner).filter(|owner| owner.name != name) {
+            return lead.with_update(Some(server), setting::was_edited(error, None, server, ctx), ctx);
+        }
     }
     if let Some(cause) = known.filter(|cause| !cause.error.row.ambiguous && !lead.is_reason) {
         lead.clause = format!("{}{}", because(&cause.error.cause()), lead.clause);

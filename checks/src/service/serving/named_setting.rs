@@ -46,17 +46,6 @@ pub(in crate::service) fn name_quoted_setting<'a>(
     }
 }
 
-/// Names the line of a config whose value the last error of a task quoted before it exited.
-pub(in crate::service) fn name_setting_in_file(finding: &mut Finding, service: &str, ctx: &CheckContext<'_>) {
-    let clients = ctx.snapshot.hosts.iter().flat_map(|host| host.clients.peek().into_iter().flatten());
-    let mut quoted = clients
-        .filter(|client| client.service == service)
-        .filter_map(|client| client.quoted_setting.as_ref());
-    if let Some(at) = quoted.find(|at| !finding.summary.contains(&at.written)) {
-        finding.summary += &format!(" ({})", setting::source(at));
-    }
-}
-
 /// Names the variable whose value is one of the ports that a server listens on.
 pub(in crate::service) fn name_port_setting(finding: &mut Finding, server: &Service, ports: &[u16]) {
     let is_open = |value: &str| value.parse().is_ok_and(|port| ports.contains(&port));

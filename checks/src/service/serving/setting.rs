@@ -1,38 +1,101 @@
 //! The setting that an error quotes. The error is only a claim, so nothing from it goes into a command.
 
 use std::path::Path;
-use swarm_facts::connection::{FileLine, quoted};
+use swarm_facts::connection::{FileLine, ServerSetting, quoted};
 use swarm_facts::service::{Changed, Service};
 use swarm_model::CheckContext;
 use swarm_model::paths::ClientService;
 use swarm_model::tasks::last_update::changed_files;
 
-pub(super) struct Suspect {
+/// A shorter word may be in an error by chance.
+const MIN_DISTINCT: usize = 5;
+
+pub(in crate::service) struct Suspect {
+    /// The service that has the setting.
+    pub(in crate::service) owner: String,
     /// The variable, the mount or the file.
-    pub(super) name: String,
+    pub(in crate::service) name: String,
     /// What it has to do with the error.
-    pub(super) text: String,
+    pub(in crate::service) text: String,
 }
 
-pub(super) fn quoted_by(error: &str, caller: &ClientService<'_>) -> Option<Suspect> {
-    let (word, service) = (*quoted(error).first()?, caller.service?);
-    let is_below =
-        |folder: &str| folder.len() > 1 && folder.starts_with('/') && Path::new(word).starts_with(folder);
-    let mut suspects = Vec::new();
-    if let Some((name, _)) = service.env.iter().find(|(_, value)| *value == word || is_below(value)) {
-        let duplicate =
-            if service.duplicate_variables.contains(name) { ", which is set more than once" } else { "" };
-        suspects.push((name.clone(), format!("that value comes from {name}{duplicate}")));
-    } else if let Some(at) = caller.read.and_then(|(client, _)| client.quoted_setting.as_ref()) {
-        suspects.push((at.path.clone(), source(at)));
+pub(in crate::service) fn quoted_by(error: &str, caller: &ClientService<'_>) -> Option<Suspect> {
+    let (service, client) = (caller.service?, caller.read.map(|(client, _)| client));
+    let mut words = quoted(error);
+    let in_mount = words.first().and_then(|word| mount(word, service));
+    words.extend(distinct_words(error));
+    // An error also says which server answered, and which file was read.
+    words.retain(|word| {
+        caller.dependencies.iter().all(|known| known.host != *word && known.to_string() != *word)
+            && service.configs.iter().all(|config| config.path != *word)
+    });
+    let in_file = || client?.quoted_setting.as_ref().map(|at| (at.path.clone(), source(at, error)));
+    let holder = words
+        .iter()
+        .find_map(|word| variable(word, service))
+        .or_else(in_file)
+        .or_else(|| words.iter().find_map(|word| argument(word, service)));
+    let (names, texts): (Vec<_>, Vec<_>) = holder.into_iter().chain(in_mount).unzip();
+    if let Some(name) = names.into_iter().next() {
+        return Some(Suspect { owner: service.name.clone(), name, text: texts.join(", and ") });
     }
-    if let Some(mount) = service.mounts.iter().find(|mount| is_below(&mount.target)) {
+    let ServerSetting { service: owner, at } = client?.server_setting.clone()?;
+    let text = format!("{owner} sets {} in line {} of {}", at.written, at.line, at.path);
+    Some(Suspect { owner, name: at.path, text })
+}
+
+/// The words that are no prose even without quotes, such as `--verbose` and `Europe/Paris`.
+fn distinct_words(error: &str) -> impl Iterator<Item = &str> {
+    let error = error.split(", client: ").next().unwrap_or(error);
+    let words =
+        error.rsplit([' ', '"', '\'', '`', '(', ')', ',']).map(|word| word.trim_end_matches([':', '.']));
+    words.filter(|word| {
+        word.len() >= MIN_DISTINCT && word.contains(['-', '/', '_', '=', ':']) && !word.starts_with('/')
+    })
+}
+
+fn has_part(value: &str, word: &str) -> bool {
+    value == word
+        || !value.starts_with('/')
+            && !value.contains(' ')
+            && value.split([':', '/', '@', '?', '&', '=', ',']).any(|part| part == word)
+}
+
+fn is_below(path: &str, folder: &str) -> bool {
+    folder.len() > 1 && folder.starts_with('/') && Path::new(path).starts_with(folder)
+}
+
+fn variable(word: &str, service: &Service) -> Option<(String, String)> {
+    let holders = service.env.iter().filter(|(_, value)| has_part(value, word) || is_below(word, value));
+    let (name, _) = holders.min_by_key(|(_, value)| *value != word)?;
+    let duplicate =
+        if service.duplicate_variables.contains(name) { ", which is set more than once" } else { "" };
+    Some((name.clone(), format!("that value comes from {name}{duplicate}")))
+}
+
+fn argument(word: &str, service: &Service) -> Option<(String, String)> {
+    // A program begins its errors with its own name.
+    let line = service.command.iter().chain(&service.args).enumerate();
+    let mut arguments = line.filter(|(at, argument)| *at > 0 || argument.starts_with('-'));
+    arguments.find(|(_, argument)| has_part(argument, word))?;
+    Some(("the command".to_owned(), "that value comes from the command".to_owned()))
+}
+
+/// The mount that has a path, or that misses it by a letter.
+fn mount(path: &str, service: &Service) -> Option<(String, String)> {
+    if let Some(mount) = service.mounts.iter().find(|mount| is_below(path, &mount.target)) {
         let access = if mount.read_only { "read-only " } else { "" };
-        suspects
-            .push((mount.target.clone(), format!("{} is a {access}mount of {}", mount.target, mount.source)));
+        return Some((
+            mount.target.clone(),
+            format!("{} is a {access}mount of {}", mount.target, mount.source),
+        ));
     }
-    let (names, texts): (Vec<_>, Vec<_>) = suspects.into_iter().unzip();
-    Some(Suspect { name: names.into_iter().next()?, text: texts.join(", and ") })
+    let is_near = |target: &str| {
+        Path::new(path).ancestors().any(|folder| strsim::osa_distance(&folder.to_string_lossy(), target) == 1)
+    };
+    let mount =
+        service.mounts.iter().find(|mount| mount.target.len() >= MIN_DISTINCT && is_near(&mount.target))?;
+    Some((mount.target.clone(), format!("{} is mounted at {}", mount.source, mount.target)))
 }
 
 /// Whether the last update changed something that the error names.
@@ -53,6 +116,9 @@ pub(super) fn was_edited(
         || quoted(error).first().is_some_and(|word| lines.any(|line| line.contains(word)))
 }
 
-pub(super) fn source(at: &FileLine) -> String {
-    format!("that value comes from {} in line {} of {}", at.written, at.line, at.path)
+fn source(FileLine { path, line, written, .. }: &FileLine, error: &str) -> String {
+    if quoted(error).iter().any(|word| strsim::osa_distance(word, written) == 1) {
+        return format!("line {line} of {path} spells it {written}");
+    }
+    format!("that value comes from {written} in line {line} of {path}")
 }

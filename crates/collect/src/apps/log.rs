@@ -61,12 +61,15 @@ pub(super) fn last_of(text: &str) -> Vec<String> {
     lines
 }
 
-/// Whether a line is neither blank nor a frame of a stack trace (Java, glibc), which would take the place of the error.
+/// Whether a line is neither blank nor a frame of a stack trace (Java, glibc, Go), which would take the place of the error.
 fn says_something(line: &str) -> bool {
     let line = line.trim();
     let is_frame =
         (line.starts_with("at ") && line.ends_with(')')) || (line.contains(")[0x") && line.ends_with(']'));
-    !(line.is_empty() || is_frame || line.starts_with("... "))
+    let is_of_go = line.contains(" +0x") && (line.contains(".go:") || line.contains(".s:"))
+        || line.starts_with("runtime.")
+        || line.starts_with("goroutine ");
+    !(line.is_empty() || is_frame || is_of_go || line.starts_with("... "))
 }
 
 async fn text(session: &Session, inspected: &Inspected, tail: u32) -> Result<String, GapReason> {

@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use swarm_facts::connection::{
-    self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
+    self, Client, Line, Proxy, ServerSetting, add_failures, announced, errors, loopback_line, of_files,
 };
 use swarm_facts::container::{Connect, HostsFile};
 use swarm_facts::link::Outcome;
@@ -32,19 +32,24 @@ const MAX_SERVICES: usize = 32;
 /// The most configs of a service that are read.
 pub(super) const MAX_CONFIGS: usize = 8;
 
+/// A program may report that it gives up after it has named the reason.
+const MAX_LAST_ERRORS: usize = 3;
+
 /// If a node takes longer, the output of its task is unknown.
 const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The time after which a running task stands for its service, and not the one that failed before it.
 const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
 
-/// One task of each service that `here` does not name; none on a worker.
+/// One task of each service that `here` does not name; none on a worker. After a request that may have failed, also further
+/// replicas, because any of them may have got it.
 pub(super) async fn clients(
     session: &Session,
     directory: &Directory,
     here: &BTreeSet<String>,
+    may_have_failed: bool,
 ) -> Vec<Client> {
-    let others = directory.services().iter().filter(|it| !it.job && !here.contains(&it.name));
+    let others = directory.services().iter().filter(|it| !it.job);
     let others: HashMap<_, _> = others.map(|service| (&service.id, service)).collect();
     if others.is_empty() {
         return Vec::new();
@@ -61,15 +66,28 @@ pub(super) async fn clients(
         tasks.iter().filter(|task| task.node.as_ref().is_some_and(|node| ready.contains(node))).collect();
     chosen.retain(|task| others.contains_key(&task.service) && rank(task, session.taken).is_some());
     chosen.sort_by_cached_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
-    chosen.dedup_by_key(|task| task.service.clone());
-    chosen.sort_by_cached_key(|task| {
+    let (mut first, mut further) = (Vec::new(), Vec::new());
+    for same in chosen.chunk_by(|one, next| one.service == next.service) {
+        let mut replicas = same.iter().copied();
+        // In a crash loop, the container that runs here has not written its error yet.
+        if !here.contains(&others[&same[0].service].name) || same[0].state == TaskState::Failed {
+            first.extend(replicas.next());
+        }
+        if may_have_failed {
+            let runs_elsewhere = |task: &&Task| {
+                task.state == TaskState::Running && task.node.as_ref() != Some(&info.swarm.node_id)
+            };
+            further.extend(replicas.filter(runs_elsewhere).take(super::MAX_REPLICAS - 1));
+        }
+    }
+    first.sort_by_cached_key(|task| {
         Reverse((
             others.get(&task.service).is_some_and(|service| session.is_in_focus(&service.name)),
             others.get(&task.service).is_some_and(|service| !service.ports.is_empty()),
             task.since,
         ))
     });
-    let read = chosen.into_iter().take(MAX_SERVICES).filter_map(|task| {
+    let read = first.into_iter().chain(further).take(MAX_SERVICES).filter_map(|task| {
         let is_here = task.node.as_ref() == Some(&info.swarm.node_id);
         Some(client(session, directory, tasks, others.get(&task.service)?, task, is_here))
     });
@@ -124,6 +142,31 @@ pub(super) async fn probe_routes(
     join_all(others.iter_mut().map(probe)).await;
 }
 
+/// Looks for the setting that an error of the client names, in the configs of its servers.
+pub(super) async fn note_server_setting(session: &Session, client: &mut Client, directory: &Directory) {
+    let Some(own) = client.present_errors().next().and_then(|_| directory.service(&client.service)) else {
+        return;
+    };
+    let is_used = |server: &&Service| {
+        client
+            .dependencies
+            .iter()
+            .any(|known| own.networks.iter().any(|network| server.goes_by(&known.host, network)))
+    };
+    let files = directory
+        .services()
+        .iter()
+        .filter(is_used)
+        .flat_map(|server| server.configs.iter().map(move |file| (server, file)));
+    for (server, file) in Vec::from_iter(files.take(MAX_CONFIGS)) {
+        let text = config(session, file).await;
+        if let Some(at) = connection::named_setting(client.present_errors(), text.as_slice()) {
+            client.server_setting = Some(ServerSetting { service: server.name.clone(), at });
+            return;
+        }
+    }
+}
+
 /// How well the output of a task shows the state of its service; `None` where it does not.
 fn rank(task: &Task, now: Timestamp) -> Option<u8> {
     let age = now.duration_since(task.since?).as_secs();
@@ -174,16 +217,17 @@ async fn client(
         ..Client::default()
     };
     let (repeated, logged) = errors(Line::all(&output), session.taken);
-    let mut last_error = None;
+    let mut last_errors = Vec::new();
     if task.state == TaskState::Running {
         (client.repeated, client.errors) = (repeated, logged);
         note_requests(&mut client, &output, session);
+        client.long_messages = connection::long_messages(client.present_errors(), &output);
     } else {
-        last_error = logged.into_iter().chain(repeated).next_back();
+        last_errors.extend(logged.into_iter().chain(repeated).rev().take(MAX_LAST_ERRORS));
     }
     let local = loopback_ports(&client.announced);
     let fails = failures(&output, session.taken).next().is_some()
-        || client.present_errors().chain(&last_error).next().is_some();
+        || client.present_errors().chain(&last_errors).next().is_some();
     let is_wanted = |path: &str| {
         fails
             || !local.is_empty()
@@ -203,12 +247,15 @@ async fn client(
         .collect();
     let paths: Vec<_> = binds.iter().map(|it| (it.source.clone(), it.destination.clone())).collect();
     if !paths.is_empty() {
-        texts.extend(
-            spawn_detached(move || Ok(paths.into_iter().filter_map(bound).collect::<Vec<_>>())).await.ok()?,
-        );
+        let mounts = binds.clone();
+        let read =
+            move || Ok((Vec::from_iter(paths.into_iter().filter_map(bound)), files::last_edited(&mounts)));
+        let (mounted, edited) = spawn_detached(read).await.ok()?;
+        texts.extend(mounted);
+        client.edited_file = edited;
     }
-    client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_error), &texts)
-        .or_else(|| last_error.and_then(|_| connection::echoed_setting(&output, &texts)));
+    client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_errors), &texts)
+        .or_else(|| last_errors.first().and_then(|_| connection::echoed_setting(&output, &texts)));
     let mut proxy = Configuration::of_service(service, &texts, &directory.labelled_services());
     proxy.add_upstreams(&mut client.dependencies);
     if proxy.files.is_empty() {

@@ -4,7 +4,7 @@ use super::inspected::{Inspected, Mount};
 use crate::netns::Process;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use swarm_facts::connection::{AnonymousVolume, Client, Origin, is_settings_file};
+use swarm_facts::connection::{AnonymousVolume, Client, EditedFile, Origin, is_settings_file};
 
 /// The most files of a container that are read, and the most names in a folder.
 const MAX_FILES: usize = 128;
@@ -46,6 +46,17 @@ pub(super) fn with_line_break(process: &Process) -> Vec<String> {
             .is_some_and(|it| it.ends_with('\n') && it.lines().count() == 1)
     };
     process.list(Path::new("/run/secrets"), MAX_FILES).into_iter().filter(has_break).collect()
+}
+
+/// The newest of the files of settings that are mounted one by one. In a mounted folder, the program may write itself.
+pub(super) fn last_edited(mounts: &[Mount]) -> Option<EditedFile> {
+    let edited = |mount: &Mount| {
+        let file = Path::new(&mount.source).metadata().ok().filter(std::fs::Metadata::is_file)?;
+        Some(EditedFile { source: mount.source.clone(), at: file.modified().ok()?.try_into().ok()? })
+    };
+    let settings =
+        mounts.iter().filter(|mount| mount.r#type == "bind" && is_settings_file(&mount.destination));
+    settings.filter_map(edited).max_by_key(|file| file.at)
 }
 
 /// A small text file of the container.

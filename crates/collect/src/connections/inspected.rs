@@ -129,7 +129,7 @@ pub(super) struct Endpoint {
 }
 
 /// A mount as the engine inspects it.
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct Mount {
     pub(super) r#type: String,

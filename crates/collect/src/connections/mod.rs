@@ -29,10 +29,11 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use swarm_facts::connection::{
-    Client, Dependency, Line, Origin, Proxy, add_failures, errors, has_any_error, loopback_line, of_files,
-    of_settings, quoted_setting, sockets,
+    Client, Dependency, Line, Origin, Proxy, add_failures, errors, has_any_error, long_messages,
+    loopback_line, of_files, of_settings, quoted_setting, sockets,
 };
 use swarm_facts::host::{Listener, Protocol};
+use swarm_facts::panel::Panel;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{GapReason, artifact};
 
@@ -99,9 +100,14 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
         Client { unseen: Some(unseen), ..client }
     };
     let here = join_at_most(PARALLEL, clients.into_iter().enumerate().map(one));
-    let (mut clients, mut others) = tokio::join!(here, elsewhere::clients(session, directory, &labels));
+    let (mut clients, mut others) =
+        tokio::join!(here, elsewhere::clients(session, directory, &labels, may_have_failed));
     elsewhere::probe_routes(session, &mut others, &clients, directory).await;
     clients.extend(others);
+    crate::join_all(
+        clients.iter_mut().map(|client| elsewhere::note_server_setting(session, client, directory)),
+    )
+    .await;
     Ok(clients)
 }
 
@@ -164,6 +170,14 @@ async fn examine(
     let env = inspected.config.env.iter().flatten().filter_map(|variable| variable.split_once('='));
     client.dependencies = asked(session, &client).collect();
     client.dependencies.extend(of_settings(env, inspected.args.iter().flatten()));
+    let panel = Panel::in_image(&inspected.config.image).filter(|_| session.is_in_focus(client.label()));
+    for (host, port) in panel.iter().flat_map(|panel| panel.servers) {
+        if directory.service(host).is_some()
+            && client.dependencies.iter().all(|named| named.port != Some(*port))
+        {
+            client.dependencies.push(Dependency::new(host, Some(*port), Origin::Asked));
+        }
+    }
     client.dependencies.extend(directory.routes_of(&inspected.config.image, &client.service));
     let (start, output) = match output(session, &client, &inspected).await {
         Ok(texts) => texts,
@@ -227,6 +241,8 @@ async fn examine(
         }
         if client.present_errors().next().is_some() {
             client.quoted_setting = quoted_setting(client.present_errors(), &settings());
+            client.long_messages = long_messages(client.present_errors(), &output);
+            client.edited_file = files::last_edited(mounts);
             client.with_line_break = files::with_line_break(&process);
         }
         let is_closed = listeners.as_ref().is_ok_and(|all| sockets(all).next().is_none());

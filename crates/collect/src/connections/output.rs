@@ -15,6 +15,9 @@ pub(super) const START_GRACE: SignedDuration = SignedDuration::from_secs(20);
 /// After this long without a line, a program no longer counts as busy with its start.
 const MAX_PAUSE_IN_START: SignedDuration = SignedDuration::from_secs(20);
 
+/// How far back errors count for a request that a login has stopped.
+const BEFORE_LOGIN: SignedDuration = SignedDuration::from_mins(1);
+
 /// What a container wrote at its start, and its last lines. The start is read only where it repeats an error, which may have begun
 /// there.
 pub(super) async fn output(
@@ -62,6 +65,13 @@ pub(super) fn failures(output: &str, now: Timestamp) -> impl Iterator<Item = Lin
 pub(super) fn note_requests(client: &mut Client, output: &str, session: &Session) {
     client.requests = access::requests(Line::all(output), session.taken);
     if session.options.has_requests() {
-        client.meanwhile = errors_since(Line::all(output), session.taken);
+        // Behind a login, only the requests of others show how the application fares.
+        let mut sent = session.requests.get().into_iter().flat_map(|outcomes| outcomes.sent());
+        let since = if sent.any(|request| request.is_stopped_at_login()) {
+            session.taken - BEFORE_LOGIN
+        } else {
+            session.taken
+        };
+        client.meanwhile = errors_since(Line::all(output), since);
     }
 }

@@ -35,7 +35,9 @@ pub(crate) async fn volumes(session: &Session, clients: &[Client]) -> Option<Art
 }
 
 async fn list_if_needed(session: &Session, clients: &[Client]) -> Option<Vec<Volume>> {
-    let has_errors = clients.iter().any(|client| client.present_errors().next().is_some());
+    let has_errors = clients.iter().any(|client| {
+        client.present_errors().next().is_some() || client.silent_since.is_some() && !client.errors.is_empty()
+    });
     if !has_errors
         && session.fact::<artifact::Tasks>().await.items().iter().all(|task| task.state != TaskState::Pending)
     {

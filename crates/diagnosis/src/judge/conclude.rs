@@ -53,6 +53,9 @@ pub(super) fn conclude(
 
     // Adapt the findings to this swarm, and take its secrets out of them.
     swarm_checks::engine::name_in_effects(&mut found, snapshot);
+    for finding in &mut found {
+        swarm_checks::service::inquiry::inquire(finding, &vitals, ctx);
+    }
     swarm_model::fit_remedies(&mut found, snapshot);
     for finding in &mut found {
         finding.withhold(&withheld, snapshot);

@@ -76,7 +76,7 @@ pub fn explain(
     let question = Question::of(subject, target).map_err(ExpectedError::usage)?;
     let ctx = CheckContext { interest: question.interest(), ..CheckContext::new(snapshot) };
     let (visit, note) = requests(&question, subject, &ctx);
-    let WhyAnswer { mut hops, related, elsewhere, suspect, mut leads, reply } =
+    let WhyAnswer { mut hops, related, elsewhere, mut suspect, mut leads, reply } =
         super::answer(&question, visit.as_ref(), &ctx, diagnosis).map_err(|unknown| {
             let hint = match unknown.name.parse::<u16>() {
                 Ok(port) => format!("; for a port, write :{port}"),
@@ -101,6 +101,11 @@ pub fn explain(
     }
     let is_on_path = |cause: &&Cause| cause.findings().any(|finding| related.contains(finding));
     let causes: Vec<Cause> = diagnosis.findings.iter().filter(is_on_path).cloned().collect();
+    if let Some(Cause { finding, .. }) = causes.first()
+        && let Some(name) = finding.unexplained_service()
+    {
+        (suspect, leads) = (Some(name.to_owned()), finding.leads.clone());
+    }
     let (words, is_masked) = match question {
         Question::Url(url) if url.masked() != url || subject.contains(['@', '#']) => {
             (vec![url.masked().to_string()], url.masked() != url)

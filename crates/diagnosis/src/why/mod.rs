@@ -13,7 +13,6 @@ mod connection;
 mod deployment;
 mod entrance;
 mod explanation;
-mod leads;
 mod narrow;
 mod node;
 mod question;
@@ -112,7 +111,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
         self.answer.hops.push(Hop::new(what, seen));
     }
 
-    fn show_all(&mut self, what: String, seen: impl IntoIterator<Item = Observation>) {
+    fn show_all(&mut self, what: impl Into<Statement> + Clone, seen: impl IntoIterator<Item = Observation>) {
         seen.into_iter().for_each(|seen| self.show(what.clone(), seen));
     }
 
@@ -149,6 +148,14 @@ impl<'v> AnswerBuilder<'_, 'v> {
     /// Shows what a finding says about a workload.
     fn show_finding(&mut self, what: Statement, condition: Condition, workload: &str, finding: &Finding) {
         self.show(what, self.model.reported_by(finding, condition, Subject::workload(workload)));
+    }
+
+    /// Names the workload to look at next, where nothing was found to be broken.
+    fn suspect(&mut self, name: &str) {
+        if self.caller(name).is_some() {
+            self.answer.suspect = Some(name.to_owned());
+            self.answer.leads = swarm_checks::service::inquiry::leads(name, "", self.ctx);
+        }
     }
 
     fn has_broken_hop(&self) -> bool {

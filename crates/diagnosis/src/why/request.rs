@@ -38,7 +38,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         if request.front.succeeded() {
             self.intermittent_failures(url, &server);
         }
-        self.leads_for(visit);
+        self.nodes_to_examine(visit);
     }
 
     /// The request says more than any doubt about the hops that it has passed. It has entered at one node only, though.
@@ -125,6 +125,8 @@ impl<'a> AnswerBuilder<'a, '_> {
         let is_its_own = |finding: &Finding| finding.leads_to.is_empty() && finding.cuts_off(&application);
         if let Some(finding) = self.relate(is_its_own) {
             self.show_finding(statement!("{name} works", "{name} fails"), Condition::Response, name, finding);
+        } else {
+            self.suspect(name);
         }
     }
 
@@ -141,8 +143,8 @@ impl<'a> AnswerBuilder<'a, '_> {
         self.answer.elsewhere.extend(nodes.filter(|node| !self.ctx.is_examined(node)));
     }
 
-    /// Where the run has only a hint at the reason, says where to look next.
-    fn leads_for(&mut self, visit: &Visit<'a>) {
+    /// Where the run has only a hint at the reason, says on which nodes more can be seen.
+    fn nodes_to_examine(&mut self, visit: &Visit<'a>) {
         for cause in &self.diagnosis.findings {
             let Some(own) =
                 cause.findings().find(|finding| finding.urls.contains(&visit.sent.request.digest))
@@ -154,12 +156,6 @@ impl<'a> AnswerBuilder<'a, '_> {
                 self.answer
                     .elsewhere
                     .extend(own.on_nodes.iter().filter(|node| !self.ctx.is_examined(node)).cloned());
-            }
-            if let (true, Subject::Service(name)) = (is_hint, &cause.finding.subject) {
-                self.suspect(name);
-                self.answer
-                    .leads
-                    .retain(|lead| !cause.finding.summary.contains(lead.rsplit(": ").next().unwrap_or(lead)));
             }
         }
     }

@@ -2,8 +2,9 @@
 
 use super::{AnswerBuilder, State, is_about, words};
 use swarm_facts::host::{Listener, Protocol};
+use swarm_facts::panel::Panel;
 use swarm_facts::service::Service;
-use swarm_model::conditions::observe::workload;
+use swarm_model::conditions::observe::{panel, workload};
 use swarm_model::vitals::{Health, Part};
 use swarm_model::{Condition, Severity, Subject};
 
@@ -26,6 +27,16 @@ impl<'a> AnswerBuilder<'a, '_> {
             name,
             inside.filter(|_| service.ports.is_empty()).map_or(&[], |netns| &netns.listeners),
         );
+        if let Some(known) = Panel::in_image(&service.image) {
+            self.show_all(
+                statement!("{name} has its database", "{name} cannot write its database"),
+                panel::data(service, known, self.ctx),
+            );
+            self.show_all(
+                statement!("{name} has access to the engine", "{name} cannot manage the swarm"),
+                panel::engine(service, known, self.ctx),
+            );
+        }
     }
 
     /// What services and plain containers have in common.

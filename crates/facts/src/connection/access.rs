@@ -6,7 +6,8 @@ use jiff::SignedDuration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::net::IpAddr;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// The age up to which a request counts.
 const MAX_REQUEST_AGE: SignedDuration = SignedDuration::from_mins(2);
@@ -38,6 +39,12 @@ pub struct Requests {
     pub status: u16,
     /// When that was logged.
     pub at: Option<Timestamp>,
+    /// When the first one was logged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Timestamp>,
+    /// The private address from which most of them came, with their number. It is kept only while they fail or are slow.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub senders: BTreeMap<IpAddr, u32>,
     /// When the last failure was, if a request had succeeded just before it. An outage that lasts has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lapsed: Option<Timestamp>,
@@ -67,7 +74,7 @@ pub fn status(line: &str) -> Option<u16> {
 
 /// Counts the recent requests by route, without those of the doctor.
 pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
-    let mut routes = std::collections::BTreeMap::<_, (Requests, Option<Timestamp>)>::new();
+    let mut routes = BTreeMap::<_, (Requests, Option<Timestamp>)>::new();
     let mut entries: Vec<(Line<'_>, Logged)> =
         lines.filter_map(|line| Some((line, logged(line.text)?))).collect();
     let has_access_log = entries.iter().any(|(_, entry)| !entry.is_error_line);
@@ -86,6 +93,10 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
             }
             continue;
         }
+        // A login says nothing about the page, and this request may be ours too.
+        if line.at >= Some(now) && matches!(status, 300..=403) {
+            continue;
+        }
         let (counts, last_success) =
             routes.entry(key).or_insert((Requests { route, omits_successes, ..Requests::default() }, None));
         let has_failed = matches!(status, 500 | 502..=504);
@@ -98,6 +109,10 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
         } else if status < 400 {
             *last_success = line.at;
         }
+        counts.since = counts.since.or(line.at);
+        if let Some(sender) = private_sender(line.text) {
+            *counts.senders.entry(sender).or_default() += 1;
+        }
         counts.total += 1;
         counts.failed += u32::from(has_failed);
         counts.slow += u32::from(is_slow);
@@ -107,7 +122,15 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
     let mut routes: Vec<Requests> = routes.into_values().map(|(counts, _)| counts).collect();
     routes.sort_by_key(|route| std::cmp::Reverse((route.failed, route.slow, route.total)));
     routes.truncate(MAX_ROUTES);
+    for route in &mut routes {
+        route.senders.retain(|_, count| route.streak > 0 && *count * 2 > route.total);
+    }
     routes
+}
+
+/// The address at the start of a line in the common format, if it may be that of a task.
+fn private_sender(line: &str) -> Option<IpAddr> {
+    line.split([' ', ':']).next()?.parse().ok().filter(Ipv4Addr::is_private).map(IpAddr::V4)
 }
 
 /// Whether a log has only failures, although its numbers show many more requests.

@@ -1,5 +1,6 @@
 //! The errors in the output of a running program, other than failed connections.
 
+use super::LongMessage;
 use super::output::{Line, WORDS};
 use crate::Timestamp;
 use jiff::SignedDuration;
@@ -47,6 +48,37 @@ pub fn errors_since<'a>(lines: impl Iterator<Item = Line<'a>>, since: Timestamp)
     errors(lines.filter(|line| line.at >= Some(since)), Timestamp::MAX).1
 }
 
+/// The lines after an error that belong to its message. A stack trace does not.
+pub fn continuation<'a>(error: &str, following: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    const MAX_LINES: usize = 6;
+    const LABELS: [&str; 7] = ["DETAIL:", "HINT:", "LINE ", "Caused by", "Reason:", "- ", "* "];
+    const FRAMES: [&str; 5] = ["at ", "File \"", "from ", "Traceback", "... "];
+    let (mut lines, mut previous) = (Vec::new(), error.trim_end());
+    for line in following.filter(|line| line.contains(char::is_alphanumeric)).take(MAX_LINES) {
+        let begins = |starts: &[&str]| starts.iter().any(|start| line.trim_start().starts_with(start));
+        let goes_on =
+            previous.ends_with([':', ',', '{', '[']) || line.starts_with([' ', '\t']) || begins(&LABELS);
+        if !goes_on || begins(&FRAMES) {
+            break;
+        }
+        previous = line.trim();
+        lines.push(line.trim());
+    }
+    lines
+}
+
+/// Those of the errors that have more than one line in this output.
+pub fn long_messages<'a>(errors: impl Iterator<Item = &'a String>, output: &str) -> Vec<LongMessage> {
+    let whole = |error: &String| {
+        let following =
+            Line::all(output).map(|line| line.text).skip_while(|text| text.trim() != error).skip(1);
+        let mut lines = vec![error.clone()];
+        lines.extend(continuation(error, following).into_iter().map(|text| Line { at: None, text }.kept()));
+        (lines.len() > 1).then_some(LongMessage { lines })
+    };
+    errors.filter_map(whole).collect()
+}
+
 /// Whether one of the repeated errors is among these early lines too, apart from its numbers.
 pub fn has_any_error<'a>(mut early: impl Iterator<Item = Line<'a>>, repeated: &[String]) -> bool {
     let shapes: Vec<String> = repeated.iter().map(|error| shape(error)).collect();
@@ -65,6 +97,16 @@ mod tests {
         let at = |time: &str| errors(Line::all(output), format!("2026-01-01T00:{time}Z").parse().unwrap());
         assert_eq!(at("00:40"), (vec!["5 FATAL: no password".into()], vec!["error once".into()]));
         assert_eq!(at("01:40"), (vec![], vec!["error once".into(), "5 FATAL: no password".into()]));
+    }
+
+    #[test]
+    fn a_message_has_its_details_and_no_stack_trace() {
+        let rest = |text: &'static str| continuation(text.lines().next().unwrap(), text.lines().skip(1));
+        assert_eq!(
+            rest("Error: invalid settings:\n- PORT is required\n- KEY is short\nbye"),
+            ["- PORT is required", "- KEY is short"]
+        );
+        assert_eq!(rest("ERROR: no column\n   ^\nHINT: try title\n    at main.js:1"), ["HINT: try title"]);
     }
 
     #[test]

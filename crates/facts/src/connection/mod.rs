@@ -21,13 +21,13 @@ pub mod traefik_rule;
 
 pub use address::typed_address;
 pub use announced::announced;
-pub use errors::{errors, errors_since, has_any_error};
+pub use errors::{continuation, errors, errors_since, has_any_error, long_messages};
 pub use files::{FileLine, is_settings_file, loopback_line, of_files};
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
 pub use port_probe::PortProbe;
 pub use proxy::{PROXY_FILES, Proxy, included_path, includes, matches_include, prometheus_targets};
-pub use quoted::{echoed_setting, quoted, quoted_setting};
+pub use quoted::{echoed_setting, named_setting, quoted, quoted_setting};
 pub use settings::of_settings;
 pub use stopped::StoppedContainer;
 pub use traefik::{
@@ -102,12 +102,21 @@ pub struct Client {
     /// Whether it wrote one of those errors in its first seconds already.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fails_since_start: bool,
-    /// The errors that it wrote while the request of `why URL` was under way.
+    /// The errors that it wrote while the request of `why URL` was under way, or in the minute before if a login stopped it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub meanwhile: Vec<String>,
     /// The setting in its files whose value those errors or the repeated ones quote; `written` is its name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quoted_setting: Option<FileLine>,
+    /// The setting of one of its servers that those errors name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server_setting: Option<ServerSetting>,
+    /// Those of the errors that go on over several lines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub long_messages: Vec<LongMessage>,
+    /// The newest file of settings that it mounts from its node; only where it wrote errors.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edited_file: Option<EditedFile>,
     /// The requests of the last two minutes in the last lines of its output, by route.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requests: Vec<access::Requests>,
@@ -149,6 +158,31 @@ pub struct Client {
     pub unread_inside: Option<GapReason>,
 }
 
+/// A line in a config of a server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ServerSetting {
+    /// The server.
+    pub service: String,
+    /// The line; `written` is the name of the setting.
+    pub at: FileLine,
+}
+
+/// An error of several lines.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct LongMessage {
+    /// All of them.
+    pub lines: Vec<String>,
+}
+
+/// A mounted file with the time of its last change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct EditedFile {
+    /// Its path on the node.
+    pub source: String,
+    /// When it was changed.
+    pub at: Timestamp,
+}
+
 /// A volume without a name, which swarm removes with its task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AnonymousVolume {
@@ -164,6 +198,15 @@ impl Client {
     /// The errors that show its present state, the most telling first.
     pub fn present_errors(&self) -> impl Iterator<Item = &String> {
         self.meanwhile.iter().rev().chain(self.repeated.iter().rev())
+    }
+
+    /// One of its errors, with the lines that continue it.
+    pub fn whole_message(&self, error: &str) -> String {
+        let message = self
+            .long_messages
+            .iter()
+            .find(|message| message.lines.first().is_some_and(|first| first == error));
+        message.map_or_else(|| error.to_owned(), |message| message.lines.join(" "))
     }
 
     /// The name of its service, else its own.

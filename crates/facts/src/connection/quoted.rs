@@ -2,38 +2,86 @@
 
 use super::FileLine;
 
+/// A shorter name may be in an error by chance.
+const MIN_NAME: usize = 5;
+
 /// The words in quotes and the absolute paths of a line, the last one first: the reason follows what was tried.
 pub fn quoted(line: &str) -> Vec<&str> {
     const QUOTES: [char; 3] = ['"', '\'', '`'];
     // What follows this in a line of nginx describes the request, not the error.
     let line = line.split(", client: ").next().unwrap_or(line);
-    let words =
-        line.rsplit([' ', '(', ')', '[', ']', ',', '=']).map(|word| word.trim_end_matches([':', '.', ';']));
+    let words = line
+        .rsplit([' ', '(', ')', '[', ']', ',', '=', '@'])
+        .map(|word| word.trim_end_matches([':', '.', ';']));
     let marked =
         words.filter(|word| word.starts_with('/') || word.starts_with(QUOTES) && word.ends_with(QUOTES));
     marked.map(|word| word.trim_matches(QUOTES)).filter(|word| word.len() >= 3).collect()
 }
 
-/// The setting in these files whose value one of the errors quotes last. Only its name is kept.
-pub fn quoted_setting<'a>(
-    errors: impl Iterator<Item = &'a String>,
-    files: &[(String, String)],
-) -> Option<FileLine> {
+/// A line of a file with one name and at most one value.
+struct Setting<'a> {
+    at: FileLine,
+    value: Option<&'a str>,
+}
+
+fn settings(files: &[(String, String)]) -> Vec<Setting<'_>> {
     const CODE: [&str; 6] = [".js", ".mjs", ".php", ".py", ".rb", ".sh"];
-    for value in errors.filter_map(|error| quoted(error).first().copied()) {
-        for (path, text) in files.iter().filter(|(path, _)| !CODE.iter().any(|end| path.ends_with(end))) {
-            for (number, line) in (1..).zip(text.lines()) {
-                let words: Vec<&str> = super::output::words(line).collect();
-                if let [name, own] = words[..]
-                    && own == value
-                    && is_plain(name)
-                {
-                    return Some(FileLine::new(path, number, name));
-                }
+    let mut settings = Vec::new();
+    for (path, text) in files.iter().filter(|(path, _)| !CODE.iter().any(|end| path.ends_with(end))) {
+        for (number, line) in (1..).zip(text.lines()) {
+            let (name, value) = match Vec::from_iter(super::output::words(line))[..] {
+                [name, value] => (name, Some(value)),
+                [section] if section.starts_with('[') => (section.trim_matches(['[', ']']), None),
+                _ => continue,
+            };
+            if is_plain(name) {
+                settings.push(Setting { at: FileLine::new(path, number, name), value });
             }
         }
     }
-    None
+    settings
+}
+
+/// The setting in these files whose value an error quotes last, or whose name it spells differently. Only the name is kept.
+pub fn quoted_setting<'a>(
+    mut errors: impl Iterator<Item = &'a String>,
+    files: &[(String, String)],
+) -> Option<FileLine> {
+    let settings = settings(files);
+    let with_value = |error: &str| {
+        let word = quoted(error).first().copied();
+        settings.iter().find(|Setting { at, value }| {
+            let Some(value) = *value else { return false };
+            // A database puts the schema before the name of a table.
+            let is_quoted = word.is_some_and(|word| {
+                word == value || word.split_once('.').is_some_and(|(_, table)| table == value)
+            });
+            is_quoted || error.contains(&format!("{}={value}", at.written))
+        })
+    };
+    let misspelt = |word: &str| {
+        let nearest =
+            settings.iter().min_by_key(|setting| strsim::osa_distance(&setting.at.written, word))?;
+        (word.len() >= MIN_NAME && strsim::osa_distance(&nearest.at.written, word) == 1).then_some(nearest)
+    };
+    let found = errors
+        .find_map(|error| with_value(error).or_else(|| quoted(error).into_iter().find_map(misspelt)))?;
+    Some(found.at.clone())
+}
+
+/// The setting of a server that an error of its client names.
+pub fn named_setting<'a>(
+    mut errors: impl Iterator<Item = &'a String>,
+    files: &[(String, String)],
+) -> Option<FileLine> {
+    let settings = settings(files);
+    let is_named = |name: &str, error: &str| {
+        name.len() >= MIN_NAME
+            && (quoted(error).contains(&name) || name.contains(['-', '_']) && error.contains(name))
+    };
+    let found =
+        errors.find_map(|error| settings.iter().find(|setting| is_named(&setting.at.written, error)))?;
+    Some(found.at.clone())
 }
 
 /// The setting that a program repeats as a whole line, in quotes, when it refuses its configuration.

@@ -161,6 +161,17 @@ pub struct Request {
     pub public: Vec<PublicExchange>,
 }
 
+impl Request {
+    /// Whether a login may have answered in place of the page that was asked for.
+    pub fn is_stopped_at_login(&self) -> bool {
+        let is_sent_elsewhere = !self.first_backends.is_empty() && self.front.succeeded();
+        !self.is_discovered
+            && (is_sent_elsewhere
+                || self.front.is_redirect()
+                || matches!(self.front.reply, Reply::Status(401 | 403)))
+    }
+}
+
 /// The redirects that a request got.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Redirects {

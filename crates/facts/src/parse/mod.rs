@@ -31,6 +31,7 @@ pub use certificate::of_pem as certificate_of_pem;
 pub use hosts::hosts_file;
 pub use networks::inspected_network;
 pub use services::hidden;
+pub use services::stack_key;
 pub use stack::yaml_paths;
 pub(crate) use stack::{YamlLeaf, yaml_leaves};
 pub use stack::{

@@ -2,9 +2,11 @@
 
 mod changes;
 mod logins;
+mod overrides;
 mod wire;
 
 pub use logins::hidden;
+pub use overrides::stack_key;
 
 use super::values::{bare, stamp};
 use crate::hidden::{Hidden, ValueFlaw};
@@ -58,6 +60,12 @@ fn service(answer: ServiceAnswer) -> Service {
     Service {
         hidden: Hidden { flaws: flaws.into_iter().collect(), ..answer.hidden },
         id: answer.id,
+        overrides: container.overrides(&template.resources.limits),
+        previous_command: previous
+            .iter()
+            .flat_map(|old| old.command.iter().chain(&old.args))
+            .cloned()
+            .collect(),
         edits: edits.unwrap_or_default(),
         replaced_configs,
         name: spec.name,

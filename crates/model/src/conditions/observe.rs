@@ -1,6 +1,7 @@
 //! What the facts show to work. Checks report what is broken, so a condition that is not observed here never holds.
 
 pub mod entrance;
+pub mod panel;
 pub mod workload;
 
 use super::{Basis, Condition, Observation, State};

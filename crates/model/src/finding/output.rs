@@ -56,6 +56,9 @@ impl<'a> Findings<'a> {
             doubts: Vec::new(),
             object: None,
             named_update: None,
+            depth: super::Depth::Setting,
+            leads: Vec::new(),
+            working: Vec::new(),
             suspicion: None,
             hops: Vec::new(),
         });

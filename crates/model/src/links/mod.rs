@@ -2,6 +2,7 @@
 
 pub mod blocked_port;
 pub mod bursts;
+pub mod detour;
 pub mod extent;
 pub mod gossip;
 pub mod local_addresses;

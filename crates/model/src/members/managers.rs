@@ -183,7 +183,7 @@ impl Managers {
     }
 }
 
-fn old_entries(host: &Host) -> Vec<IpAddr> {
+pub(crate) fn old_entries(host: &Host) -> Vec<IpAddr> {
     let listed = host.info.peek().into_iter().flat_map(|info| &info.swarm.managers);
     let known =
         listed.filter(|manager| !manager.node_id.as_str().is_empty() && !manager.addr.ip().is_unspecified());

@@ -39,6 +39,17 @@ impl<'a> ClientService<'a> {
         self.read?.0.routing.as_ref()
     }
 
+    /// The host to which all its routes send paths that begin like this.
+    pub fn only_backend(&self, path: &str) -> Option<&'a str> {
+        let routes = self
+            .routing()?
+            .routes
+            .iter()
+            .filter(|route| path.starts_with(&route.path) || route.path.starts_with(path));
+        let mut hosts = routes.flat_map(|route| &route.backends).map(|backend| backend.host.as_str());
+        hosts.next().filter(|first| hosts.all(|other| other == *first))
+    }
+
     /// The TCP ports that it publishes, each with the port inside.
     pub fn published(&self) -> Vec<(u16, u16)> {
         let of_service = self
@@ -135,10 +146,20 @@ impl<'a> ClientService<'a> {
 
     /// The workload with this name, where the output of one of its containers was read.
     pub fn called(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
+        Self::find(|client| client.label() == name, ctx)
+    }
+
+    /// The same through a container that has logged an error about the request.
+    pub fn failing_replica(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
+        Self::find(|client| client.label() == name && !client.meanwhile.is_empty(), ctx)
+    }
+
+    /// The workload of the first container that fits.
+    pub fn find(fits: impl Fn(&Client) -> bool, ctx: &CheckContext<'a>) -> Option<Self> {
         let hosts = ctx.snapshot.hosts.iter().filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
         let all = hosts.flat_map(|(node, clients)| clients.iter().map(move |it| (it, node, &clients.source)));
         let (client, node, source) =
-            all.filter(|(it, ..)| it.label() == name).min_by_key(|(it, ..)| it.elsewhere.is_some())?;
+            all.filter(|(client, ..)| fits(client)).min_by_key(|(it, ..)| it.elsewhere.is_some())?;
         Some(Self::new(client, node, source, ctx))
     }
 

@@ -5,6 +5,7 @@ use super::remedy::{copied_network, is_internal, is_scaled_down, network_of, rem
 use super::{PathFailure, Trace};
 use crate::remedies::app_naming::name_like_sibling;
 use crate::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Subject};
+use swarm_facts::TaskState;
 use swarm_facts::connection::Origin;
 use swarm_facts::link::Outcome;
 
@@ -29,6 +30,7 @@ pub fn report<'f>(
         _ => of_client.clone(),
     };
     let finding = out.report(subject, summary(trace, fault, ctx), caller.evidence(named(trace)));
+    finding.summary.extend(doubted_setting(trace, fault).map(|setting| format!(" (see {setting})")));
     if let Origin::Variable { variable, .. } = &dependency.origin
         && caller.service.is_some_and(|service| service.duplicate_variables.contains(variable))
     {
@@ -102,6 +104,7 @@ pub fn report<'f>(
         | PathFailure::OnlyInHosts(_)
         | PathFailure::DesktopName
         | PathFailure::NoSuchName(_)
+        | PathFailure::OwnHostname
         | PathFailure::Overridden(_)
         | PathFailure::Gone(..)
         | PathFailure::Shadowed(..) => finding,
@@ -110,6 +113,22 @@ pub fn report<'f>(
         finding.confidence(Confidence::Medium);
     }
     finding.remedy(remedy(trace, fault, ctx))
+}
+
+/// The setting with the address, where that may be wrong and the path right.
+fn doubted_setting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Option<String> {
+    let is_of_port = match fault {
+        PathFailure::Refused(_, None | Some(ListenerMismatch::OtherPorts(_))) => true,
+        PathFailure::Itself(_) | PathFailure::NoSuchName(_) | PathFailure::Outside(_) => false,
+        _ => return None,
+    };
+    match &trace.dependency.origin {
+        Origin::Variable { port_variable: Some(variable), .. } if is_of_port => Some(variable.clone()),
+        Origin::Variable { variable, .. } => Some(variable.clone()),
+        // The finding about a proxy names its route.
+        Origin::File { proxy: None, at, .. } => Some(format!("line {} of {}", at.line, at.path)),
+        _ => None,
+    }
 }
 
 /// What the connection passes, up to where it fails.
@@ -188,9 +207,19 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
         PathFailure::NoTask if is_scaled_down(trace) => {
             format!("{client} cannot reach {to} because {server} is scaled to 0")
         }
-        PathFailure::NoTask => format!("{client} cannot reach {to} because no task of {server} runs"),
+        PathFailure::NoTask => {
+            let tasks = ctx.service_meant(server).into_iter().flat_map(|service| ctx.tasks_of(service));
+            let last = tasks
+                .max_by_key(|task| task.created)
+                .filter(|task| task.state == TaskState::Pending && !task.error.is_empty());
+            let reason = last.map(|task| format!(": {}", task.error)).unwrap_or_default();
+            format!("{client} cannot reach {to} because no task of {server} runs{reason}")
+        }
         PathFailure::NoRecord => {
             format!("{client} cannot resolve {host}, although {server} runs on a shared network")
+        }
+        PathFailure::OwnHostname => {
+            format!("{client} connects to itself instead of {server} because its own hostname is {host}")
         }
         PathFailure::Overridden(addr) => {
             format!(
@@ -219,6 +248,12 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
         PathFailure::Refused(task, None) => {
             format!("{client} connects to {to}, but the task of {server}{} does not listen there", on(task))
         }
+        PathFailure::Shadowed(network, _) if network.driver == "bridge" => format!(
+            "{client} cannot reach {to} because {} on {} uses {}",
+            if network.name == "bridge" { "docker0" } else { &network.name },
+            trace.caller.node(),
+            network.subnets.join(", ")
+        ),
         PathFailure::Shadowed(network, addr) => format!(
             "{client} cannot reach {to} because the subnet {} of its network {} covers {addr}",
             network.subnets.join(", "),

@@ -3,6 +3,7 @@
 //! One [`Trace`] serves the checks and `why`. It uses a probe from the client where there is one, and otherwise what the managers
 //! and the examined tasks show.
 
+mod bridge;
 mod client;
 mod edit;
 mod finding;

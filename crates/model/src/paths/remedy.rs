@@ -7,7 +7,7 @@ use super::{PathFailure, Server, Trace};
 use crate::networks::free_subnet::free_subnet;
 use crate::networks::network_names::network_name;
 use crate::remedies::larger_subnet::with_subnet;
-use crate::remedy::{shell_line, shell_quote};
+use crate::remedy::{shell_line, shell_quote, try_port};
 use crate::service_value::ServiceValue;
 use crate::{CheckContext, Remedy, ServiceChange, Step, Target};
 use swarm_facts::connection::{FileLine, Origin, Proxy};
@@ -131,6 +131,7 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
         PathFailure::NoRecord | PathFailure::Vip => {
             remedy!("dns/announce-tasks-again", Target::AnyManager, service = server)
         }
+        PathFailure::OwnHostname => remedy!("paths/remove-hostname", Target::AnyManager, client),
         PathFailure::Overridden(addr) => {
             crate::remedies::host_entry::remove_entry(client, &to.host, *addr, ctx)
         }
@@ -176,6 +177,9 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
             remedy!("paths/read-server-output", Target::AnyManager, server)
         }
         PathFailure::Shadowed(network, addr) => {
+            if let Some(remedy) = super::bridge::move_bridge(trace, network, *addr, ctx) {
+                return remedy;
+            }
             let all: Vec<_> = networks(ctx).cloned().collect();
             // Its neighbours are likely to be in use outside the swarm, too.
             let subnet = free_subnet(&all, &[Address { addr: *addr, prefix: 16 }], 24);
@@ -190,11 +194,8 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
                 return alias;
             }
             let host = shell_quote(&to.host);
-            let command = if outcome.is_some() {
-                format!("nc -vz -w 3 {host} {port}")
-            } else {
-                format!("getent hosts {host}")
-            };
+            let command =
+                if outcome.is_some() { try_port(&to.host, port) } else { format!("getent hosts {host}") };
             remedy!("paths/try-from-node", trace.caller.node(), client, to)
                 .running((to.origin != Origin::Output).then_some(command))
         }

@@ -4,6 +4,7 @@ use crate::paths::listening::ListenerMismatch;
 use crate::paths::usual_port;
 use swarm_catalogue::programs::{PROGRAMS, has};
 use swarm_facts::SignedDuration;
+use swarm_facts::connection::REDIS_PORT;
 use swarm_facts::service::base_name;
 
 /// How long swarm takes to lead names, VIPs and published ports to a new task.
@@ -22,7 +23,10 @@ pub fn start_time(image: &str) -> SignedDuration {
 ///
 /// A program that already listens somewhere else has started. A well-known one may open its ports one after the other, though.
 pub fn time_to_open(image: &str, port: u16, mismatch: Option<&ListenerMismatch>) -> SignedDuration {
-    let is_expected = || usual_port(image).map_or(start_time(image) > START_TIME, |usual| usual == port);
+    // Redis opens all its ports at once.
+    let is_expected = || {
+        port != REDIS_PORT && usual_port(image).map_or(start_time(image) > START_TIME, |usual| usual == port)
+    };
     match mismatch {
         None | Some(ListenerMismatch::Silent) => start_time(image),
         Some(ListenerMismatch::OtherPorts(_)) if is_expected() => start_time(image),

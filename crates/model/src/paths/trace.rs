@@ -7,6 +7,7 @@ use super::{ClientService, Instance, Server, StrayAddress};
 use crate::CheckContext;
 use crate::apps::workload::{base_name, is_stateful};
 use crate::paths::startup::{SET_UP_TIME, time_to_open};
+use crate::tasks::state::Phase;
 use crate::tasks::task_slots::seconds_since;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use swarm_facts::SignedDuration;
@@ -54,6 +55,8 @@ pub enum PathFailure<'a> {
     NoRecord,
     /// The name leads to this address, which is not the server's and does not accept the connection.
     Overridden(IpAddr),
+    /// The client has the name of the server as its own hostname.
+    OwnHostname,
     /// Only the hosts file has the name, with this address, and the program asks DNS alone, as the `resolver` of nginx does.
     OnlyInHosts(IpAddr),
     /// The client keeps using an address that the service no longer has: that of an ended task, or an earlier VIP.
@@ -64,7 +67,7 @@ pub enum PathFailure<'a> {
     Vip,
     /// A task refuses the connection; with the reason, where its sockets or its specification show it.
     Refused(Instance<'a>, Option<ListenerMismatch>),
-    /// The address of a host outside the swarm is in the subnet of this overlay of the client, so packets stay on it.
+    /// The address of a host outside the swarm is in the subnet of this overlay of the client or bridge of its node, so packets stay on it.
     Shadowed(&'a Network, IpAddr),
     /// The address is that of the client's own node.
     OfNode(NodePort<'a>),
@@ -85,9 +88,10 @@ impl PathFailure<'_> {
             | Self::OnlyInHosts(_)
             | Self::NoRecord
             | Self::Outside(None) => error == Error::Unresolved,
-            Self::Itself(_) | Self::Refused(..) | Self::Outside(Some(Outcome::Refused { .. })) => {
-                error == Error::Refused
-            }
+            Self::Itself(_)
+            | Self::OwnHostname
+            | Self::Refused(..)
+            | Self::Outside(Some(Outcome::Refused { .. })) => error == Error::Refused,
             Self::Unanswered(_) | Self::Shadowed(..) | Self::Outside(_) => error == Error::Unanswered,
             Self::Overridden(_) | Self::Gone(..) | Self::Stray(_) | Self::Vip | Self::OfNode(_) => {
                 error != Error::Unresolved
@@ -276,8 +280,17 @@ impl<'a, 't> Trace<'a, 't> {
             return server.are_tasks_known(ctx).then_some(PathFailure::NoTask);
         }
         if self.lookup_failed() {
+            // The managers still list a task as running that has just crashed again.
+            if server.service.is_some_and(|service| ctx.state_of(service).phase == Phase::AfterCrash) {
+                return Some(PathFailure::NoTask);
+            }
             // A worker only guesses that the name is an alias.
             return server.service.map(|_| PathFailure::NoRecord);
+        }
+        if server.name != self.caller.name
+            && self.caller.service.is_some_and(|own| own.has_hostname(&self.dependency.host))
+        {
+            return Some(PathFailure::OwnHostname);
         }
         let port = self.dependency.port?;
         if self.probe().is_some_and(|probe| probe.from_hosts_file)
@@ -393,6 +406,7 @@ impl<'a, 't> Trace<'a, 't> {
                 addr.and_then(|addr| Some(PathFailure::Gone(self.former_owner(addr, ctx)?, addr)))
                     .or_else(|| NodePort::find(self, ctx).map(PathFailure::OfNode))
                     .or_else(|| self.shadowed(ctx))
+                    .or_else(|| super::bridge::shadowing(self, ctx))
                     .or_else(outside)
             }
         }

@@ -8,7 +8,7 @@ use swarm_catalogue::claim::{Claim, Writer};
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, When, shows};
 use swarm_facts::Sourced;
 use swarm_facts::app::{Apps, Exited};
-use swarm_facts::connection::Line;
+use swarm_facts::connection::{Line, continuation};
 use swarm_facts::service::{Service, Task};
 
 /// The container of a task that exited, where its node was examined.
@@ -142,12 +142,13 @@ pub fn is_unresolved_in(line: &str, host: &str) -> bool {
     })
 }
 
-/// The most characters of a line that are quoted.
-const QUOTED: usize = 160;
-
-/// The last error that a program wrote, for one whose cause is not known.
+/// The last error that a program wrote, with all its lines, for one whose cause is not known.
 pub fn last_error(lines: &[String]) -> Option<String> {
-    lines.iter().rev().map(|line| line.trim()).find(|line| is_error(line)).map(quoted)
+    let rest_of = |at: usize| continuation(&lines[at], lines[at + 1..].iter().map(String::as_str));
+    let last = lines.iter().rposition(|line| is_error(line.trim()))?;
+    // That line may itself continue an error.
+    let first = (0..=last).find(|at| at + rest_of(*at).len() >= last && is_error(lines[*at].trim()))?;
+    Some([vec![lines[first].trim()], rest_of(first)].concat().join(" "))
 }
 
 /// What a program that exited for no known cause wrote at its end, as it follows the exit code.
@@ -156,18 +157,10 @@ pub fn exit_output(exited: &Exited) -> String {
     match (last_error(&exited.lines), last) {
         (Some(error), _) => format!("; its last error: {error}"),
         (None, Some(line)) if exited.exit_code != 0 && !is_mild(line) => {
-            format!("; its last line: {}", quoted(line))
+            format!("; its last line: {line}")
         }
         _ => String::new(),
     }
-}
-
-fn quoted(line: &str) -> String {
-    let mut quoted: String = line.chars().take(QUOTED).collect();
-    if quoted.len() < line.len() {
-        quoted.push('…');
-    }
-    quoted
 }
 
 /// Whether a line of any program reports an error.

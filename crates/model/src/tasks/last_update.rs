@@ -2,14 +2,15 @@
 
 use super::task_slots::seconds_since;
 use crate::CheckContext;
-use crate::phrase::join_names;
 use swarm_facts::UpdateState;
 use swarm_facts::detail::File;
+use swarm_facts::hidden::harmless_command;
+use swarm_facts::parse::stack_key;
 use swarm_facts::service::{Changed, Edit, Service, SpecPart, Task};
 use swarm_facts::{SignedDuration, TaskState, Timestamp};
 
-/// The most changes that are named.
-const MAX_LISTED: usize = 4;
+/// The longest part of a command that is quoted, in bytes.
+const MAX_QUOTED: usize = 60;
 /// How soon after an update a failure belongs to it.
 pub(crate) const MAX_FAILURE_DELAY: SignedDuration = SignedDuration::from_mins(10);
 /// How long an update is suspected, where nothing shows the time before it.
@@ -25,7 +26,10 @@ pub struct SuspectUpdate {
 impl SuspectUpdate {
     /// For a service whose tasks fail now.
     pub fn of(service: &Service, ctx: &CheckContext<'_>) -> Option<Self> {
-        let update = service.update.as_ref().filter(|_| !service.changed.is_empty())?;
+        if service.changed.is_empty() && !service.edits.iter().any(|edit| edit.name.starts_with("limits.")) {
+            return None;
+        }
+        let update = service.update.as_ref()?;
         let state = service.update_state();
         let is_paused = state == UpdateState::Paused;
         if !is_paused && !matches!(state, UpdateState::Updating | UpdateState::Completed) {
@@ -35,14 +39,6 @@ impl SuspectUpdate {
         let is_recent = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
         is_cause.unwrap_or(is_recent).then_some(Self { is_cause: is_cause.is_some(), is_paused })
     }
-}
-
-/// What the last update of a service changed, in words.
-pub fn changes(service: &Service) -> String {
-    let more = (service.changed.len() > MAX_LISTED).then(|| "more".to_owned());
-    join_names(
-        &service.changed.iter().take(MAX_LISTED).map(ToString::to_string).chain(more).collect::<Vec<_>>(),
-    )
 }
 
 /// The configs of a service whose lines its last update changed.
@@ -61,42 +57,71 @@ pub fn changed_files<'a>(service: &Service, ctx: &CheckContext<'a>) -> impl Iter
 
 /// Each change with its values, as it follows "the update".
 pub fn edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
-    let in_words = |old: Option<String>, new: Option<String>| match (old, new) {
+    let mut edits = Vec::new();
+    for file in changed_files(service, ctx) {
+        let first_lines = |lines: &[String]| quoted(&lines[..lines.len().min(2)]);
+        edits.push(format!(
+            "{} in {}",
+            in_words(first_lines(&file.removed), first_lines(&file.added)),
+            file.path
+        ));
+    }
+    for Edit { name, old, new } in &service.edits {
+        // Each value stands beside its name, by which a withheld one is recognised.
+        let entry = |value: &String| service.hidden.withheld.mask(&format!("{name}={value}"));
+        edits.push(in_words(old.as_ref().map(entry), new.as_ref().map(entry)));
+    }
+    let has_values = |key: &str| service.edits.iter().any(|edit| edit.name.starts_with(key));
+    for changed in &service.changed {
+        match changed {
+            Changed::Image if has_values("image") => {}
+            Changed::User if has_values("user") => {}
+            Changed::Variable(name) if has_values(name) => {}
+            Changed::Setting(key) if stack_key(key).is_some_and(has_values) => {}
+            Changed::File(path) if changed_files(service, ctx).any(|file| file.path == *path) => {}
+            Changed::Command => edits.push(command_edit(service)),
+            _ => edits.push(format!("changed {changed}")),
+        }
+    }
+    if service.hidden.login_changed {
+        edits.push(match &service.hidden.logins[..] {
+            [(only, _)] => format!("changed the password in {only}"),
+            _ => "changed a password".to_owned(),
+        });
+    }
+    for part in &service.changed_parts {
+        if service.edits.is_empty() || !matches!(part, SpecPart::Labels | SpecPart::Resources) {
+            edits.push(format!("changed {part}"));
+        }
+    }
+    edits
+}
+
+fn in_words(old: Option<String>, new: Option<String>) -> String {
+    match (old, new) {
         (Some(old), Some(new)) if old == new => format!("changed {old}"),
         (Some(old), Some(new)) => format!("changed {old} to {new}"),
         (Some(old), None) => format!("removed {old}"),
         (None, new) => format!("added {}", new.unwrap_or_default()),
+    }
+}
+
+fn quoted(words: &[String]) -> Option<String> {
+    (!words.is_empty()).then(|| format!("`{}`", words.join(" ")))
+}
+
+/// Quotes the words that differ, unless they are a whole script.
+fn command_edit(service: &Service) -> String {
+    let before = harmless_command(&service.previous_command);
+    let now = harmless_command(&[&service.command[..], &service.args].concat());
+    let only_in = |one: &[String], other: &[String]| {
+        quoted(&Vec::from_iter(one.iter().filter(|word| !other.contains(word)).cloned()))
     };
-    let (mut edits, mut told) = (Vec::new(), Vec::new());
-    for file in changed_files(service, ctx) {
-        let lines = |lines: &[String]| {
-            (!lines.is_empty()).then(|| format!("`{}`", lines[..lines.len().min(2)].join(" ")))
-        };
-        edits.push(format!("{} in {}", in_words(lines(&file.removed), lines(&file.added)), file.path));
-        told.push(Changed::File(file.path.clone()));
+    let (old, new) = (only_in(&before, &now), only_in(&now, &before));
+    match old.iter().chain(&new).map(String::len).max() {
+        Some(..=MAX_QUOTED) => format!("{} in the command", in_words(old, new)),
+        _ => "changed the command".to_owned(),
     }
-    for Edit { name, old, new } in &service.edits {
-        // Each value stands beside its name, by which a withheld one is recognised.
-        let entry = |value: &Option<String>| {
-            value.as_ref().map(|value| service.hidden.withheld.mask(&format!("{name}={value}")))
-        };
-        edits.push(in_words(entry(old), entry(new)));
-        told.push(if name == "image" { Changed::Image } else { Changed::Variable(name.clone()) });
-    }
-    let parts = service
-        .changed_parts
-        .iter()
-        .filter(|part| service.edits.is_empty() || !matches!(part, SpecPart::Labels | SpecPart::Resources));
-    edits.extend(
-        service
-            .changed
-            .iter()
-            .filter(|changed| !told.contains(changed))
-            .map(|changed| format!("changed {changed}")),
-    );
-    edits.extend(service.hidden.login_changed.then(|| "changed a password".to_owned()));
-    edits.extend(parts.map(|part| format!("changed {part}")));
-    edits
 }
 
 /// Whether the failures began with the update, by the history of the tasks. A crash loop fills that within a minute.

@@ -18,6 +18,8 @@ pub(crate) struct OneFinding<'a> {
     known_error: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     unsettled: Option<&'a str>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    leads: &'a [String],
     evidence: Vec<Proof<'a>>,
     remedy: Option<JsonRemedy<'a>>,
     /// Absent in a consequence.
@@ -93,6 +95,7 @@ fn one(finding: &Finding) -> OneFinding<'_> {
         summary: &finding.summary,
         known_error: finding.known_error,
         unsettled: finding.unsettled.as_deref(),
+        leads: &finding.leads,
         evidence: finding.evidence().iter().map(proof).collect(),
         remedy: finding.remedy.as_ref().map(json_remedy),
         consequences: None,

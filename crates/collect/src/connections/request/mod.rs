@@ -63,7 +63,9 @@ pub(crate) async fn may_have_failed(session: &Session) -> bool {
     let outcomes = outcomes(session).await;
     matches!(outcomes.typed, Some(Err(_)))
         || outcomes.others.unsent.iter().any(|unsent| !matches!(unsent.why, GapReason::NotAsked { .. }))
-        || outcomes.sent().any(|request| !request.front.succeeded() || request.front.is_slow())
+        || outcomes.sent().any(|request| {
+            !request.front.succeeded() || request.front.is_slow() || request.is_stopped_at_login()
+        })
 }
 
 /// The address of a node that serves the port of the request, for the other nodes to try. Nothing is sent.

@@ -171,9 +171,10 @@ impl<'s> Sender<'s> {
             let inside = Url { port: entrance.target, ..plain.clone() };
             let mut other =
                 self.follow(plain.clone(), entrance, named, Instant::now() + SECOND_PORT_LIMIT).await?;
-            // An answer that neither port gives is the balancer's own, so the port that serves the page counts.
-            let is_better =
-                other.is_like(outer) || !arrival.is_like(outer) && other.answered.exchange.succeeded();
+            // An answer that neither port gives is the balancer's own, so the port that has the page counts.
+            let lacks_page = |at: &Arrival| at.answered.exchange.reply == Reply::Status(404);
+            let has_page = other.answered.exchange.succeeded() || lacks_page(&arrival) && !lacks_page(&other);
+            let is_better = other.is_like(outer) || !arrival.is_like(outer) && has_page;
             if !other.url.tls && is_better {
                 std::mem::swap(&mut arrival, &mut other);
                 (url, first) = (plain, (arrival.entrance.service.clone(), inside));

@@ -3,9 +3,8 @@
 use super::named;
 use super::wire::{ContainerSpec, MountSpec, Reference};
 use crate::parse::resources::Amount;
-use crate::parse::values::is_set;
 use crate::service::{Changed, Edit};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -26,19 +25,7 @@ impl ContainerSpec {
         values.retain(|name, _| !name.starts_with("com.docker."));
         values.extend(self.env.iter().map(|variable| named(variable)));
         values.insert("image".to_owned(), self.image.split('@').next().unwrap_or_default().to_owned());
-        for (name, amount, unit) in [
-            ("cpus", limits.nano_cpus as f64 / 1e9, ""),
-            ("memory", (limits.memory_bytes >> 20) as f64, "M"),
-            ("pids", limits.pids as f64, ""),
-        ] {
-            values.extend((amount > 0.0).then(|| (format!("limits.{name}"), format!("{amount}{unit}"))));
-        }
-        for ulimit in self.rest.get("Ulimits").and_then(Value::as_array).into_iter().flatten() {
-            values.insert(
-                format!("ulimits.{}", ulimit["Name"].as_str().unwrap_or_default()),
-                ulimit["Soft"].to_string(),
-            );
-        }
+        values.extend(self.overrides(limits));
         values
     }
 
@@ -71,17 +58,8 @@ impl ContainerSpec {
             (Changed::User, self.user.clone()),
             (Changed::HealthCheck, json!([self.healthcheck.test, self.healthcheck.timing]).to_string()),
         ];
-        let typed = [
-            ("CapabilityAdd", json!(self.capabilities)),
-            ("Hostname", json!(self.hostname)),
-            ("Hosts", json!(self.hosts)),
-            ("ReadOnly", json!(self.read_only)),
-            ("Sysctls", json!(self.sysctls)),
-        ];
-        let rest = self.rest.iter().map(|(key, value)| (key.as_str(), value.clone())).chain(typed);
-        // `Withheld` is a mark of bundles, not a setting.
-        let rest = rest.filter(|(key, value)| *key != "Withheld" && is_set(value));
-        let rest = rest.map(|(key, value)| (Changed::Setting(key.to_owned()), value.to_string()));
+        let rest =
+            self.other_settings().map(|(key, value)| (Changed::Setting(key.to_owned()), value.to_string()));
         variables.chain(secrets).chain(configs).chain(mounts).chain(others).chain(rest).collect()
     }
 }

@@ -171,6 +171,7 @@ fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'
         | PathFailure::Outside(_) => tried && !caller.is_plain(),
         PathFailure::NoTask
         | PathFailure::NoRecord
+        | PathFailure::OwnHostname
         | PathFailure::Overridden(_)
         | PathFailure::Gone(..)
         | PathFailure::Vip

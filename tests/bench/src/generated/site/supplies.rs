@@ -42,11 +42,15 @@ const IMAGES: [(&str, &[&str]); 4] = [
     ("redis:7", &[r#"CMD ["redis-server"]"#, "EXPOSE 6379"]),
 ];
 
-const LEDGER_PACKAGES: &str = "nginx dnsmasq-base mariadb-server-core memcached gunicorn python3-flask python3-pymysql python3-pymemcache tzdata sed grep";
+const LEDGER_PACKAGES: &str = "nginx dnsmasq-base mariadb-server-core memcached gunicorn python3-flask python3-pymysql python3-pymemcache tzdata";
 
 /// The image has an empty database, which the engine copies into a new volume.
 const MARIADB: &str = r#"set -e; small='--innodb-log-file-size=4M --innodb-buffer-pool-size=8M --innodb-use-native-aio=0 --datadir=/var/lib/mysql'
-[ "$1" != install ] || exec mariadb-install-db --cross-bootstrap --skip-test-db --user=root $small
+if [ "$1" = install ]; then
+    mkdir -p /var/lib/mysql; cd /usr/share/mysql
+    { echo 'create database mysql;'; echo 'use mysql;'; cat mysql_system_tables.sql mysql_performance_tables.sql; } | mariadbd --bootstrap --user=root $small
+    exit
+fi
 echo "create database if not exists accounts;
 create user if not exists '$MARIADB_USER' identified by '$MARIADB_PASSWORD';
 grant all on accounts.* to '$MARIADB_USER';

@@ -38,7 +38,7 @@ pub(super) fn change(setup: &mut Setup, random: &mut Random) -> Option<Change> {
     match random.pick(&Vec::from_iter(0..10)) {
         0..3 => present_value(setup, random),
         3..6 => Some(new_key(&mut setup.services[part], part, random.pick(&keys.service), random)),
-        6..8 => config_line(&mut setup.configs.get_mut(part)?.1, part, random),
+        6..8 => config_line(setup.configs.get_mut(part)?, part, random),
         8 => Some(engine_option(part, random.pick(&keys.engine), random)),
         _ => Some(on_node(part, random)),
     }
@@ -92,13 +92,18 @@ fn new_key(service: &mut Value, part: &'static str, key: &Key, random: &mut Rand
     key.change(part, format!("{} becomes {value}", key.key))
 }
 
-fn config_line(text: &mut String, part: &'static str, random: &mut Random) -> Option<Change> {
+fn config_line((path, text): &mut (&str, String), part: &'static str, random: &mut Random) -> Option<Change> {
     let mut lines = Vec::from_iter(text.lines().map(str::to_owned));
     let at = *random.pick(&Vec::from_iter(0..lines.len()));
     let old = Some(lines[at].clone()).filter(|line| line.contains(char::is_alphanumeric))?;
     let new = if random.one_in(4) { String::new() } else { mistyped(&old, random) };
     let said = format!("`{}` becomes `{}`", old.trim(), new.trim());
-    let mut change = Change::new(Kind::Application, part, said, &[&format!("line {}", at + 1), old.trim()]);
+    let mut change = Change::new(
+        Kind::Application,
+        part,
+        said,
+        &[&format!("line {}", at + 1), &format!("{path}:{}", at + 1), old.trim()],
+    );
     change.words.extend(new_words(&old, &new));
     lines[at] = new;
     *text = lines.join("\n") + "\n";

@@ -1,0 +1,93 @@
+//! The errors of a failing service, whether its tasks do not start, exit, or keep running.
+
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{NodeName, TaskState};
+use swarm_model::paths::ClientService;
+use swarm_model::remedies::roll_back::{roll_back_or, rollback_in};
+use swarm_model::tasks::exit_output::{exited, is_error, is_killed};
+use swarm_model::tasks::task_slots::{never_started, nodes_of};
+use swarm_model::vitals::Health;
+use swarm_model::{CheckContext, Depth, Effect, Finding, Remedy};
+
+/// How many of the last errors count.
+const MAX_ERRORS: usize = 3;
+
+pub(super) struct Failure<'a> {
+    pub(super) service: &'a Service,
+    pub(super) caller: ClientService<'a>,
+    /// The last task that ended, unless the program keeps running.
+    pub(super) ended: Option<&'a Task>,
+    /// The newest first.
+    pub(super) errors: Vec<&'a str>,
+    pub(super) node: Option<NodeName>,
+}
+
+impl<'a> Failure<'a> {
+    pub(super) fn find(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
+        let (service, vital) =
+            ctx.known_services().iter().zip(ctx.service_vitals()).find(|(own, _)| own.name == name)?;
+        let ended = if vital.health == Health::Holds {
+            None
+        } else {
+            ended_tasks(service, ctx).max_by_key(|task| task.since)
+        };
+        let caller = match ended {
+            Some(_) => {
+                ClientService::find(|client| client.service == name && client.elsewhere.is_some(), ctx)
+            }
+            None => ClientService::failing_replica(name, ctx),
+        };
+        let caller = caller.or_else(|| ClientService::of_service(service, ctx))?;
+        let (mut errors, node) = match (ended, caller.read) {
+            (Some(task), _) => (last_words(task, ctx), nodes_of([task], ctx).pop()),
+            (None, Some((client, node))) => {
+                let before_halt = if client.silent_since.is_some() { &client.errors[..] } else { &[] };
+                let errors = client.present_errors().chain(before_halt.iter().rev());
+                (errors.map(String::as_str).collect(), Some(node.clone()))
+            }
+            (None, None) => (Vec::new(), None),
+        };
+        errors.truncate(MAX_ERRORS);
+        Some(Self { service, caller, ended, errors, node })
+    }
+
+    /// Replaces the remedy. A rollback stays, and comes first, because any other update would overwrite the way back.
+    pub(super) fn advise(&self, finding: &mut Finding, remedy: Remedy) {
+        let has_way_back =
+            finding.remedy.as_mut().is_some_and(|old| rollback_in(old, self.service).is_some());
+        finding.remedy(if has_way_back { roll_back_or(&remedy, self.service) } else { remedy });
+    }
+}
+
+/// Whether the remedy has a command that changes something, and is not just advice.
+pub(super) fn has_repair(finding: &Finding) -> bool {
+    finding.depth > Depth::Symptom
+        && finding.remedy.iter().flat_map(|remedy| &remedy.steps).any(|step| {
+            !step.is_alternative()
+                && !matches!(step.effect(), Effect::Reads | Effect::Varies)
+                && !step.commands().is_empty()
+        })
+}
+
+/// The tasks of the present version that have ended without an order from swarm.
+pub(super) fn ended_tasks<'a>(
+    service: &'a Service,
+    ctx: &CheckContext<'a>,
+) -> impl Iterator<Item = &'a Task> {
+    ctx.tasks_of(service).filter(|task| {
+        task.template == service.template
+            && matches!(task.state, TaskState::Failed | TaskState::Rejected | TaskState::Complete)
+    })
+}
+
+fn last_words<'a>(task: &'a Task, ctx: &CheckContext<'a>) -> Vec<&'a str> {
+    if never_started(task) || is_killed(task) {
+        return vec![&task.error];
+    }
+    let Some((_, container)) = exited(ctx, |container| container.service == task.service) else {
+        return Vec::new();
+    };
+    let newest_first = container.lines.iter().rev().map(|line| line.trim()).filter(|line| !line.is_empty());
+    let errors: Vec<&str> = newest_first.clone().filter(|line| is_error(line)).collect();
+    if errors.is_empty() && container.exit_code != 0 { newest_first.collect() } else { errors }
+}
