@@ -82,3 +82,10 @@ fn an_error_behind_a_login_leads_to_the_setting_of_its_server() {
     assert!(finding.summary.contains("shop_cache sets maxmemory in line 3"), "{}", finding.summary);
     assert_eq!(finding.remedy.as_ref().unwrap().steps[0].commands(), ["docker service rollback shop_cache"]);
 }
+
+#[test]
+fn a_bridge_in_the_subnet_of_nodes_that_answer_is_a_warning() {
+    let (_, diagnosis) = examined("bridge-bypassed");
+    let overlap = diagnosis.all_findings().find(|finding| finding.check == "network/subnet-overlap").unwrap();
+    assert_eq!(overlap.severity, swarm_model::Severity::Warning);
+}

@@ -4,6 +4,7 @@ use swarm_facts::host::{Address, Interface};
 use swarm_facts::network::Network;
 use swarm_facts::service::Service;
 use swarm_facts::{Host, Sourced};
+use swarm_model::links::reachability::by_peer;
 use swarm_model::networks::free_subnet::free_subnet;
 use swarm_model::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step};
@@ -154,6 +155,12 @@ fn report(
     if !hits.iter().any(|hit| hit.in_use) {
         finding.severity(Severity::Warning).confidence(Confidence::Medium);
     }
+    if !is_overlay && is_bypassed(network, host) {
+        finding.severity(Severity::Warning).summary = format!(
+            "the bridge network {} uses {subnets} like the network of {}; the other nodes still answer",
+            network.name, host.name
+        );
+    }
     if let Ok(interfaces) = host.interfaces.get() {
         finding.with(Evidence::value(interfaces, what.join(", ")));
     }
@@ -165,6 +172,16 @@ fn report(
         re_create_ingress(host, ctx, networks, network)
             .unwrap_or_else(|| remedy(host, ctx, networks, network)),
     );
+}
+
+/// Whether all nodes in the subnet of a bridge answer. Of two equal routes the kernel takes the older one, which may change at a boot.
+fn is_bypassed(bridge: &Network, host: &Host) -> bool {
+    let mut peers = by_peer(host.probes.items());
+    peers.retain(|reach| bridge.subnet_of(reach.peer.addr).is_some());
+    !peers.is_empty()
+        && peers.iter().all(|reach| {
+            reach.engine_answers() && host.interfaces.items().iter().all(|own| !own.holds(reach.peer.addr))
+        })
 }
 
 fn holds_name_server(host: &Host, network: &Network) -> bool {
