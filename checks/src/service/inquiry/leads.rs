@@ -12,7 +12,9 @@ const MAX_LEADS: usize = 3;
 /// What is unusual about a workload and about its servers, the best first. What the `headline` quotes is left out.
 pub fn leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> {
     let find = |name: &str| {
-        ClientService::called(name, ctx).or_else(|| ClientService::of_service(ctx.service_meant(name)?, ctx))
+        ClientService::failing_replica(name, ctx)
+            .or_else(|| ClientService::called(name, ctx))
+            .or_else(|| ClientService::of_service(ctx.service_meant(name)?, ctx))
     };
     let Some(first) = find(name) else { return Vec::new() };
     let behind = Vec::from_iter(servers(&first, ctx).into_iter().filter_map(|server| find(server.name)));

@@ -4,6 +4,7 @@ use super::{AnswerBuilder, State, words};
 use swarm_checks::service::serving::servers;
 use swarm_facts::connection::request::{Backend, Reply, Url};
 use swarm_model::conditions::observe::workload;
+use swarm_model::paths::ClientService;
 use swarm_model::requests::Visit;
 use swarm_model::vitals::{Part, Vital};
 use swarm_model::{CheckContext, Condition, Confidence, Finding, Subject};
@@ -126,6 +127,13 @@ impl<'a> AnswerBuilder<'a, '_> {
         if let Some(finding) = self.relate(is_its_own) {
             self.show_finding(statement!("{name} works", "{name} fails"), Condition::Response, name, finding);
         } else {
+            if ClientService::failing_replica(name, self.ctx).is_some() {
+                let reason = "it has just logged an error, and the request did not get past the login";
+                self.show(
+                    format!("{name} works"),
+                    workload::unseen(Condition::Response, name, reason, self.ctx),
+                );
+            }
             self.suspect(name);
         }
     }

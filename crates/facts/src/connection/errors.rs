@@ -18,8 +18,12 @@ const MAX_ERRORS: usize = 8;
 /// The last form of each error, the oldest first: those that are repeated up to now, and the others.
 pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec<String>, Vec<String>) {
     let mut shapes: Vec<(String, usize, Line<'_>)> = Vec::new();
-    for line in lines.filter(|line| !line.is_network_error()) {
-        if !WORDS.error.matches(line.text) || line.is_quotation() {
+    let mut previous = "";
+    for line in lines {
+        // Python prints the source of each frame below its place.
+        let is_source = std::mem::replace(&mut previous, line.text).starts_with("  File \"")
+            && line.text.starts_with("    ");
+        if is_source || line.is_network_error() || !WORDS.error.matches(line.text) || line.is_quotation() {
             continue;
         }
         let shape = shape(line.text);
@@ -107,6 +111,13 @@ mod tests {
             ["- PORT is required", "- KEY is short"]
         );
         assert_eq!(rest("ERROR: no column\n   ^\nHINT: try title\n    at main.js:1"), ["HINT: try title"]);
+    }
+
+    #[test]
+    fn a_line_of_source_in_a_traceback_is_no_error() {
+        let lines = ["  File \"app.py\", line 7, in run", "    rv = self.handle_user_exception(e)"]
+            .map(|text| Line { at: None, text });
+        assert_eq!(errors(lines.into_iter(), Timestamp::UNIX_EPOCH), (vec![], vec![]));
     }
 
     #[test]

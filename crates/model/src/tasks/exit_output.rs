@@ -165,7 +165,7 @@ pub fn exit_output(exited: &Exited) -> String {
 
 /// Whether a line of any program reports an error.
 pub fn is_error(line: &str) -> bool {
-    !is_mild(line) && !line.starts_with("at ") && shows(Kind::AnyError, line)
+    !is_mild(line) && !line.starts_with("at ") && !line.starts_with("raise ") && shows(Kind::AnyError, line)
 }
 
 /// Whether the program itself calls the line less than an error.
