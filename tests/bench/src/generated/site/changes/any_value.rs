@@ -113,7 +113,10 @@ fn config_line((path, text): &mut (&str, String), part: &'static str, random: &m
 fn engine_option(part: &'static str, key: &Key, random: &mut Random) -> Change {
     let option = json!({&key.key: random.pick(&key.values)});
     let make = format!("echo '{option}' > /etc/docker/daemon.json; {RESTART_ENGINE}");
-    let undo = format!("rm /etc/docker/daemon.json; {RESTART_ENGINE}");
+    // docker0 would keep the address of `bip`.
+    let undo = format!(
+        "rm /etc/docker/daemon.json; ip addr flush dev docker0; ip addr add 172.17.0.1/16 dev docker0; {RESTART_ENGINE}"
+    );
     Change { commands: Some((make, undo)), ..key.change(part, format!("daemon.json has {option}")) }
 }
 
