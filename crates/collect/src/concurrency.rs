@@ -30,7 +30,10 @@ pub(crate) async fn join_at_most<F: Future>(
     // With `buffered`, one slow future would keep the later ones from starting.
     let numbered =
         futures.into_iter().enumerate().map(|(index, future)| async move { (index, future.await) });
-    let mut results: Vec<_> = stream::iter(numbered).buffer_unordered(limit).collect().await;
-    results.sort_by_key(|(index, _)| *index);
-    results.into_iter().map(|(_, result)| result).collect()
+    let finished: Vec<_> = stream::iter(numbered).buffer_unordered(limit).collect().await;
+    let mut slots: Vec<_> = finished.iter().map(|_| None).collect();
+    for (index, result) in finished {
+        slots[index] = Some(result);
+    }
+    slots.into_iter().flatten().collect()
 }

@@ -43,6 +43,7 @@ pub use temporary::temporary_fixes;
 
 use consent::{Consent, Permission};
 use error::{FixError, Result};
+use futures_util::future::LocalBoxFuture;
 use hyper::Method;
 use journal::Outcome;
 use lock::State;
@@ -198,47 +199,49 @@ impl From<FixError> for ExpectedError {
 ///
 /// # Errors
 /// Where nothing may be changed from here, or the journal cannot be read or written.
-pub async fn fix(
-    run: &Run,
-    fixing: &Fixing,
+pub fn fix<'a>(
+    run: &'a Run,
+    fixing: &'a Fixing,
     allowed: Option<Level>,
-    only: Option<&str>,
-    policy: &Policy,
-    console: &Console,
-) -> std::result::Result<Ended, ExpectedError> {
-    let interrupts = Interrupts::default();
-    let plans_only = fixing.dry_run || fixing.emit_script.is_some();
-    let work = async {
-        // The move of the only manager is made on that node, and its workers follow.
-        if run.fleet.all_nodes && allowed == Some(Level::Destructive) && fixing.advertise_addr.is_none() {
-            let why = "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive";
-            return Err(ExpectedError::usage(why));
-        }
-        if !run.fleet.all_nodes && !plans_only {
-            ensure_here(
-                !run.bundle.is_empty(),
-                &RealSystem::new(options(&run.source, ExtraFacts::default())?),
-            )?;
-        }
-        if !plans_only {
-            ensure_answerable(fixing.yes, "--fix=safe --yes applies what is safe, --dry-run shows it")?;
-        }
-        let permission = Permission { yes: fixing.yes, level: allowed, confirm: &fixing.confirm };
-        let session = Session {
-            run: run.clone(),
-            may_offer_ssh: !run.fleet.all_nodes && only.is_none(),
-            state: OnceCell::new(),
-            fixing,
-            permission,
-            only,
-            policy,
-            console,
-            interrupts: interrupts.clone(),
-            stack_file: real_stack_file(run)?,
+    only: Option<&'a str>,
+    policy: &'a Policy,
+    console: &'a Console,
+) -> LocalBoxFuture<'a, std::result::Result<Ended, ExpectedError>> {
+    Box::pin(async move {
+        let interrupts = Interrupts::default();
+        let plans_only = fixing.dry_run || fixing.emit_script.is_some();
+        let work = async {
+            // The move of the only manager is made on that node, and its workers follow.
+            if run.fleet.all_nodes && allowed == Some(Level::Destructive) && fixing.advertise_addr.is_none() {
+                let why = "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive";
+                return Err(ExpectedError::usage(why));
+            }
+            if !run.fleet.all_nodes && !plans_only {
+                ensure_here(
+                    !run.bundle.is_empty(),
+                    &RealSystem::new(options(&run.source, ExtraFacts::default())?),
+                )?;
+            }
+            if !plans_only {
+                ensure_answerable(fixing.yes, "--fix=safe --yes applies what is safe, --dry-run shows it")?;
+            }
+            let permission = Permission { yes: fixing.yes, level: allowed, confirm: &fixing.confirm };
+            let session = Session {
+                run: run.clone(),
+                may_offer_ssh: !run.fleet.all_nodes && only.is_none(),
+                state: OnceCell::new(),
+                fixing,
+                permission,
+                only,
+                policy,
+                console,
+                interrupts: interrupts.clone(),
+                stack_file: real_stack_file(run)?,
+            };
+            Box::pin(session.run(plans_only)).await
         };
-        Box::pin(session.run(plans_only)).await
-    };
-    interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+        interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+    })
 }
 
 /// Reads the file of `--stack`. Refuses one that could not be edited, before anything is changed.
@@ -280,28 +283,30 @@ fn ensure_answerable(yes: bool, hint: &str) -> std::result::Result<(), ExpectedE
 ///
 /// # Errors
 /// Where it is refused.
-pub async fn undo(
-    receipt: Option<&str>,
-    source: &Source,
-    kept: &Receipts,
-    confirmation: &swarm_options::Confirmation,
-    console: &Console,
-) -> std::result::Result<Ended, ExpectedError> {
-    let Some(id) = receipt else {
-        let (lines, _) = history(kept)?;
-        console.say(MessageKind::Plain, "Name the receipt to undo: swarm-doctor undo RECEIPT");
-        console.lines(&lines);
-        return Ok(Ended { exit: Some(ExitCode::Usage), ..Ended::default() });
-    };
-    let interrupts = Interrupts::default();
-    let work = async {
-        let system = RealSystem::new(options(source, ExtraFacts::default())?);
-        ensure_here(false, &system)?;
-        let state = State::lock(&kept.state_dir)?;
-        let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
-        undo_receipt(id, &state.receipts, confirmation, &context, console).await
-    };
-    interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+pub fn undo<'a>(
+    receipt: Option<&'a str>,
+    source: &'a Source,
+    kept: &'a Receipts,
+    confirmation: &'a swarm_options::Confirmation,
+    console: &'a Console,
+) -> LocalBoxFuture<'a, std::result::Result<Ended, ExpectedError>> {
+    Box::pin(async move {
+        let Some(id) = receipt else {
+            let (lines, _) = history(kept)?;
+            console.say(MessageKind::Plain, "Name the receipt to undo: swarm-doctor undo RECEIPT");
+            console.lines(&lines);
+            return Ok(Ended { exit: Some(ExitCode::Usage), ..Ended::default() });
+        };
+        let interrupts = Interrupts::default();
+        let work = async {
+            let system = RealSystem::new(options(source, ExtraFacts::default())?);
+            ensure_here(false, &system)?;
+            let state = State::lock(&kept.state_dir)?;
+            let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
+            undo_receipt(id, &state.receipts, confirmation, &context, console).await
+        };
+        interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+    })
 }
 
 /// Shows how a receipt would be undone, asks for consent, and undoes it. The caller holds the lock.

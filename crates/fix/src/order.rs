@@ -8,6 +8,7 @@ use crate::sequence::Heading;
 use crate::system::real::RealSystem;
 use crate::work::{HostSteps, Preview, Work, Worker};
 use crate::{FixContext, Interrupts, Level, Plan, ensure_here};
+use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -149,21 +150,31 @@ async fn own_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
 ///
 /// # Errors
 /// If the order is malformed, or this is not the host of the engine.
-pub async fn serve_order(order: &str, fix: &Fix) -> std::result::Result<String, ExpectedError> {
-    let parsed = match order {
-        FROM_INPUT => serde_json::from_reader(std::io::stdin().lock().take(MAX_BYTES)),
-        _ => serde_json::from_str(order),
-    };
-    let order: Order = parsed.map_err(|error| ExpectedError::usage(format!("--order: {error}")))?;
-    order.serve(&fix.clone().into()).await
+pub fn serve_order<'a>(
+    order: &'a str,
+    fix: &'a Fix,
+) -> LocalBoxFuture<'a, std::result::Result<String, ExpectedError>> {
+    Box::pin(async move {
+        let parsed = match order {
+            FROM_INPUT => serde_json::from_reader(std::io::stdin().lock().take(MAX_BYTES)),
+            _ => serde_json::from_str(order),
+        };
+        let order: Order = parsed.map_err(|error| ExpectedError::usage(format!("--order: {error}")))?;
+        order.serve(&fix.clone().into()).await
+    })
 }
 
 /// The same for `--preview`, by which 1.0.0 asks what the fix for a check would change.
 ///
 /// # Errors
 /// If this is not the host of the engine.
-pub async fn serve_preview(run: &Run, check: &str) -> std::result::Result<String, ExpectedError> {
-    let may_disrupt = run.fix.flatten() > Some(Level::Safe);
-    let host = HostSteps { check: check.to_owned(), object: None, may_disrupt, steps: Vec::new() };
-    Order::Preview(Work { host: Some(host), ..Work::default() }).serve(run).await
+pub fn serve_preview<'a>(
+    run: &'a Run,
+    check: &'a str,
+) -> LocalBoxFuture<'a, std::result::Result<String, ExpectedError>> {
+    Box::pin(async move {
+        let may_disrupt = run.fix.flatten() > Some(Level::Safe);
+        let host = HostSteps { check: check.to_owned(), object: None, may_disrupt, steps: Vec::new() };
+        Order::Preview(Work { host: Some(host), ..Work::default() }).serve(run).await
+    })
 }

@@ -7,6 +7,7 @@ use crate::lock::State;
 use crate::ops::{Revival, show_aftermath, start_engine, swarm_state};
 use crate::raft::{SavedManager, node_key};
 use crate::{FixContext, Level, workload};
+use futures_util::future::LocalBoxFuture;
 use std::fs::File;
 use std::io::{self, IsTerminal as _};
 use swarm_collect::Secret;
@@ -26,84 +27,87 @@ const UNCONFIRMED: &str =
 ///
 /// # Errors
 /// If the file is damaged, a manager of the old swarm may run, or it is not confirmed.
-pub async fn restore(restore: &Restore, console: &Console) -> Expected<ExitCode> {
-    on_this_host(&restore.source, async |mut context| {
-        (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
-        let scratch = &restore.receipts.state_dir;
-        let state = State::lock(scratch)?;
-        let unreadable = |error: io::Error| match is_unwritable(&error) {
-            true => ExpectedError::file("unpack the backup in", scratch, &error),
-            false => ExpectedError::file("read the backup", &restore.file, &error),
-        };
-        let backup =
-            File::open(&restore.file).and_then(|file| Unpacked::read(file, scratch)).map_err(unreadable)?;
-        if !restore.dry_run {
-            recover(&state, &context, console).await?;
-        }
-        let (from, origin) = (backup.state(), &backup.manifest.origin);
-        let key_file =
-            unlock(node_key::read(&from).map_err(unreadable)?, restore, &mut context, console).await?;
-        let saved = SavedManager::read(&from, &key_file).map_err(unreadable)?;
-        let (contents, verified) = match &saved.store {
-            Some(store) => (
-                format!(" It holds {}.", store.summary()),
-                "The cluster ID, the root CA and all objects match the backup.",
-            ),
-            None => (
-                String::new(),
-                "The cluster ID matches the backup. In FIPS mode the objects cannot be compared.",
-            ),
-        };
-        console.say(MessageKind::Good, &format!("{} is complete.{contents}", restore.file.display()));
+pub fn restore<'a>(restore: &'a Restore, console: &'a Console) -> LocalBoxFuture<'a, Expected<ExitCode>> {
+    Box::pin(async move {
+        on_this_host(&restore.source, async |mut context| {
+            (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
+            let scratch = &restore.receipts.state_dir;
+            let state = State::lock(scratch)?;
+            let unreadable = |error: io::Error| match is_unwritable(&error) {
+                true => ExpectedError::file("unpack the backup in", scratch, &error),
+                false => ExpectedError::file("read the backup", &restore.file, &error),
+            };
+            let backup = File::open(&restore.file)
+                .and_then(|file| Unpacked::read(file, scratch))
+                .map_err(unreadable)?;
+            if !restore.dry_run {
+                recover(&state, &context, console).await?;
+            }
+            let (from, origin) = (backup.state(), &backup.manifest.origin);
+            let key_file =
+                unlock(node_key::read(&from).map_err(unreadable)?, restore, &mut context, console).await?;
+            let saved = SavedManager::read(&from, &key_file).map_err(unreadable)?;
+            let (contents, verified) = match &saved.store {
+                Some(store) => (
+                    format!(" It holds {}.", store.summary()),
+                    "The cluster ID, the root CA and all objects match the backup.",
+                ),
+                None => (
+                    String::new(),
+                    "The cluster ID matches the backup. In FIPS mode the objects cannot be compared.",
+                ),
+            };
+            console.say(MessageKind::Good, &format!("{} is complete.{contents}", restore.file.display()));
 
-        let revival = Revival::new(from, saved, &context)?;
-        let plan = async || {
-            let info = info(&restore.source, restore.data_root.as_deref(), &context).await?;
-            let planned = context.interrupts.unless_caught(revival.plan(&info, &context)).await??;
-            planned.ensure_room(&state.receipts, &context)?;
-            Expected::Ok((planned, swarm_state(&info)))
-        };
-        let (mut planned, place) = plan().await?;
-        // Only a running dockerd shows its flags. One that would return to a swarm is not started just to ask.
-        let asks_engine = context.system.engine_pid().is_none()
-            && restore.data_root.is_none()
-            && !place.join(node_key::PATH).exists();
-        planned.notes.extend(asks_engine.then(|| ASKS_ENGINE.to_owned()));
-        planned.notes.extend(origin.unconfirmed.then(|| UNCONFIRMED.to_owned()));
-        let title = format!(
-            "Restore the swarm as {} saved it at {}",
-            origin.host,
-            origin.taken.strftime("%Y-%m-%d %H:%M UTC")
-        );
-        show(&title, &planned, console);
-        if restore.dry_run {
-            console.say(MessageKind::Plain, "Nothing was changed.");
-            return Ok(ExitCode::Healthy);
-        }
-        let level = Level::Destructive;
-        let permission = Permission { yes: restore.yes, level: Some(level), confirm: &restore.confirm };
-        let consent = permission.consent(level, COMMAND, &context.here, None, "");
-        let hint = format!("--yes --confirm {COMMAND}={} confirms it", context.here);
-        agree(consent, &hint, &context, console).await?;
-        if asks_engine {
-            start_engine(&context).await?;
-            (planned, _) = plan().await?;
-        }
+            let revival = Revival::new(from, saved, &context)?;
+            let plan = async || {
+                let info = info(&restore.source, restore.data_root.as_deref(), &context).await?;
+                let planned = context.interrupts.unless_caught(revival.plan(&info, &context)).await??;
+                planned.ensure_room(&state.receipts, &context)?;
+                Expected::Ok((planned, swarm_state(&info)))
+            };
+            let (mut planned, place) = plan().await?;
+            // Only a running dockerd shows its flags. One that would return to a swarm is not started just to ask.
+            let asks_engine = context.system.engine_pid().is_none()
+                && restore.data_root.is_none()
+                && !place.join(node_key::PATH).exists();
+            planned.notes.extend(asks_engine.then(|| ASKS_ENGINE.to_owned()));
+            planned.notes.extend(origin.unconfirmed.then(|| UNCONFIRMED.to_owned()));
+            let title = format!(
+                "Restore the swarm as {} saved it at {}",
+                origin.host,
+                origin.taken.strftime("%Y-%m-%d %H:%M UTC")
+            );
+            show(&title, &planned, console);
+            if restore.dry_run {
+                console.say(MessageKind::Plain, "Nothing was changed.");
+                return Ok(ExitCode::Healthy);
+            }
+            let level = Level::Destructive;
+            let permission = Permission { yes: restore.yes, level: Some(level), confirm: &restore.confirm };
+            let consent = permission.consent(level, COMMAND, &context.here, None, "");
+            let hint = format!("--yes --confirm {COMMAND}={} confirms it", context.here);
+            agree(consent, &hint, &context, console).await?;
+            if asks_engine {
+                start_engine(&context).await?;
+                (planned, _) = plan().await?;
+            }
 
-        revival.prepare(&key_file)?;
-        let receipt = apply((COMMAND, &title), planned, &state, &context, console).await?;
-        console.say(MessageKind::Good, &format!("Restored. {verified}"));
-        console.say(
-            MessageKind::Plain,
-            &format!("The previous state of this host is in {}.", receipt.directory.display()),
-        );
-        if let Some(outage) = workload::outage(&context).await {
-            console.say(MessageKind::Plain, &format!("For now, {outage}."));
-        }
-        show_aftermath(&receipt.record()?, &state.receipts, &context, console).await;
-        Ok(ExitCode::Healthy)
+            revival.prepare(&key_file)?;
+            let receipt = apply((COMMAND, &title), planned, &state, &context, console).await?;
+            console.say(MessageKind::Good, &format!("Restored. {verified}"));
+            console.say(
+                MessageKind::Plain,
+                &format!("The previous state of this host is in {}.", receipt.directory.display()),
+            );
+            if let Some(outage) = workload::outage(&context).await {
+                console.say(MessageKind::Plain, &format!("For now, {outage}."));
+            }
+            show_aftermath(&receipt.record()?, &state.receipts, &context, console).await;
+            Ok(ExitCode::Healthy)
+        })
+        .await
     })
-    .await
 }
 
 /// The key file as it is without autolock. If that takes the unlock key, the context keeps it.

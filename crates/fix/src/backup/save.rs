@@ -8,6 +8,7 @@ use crate::lock::State;
 use crate::ops::{COPY, Planned, swarm_state};
 use crate::raft::{Log, SavedManager, damaged, node_key};
 use crate::{FixContext, journal};
+use futures_util::future::LocalBoxFuture;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek as _};
 use std::path::{Path, PathBuf};
@@ -31,18 +32,20 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(400);
 ///
 /// # Errors
 /// If this is no manager, its state is damaged, or the file exists and may not be replaced.
-pub async fn save(backup: &Backup, console: &Console) -> Expected<ExitCode> {
-    on_this_host(&backup.source, async |context| {
-        let path = target(backup, &context)?;
-        let state = State::lock(&backup.receipts.state_dir)?;
-        recover(&state, &context, console).await?;
-        let saved = save_to(&path, backup, &state, &context, console).await;
-        if let Err(error) = remove_copies(&state, &context) {
-            console.say(MessageKind::Bad, &format!("A copy of the swarm's keys is left behind: {error}"));
-        }
-        saved
+pub fn save<'a>(backup: &'a Backup, console: &'a Console) -> LocalBoxFuture<'a, Expected<ExitCode>> {
+    Box::pin(async move {
+        on_this_host(&backup.source, async |context| {
+            let path = target(backup, &context)?;
+            let state = State::lock(&backup.receipts.state_dir)?;
+            recover(&state, &context, console).await?;
+            let saved = save_to(&path, backup, &state, &context, console).await;
+            if let Err(error) = remove_copies(&state, &context) {
+                console.say(MessageKind::Bad, &format!("A copy of the swarm's keys is left behind: {error}"));
+            }
+            saved
+        })
+        .await
     })
-    .await
 }
 
 fn target(backup: &Backup, context: &FixContext<'_>) -> Expected<PathBuf> {
