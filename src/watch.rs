@@ -46,7 +46,9 @@ pub async fn wait(
 /// Why the run fails, in one line.
 fn fails(diagnosis: &Diagnosis) -> String {
     let mut worst = diagnosis.findings.iter().map(|cause| &cause.finding);
-    if let Some(first) = worst.next().filter(|_| worst_of(diagnosis) > Some(Severity::Info)) {
+    if let Some(first) = worst.next()
+        && worst_of(diagnosis) > Some(Severity::Info)
+    {
         let more = diagnosis.all_findings().count() - 1;
         let more = if more > 0 { format!(", and {more} more") } else { String::new() };
         return format!("{} on {}{more}", first.check, first.subject);

@@ -18,7 +18,8 @@ pub(crate) async fn what_if(preflight: &Preflight, policy: &Policy) -> Result<Di
         paths => members(paths)?,
     };
     let mut diagnosis = predict(&preflight.change, members, policy)?;
-    if let Some(node) = preflight.change.reboot.as_ref().filter(|_| preflight.bundle.is_empty())
+    if let Some(node) = preflight.change.reboot.as_ref()
+        && preflight.bundle.is_empty()
         && let Some(findings) =
             swarm_fix::temporary_fixes(node, &preflight.source, &preflight.fixing.receipts.state_dir).await
     {

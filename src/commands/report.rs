@@ -43,7 +43,11 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
         // A script that gives no consent gets the command for each node.
         let applies =
             run.fixing.yes || io::stdin().is_terminal() || run.fleet.via == Via::Ssh && run.fix != Some(None);
-        if let Some(level) = run.fix.filter(|_| uses_ssh && applies && !plans_only) {
+        if let Some(level) = run.fix
+            && uses_ssh
+            && applies
+            && !plans_only
+        {
             let level = level.unwrap_or(if run.fixing.yes { Level::Safe } else { Level::Disruptive });
             return to_the_end(fix_and_report(run, Some(level), None, &policy, began));
         }

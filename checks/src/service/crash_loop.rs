@@ -52,7 +52,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
     for (service, vital) in services.iter().zip(ctx.service_vitals()) {
-        if let Some(gap) = vital.gap().filter(|_| ctx.state_of(service).phase == Phase::AfterCrash) {
+        if let Some(gap) = vital.gap()
+            && ctx.state_of(service).phase == Phase::AfterCrash
+        {
             out.inconclusive(service, gap);
         }
         let slots = slots(service, ctx);
@@ -123,7 +125,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         if let Some(health) = health {
             finding.with(health.evidence);
-        } else if let (true, [_, command @ ..]) = (unhealthy(last), service.health_test.as_slice()) {
+        } else if unhealthy(last)
+            && let [_, command @ ..] = service.health_test.as_slice()
+        {
             // Its output is on another node.
             finding.with(Evidence::value(services, format!("its health check: {}", command.join(" "))));
         }

@@ -81,7 +81,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let at = *reported.entry((client, to)).or_insert(out.found.len());
         if at == out.found.len() {
             complete(report(trace, fault, ctx, out).severity(severity), trace, ctx);
-        } else if let Some(first) = out.found.get_mut(at).filter(|_| client != trace.caller.name) {
+        } else if let Some(first) = out.found.get_mut(at)
+            && client != trace.caller.name
+        {
             first.also_affects(Subject::Service(trace.caller.name.to_owned()));
         }
         let finding = &mut out.found[at];

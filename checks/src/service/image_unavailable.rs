@@ -90,8 +90,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let builder =
             holders.first().cloned().or_else(|| ctx.manager().filter(|it| is_new && !nodes.contains(it)));
         let pushed = own_registry(services).map(|port| push(short, port, service, holders.first()));
-        if let Some(remedy) =
-            pushed.or_else(|| Some(copy(short, &builder?, &nodes, ctx))).filter(|_| is_local)
+        if let Some(remedy) = pushed.or_else(|| Some(copy(short, &builder?, &nodes, ctx)))
+            && is_local
         {
             let spread = step!("service/spread-again", Target::AnyManager, service = service.name);
             finding.remedy(remedy.then(is_served.then_some(spread)));

@@ -36,7 +36,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let mut failures: BTreeMap<String, (u32, &Line, String)> = BTreeMap::new();
     for line in &log.lines {
         let recent = line.at.is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
-        if let Some((driver, error)) = failure(line).filter(|_| recent) {
+        if let Some((driver, error)) = failure(line)
+            && recent
+        {
             let (count, last, text) = failures.entry(driver).or_insert((0, line, String::new()));
             *count += line.repeated;
             (*last, *text) = (line, error);

@@ -44,7 +44,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     ctx.snapshot.nodes.get()?;
     for (service, vital) in services.iter().zip(ctx.service_vitals()) {
         let state = ctx.state_of(service);
-        if let Some(gap) = vital.gap().filter(|_| state.phase == Phase::Starting) {
+        if let Some(gap) = vital.gap()
+            && state.phase == Phase::Starting
+        {
             out.inconclusive(service, gap);
         }
         let stuck: Vec<&Task> = state.stuck().iter().filter_map(|id| ctx.task(id)).collect();

@@ -54,7 +54,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
     }
     let visits = visits(ctx);
-    if let (true, Some(host)) = (visits.is_empty(), ctx.snapshot.hosts.first()) {
+    if visits.is_empty()
+        && let Some(host) = ctx.snapshot.hosts.first()
+    {
         return Err(host.clients.get()?.not_asked("no request was sent; add --sites or configure urls"));
     }
     let callers = callers(ctx, |_, _| ());

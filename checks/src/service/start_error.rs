@@ -36,16 +36,19 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
                 .collect()
         } else if has_placeholder(command, "each_port") {
             service.ports.iter().map(|port| with("each_port", port_option::removed(port))).collect()
-        } else if let Some(option) =
-            split_unprinted(service).filter(|_| has_placeholder(command, "command_line"))
+        } else if let Some(option) = split_unprinted(service)
+            && has_placeholder(command, "command_line")
         {
             vec![update_command(option, &service.name).into()]
-        } else if let Some(mount) = mount_of(&error, service).filter(|_| error.is(Kind::NoCopy)) {
+        } else if let Some(mount) = mount_of(&error, service)
+            && error.is(Kind::NoCopy)
+        {
             vec![
                 update_command(format!("--mount-add {}", shell_quote(&without_copy(mount))), &service.name)
                     .into(),
             ]
-        } else if let Some(file) = mounted_program(&error, service).filter(|_| error.is(Kind::NotExecutable))
+        } else if let Some(file) = mounted_program(&error, service)
+            && error.is(Kind::NotExecutable)
         {
             make_executable(&file, service).into_iter().map(Into::into).collect()
         } else {

@@ -50,14 +50,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let all = Traefik::all(ctx);
     for proxy in &all {
         super::unread_files::of_service(proxy.name, ctx, out);
-        if let (false, Some(service), Some(wrong)) =
-            (proxy.is_scaled_down(), proxy.service, proxy.wrong_option())
+        if !proxy.is_scaled_down()
+            && let Some(service) = proxy.service
+            && let Some(wrong) = proxy.wrong_option()
         {
             report_option(service, proxy.file, &wrong, services, ctx, out);
         }
         match proxy.provider() {
             Some(provider) if provider.swarm => {
-                if let (false, Some(service)) = (provider.remote, proxy.service) {
+                if !provider.remote
+                    && let Some(service) = proxy.service
+                {
                     on_worker(service, ctx, out).unwrap_or_else(|gap| {
                         out.inconclusive(Subject::Service(service.name.clone()), gap);
                     });

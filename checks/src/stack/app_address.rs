@@ -108,7 +108,9 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
         return;
     }
     let alone = !member.several && member.config.peers.len() < 2;
-    if let Some((host, client)) = misled_client(member, compose, leads_nowhere).filter(|_| alone) {
+    if let Some((host, client)) = misled_client(member, compose, leads_nowhere)
+        && alone
+    {
         let summary = format!(
             "{name} advertises {} ({}): {client} is redirected there and connects to itself",
             host.host, host.setting

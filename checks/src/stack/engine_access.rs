@@ -65,7 +65,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
         let worker = |node: &&Node| !node.wants_manager && is_open(node) && satisfies(&constraints, node);
-        if let Some(worker) = nodes.iter().find(worker).filter(|_| access.manager) {
+        if let Some(worker) = nodes.iter().find(worker)
+            && access.manager
+        {
             let summary =
                 format!("{name} runs {}, but may be scheduled on worker {}", access.title, worker.name);
             out.report(subject(service), summary, line(stack, service.name.line))

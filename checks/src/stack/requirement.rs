@@ -33,7 +33,9 @@ pub(super) fn unmet(
         Requirement::DirectConnection { setting, host, fix } => {
             let behind_vip = compose.services.iter().any(|other| other.name.value == *host && !other.dnsrr);
             let sentinel = members.iter().find(|other| other.config.is_sentinel);
-            if let Some(sentinel) = sentinel.filter(|_| behind_vip) {
+            if let Some(sentinel) = sentinel
+                && behind_vip
+            {
                 direct_connection(member, sentinel, setting, host, fix, out);
             }
         }

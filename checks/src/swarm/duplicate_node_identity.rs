@@ -132,7 +132,10 @@ fn follows_restarts(line: &Line, starts: &[Timestamp]) -> bool {
 /// The error with which this node lost its session.
 fn lost_session<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
     let about = line.program == Program::Engine && line.message == "agent: session failed";
-    let error = line.fields.get("error").filter(|_| about)?;
+    let error = line.fields.get("error")?;
+    if !about {
+        return None;
+    }
     let own = line.fields.get("node.id").is_none_or(|of| of == id);
     (own && shows(Kind::SessionTaken, error)).then_some(error.as_str())
 }

@@ -56,7 +56,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Names the managers that have left, if the rest can never be a majority again. Two facts show each: its swarm ports are closed,
 /// and its own engine says that it is in no swarm.
 fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) -> Option<()> {
-    let managers = Managers::seen_from(host, 1).ok().filter(|_| host.certified_manager() == Ok(true))?;
+    let managers = Managers::seen_from(host, 1).ok()?;
+    if host.certified_manager() != Ok(true) {
+        return None;
+    }
     let roster = ctx.roster();
     let mut departed = Vec::new();
     for manager in managers.silent().filter(|manager| manager.standing == Standing::EngineOff) {

@@ -163,7 +163,9 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let roster = ctx.roster();
-    if let Some(old) = lost_network(&roster, host).filter(|_| !has_local) {
+    if let Some(old) = lost_network(&roster, host)
+        && !has_local
+    {
         if let Some(remedy) =
             report_renumbered(old, &roster, host, out)?.and_then(|found| found.remedy.as_mut())
         {

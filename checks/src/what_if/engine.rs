@@ -1,6 +1,6 @@
 //! What happens to the managers and to an engine that stops and starts again, in the same version or another one.
 
-use super::{Change, Kind, Prediction, meta};
+use super::{Change, Hazard, Prediction, meta};
 use crate::built_in;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::swarm::Node;
@@ -11,7 +11,7 @@ use swarm_model::{
     Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject, Target,
 };
 
-pub(super) static QUORUM: Kind = Kind {
+pub(super) static QUORUM: Hazard = Hazard {
     meta: meta(
         "change/quorum-lost",
         Severity::Error,
@@ -25,7 +25,7 @@ pub(super) static QUORUM: Kind = Kind {
     run: quorum,
 };
 
-pub(super) static STAYS_DOWN: Kind = Kind {
+pub(super) static STAYS_DOWN: Hazard = Hazard {
     meta: meta(
         "change/node-stays-down",
         Severity::Error,
@@ -39,7 +39,7 @@ pub(super) static STAYS_DOWN: Kind = Kind {
     run: stays_down,
 };
 
-pub(super) static BREAKS: Kind = Kind {
+pub(super) static BREAKS: Hazard = Hazard {
     meta: meta(
         "change/upgrade-breaks",
         Severity::Error,

@@ -35,7 +35,7 @@ impl Change {
 
     /// The checks of what it would break. `now` are the findings of a run before it.
     pub fn predictions<'a>(&'a self, now: &'a [Finding]) -> Vec<Prediction<'a>> {
-        let kinds: &[&'static Kind] = match self {
+        let kinds: &[&'static Hazard] = match self {
             Self::Drain(_) => &[&services::NO_NODE, &services::DATA, &services::IMAGE, &services::GAP],
             Self::Reboot(_) => &[
                 &engine::QUORUM,
@@ -68,7 +68,7 @@ impl Change {
 type Run = fn(&Prediction<'_>, &CheckContext<'_>, &mut Findings<'_>) -> CheckResult;
 
 /// One way in which a change can go wrong.
-struct Kind {
+struct Hazard {
     meta: Meta,
     run: Run,
 }
@@ -105,7 +105,7 @@ pub fn metas() -> impl Iterator<Item = &'static Meta> {
 
 /// A check of one change.
 pub struct Prediction<'a> {
-    kind: &'static Kind,
+    kind: &'static Hazard,
     change: &'a Change,
     now: &'a [Finding],
 }

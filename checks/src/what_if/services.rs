@@ -2,14 +2,14 @@
 
 use super::local_data::{LocalData, local_data};
 use super::schedule::{Fate, Obstacle, without};
-use super::{Kind, Prediction, meta};
+use super::{Hazard, Prediction, meta};
 use swarm_facts::swarm::Node;
 use swarm_model::phrase::join_names;
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target, shell_quote,
 };
 
-pub(super) static NO_NODE: Kind = Kind {
+pub(super) static NO_NODE: Hazard = Hazard {
     meta: meta(
         "change/no-node-left",
         Severity::Error,
@@ -25,7 +25,7 @@ pub(super) static NO_NODE: Kind = Kind {
     run: |prediction, ctx, out| each(prediction, ctx, out, no_node),
 };
 
-pub(super) static DATA: Kind = Kind {
+pub(super) static DATA: Hazard = Hazard {
     meta: meta(
         "change/data-left-behind",
         Severity::Error,
@@ -39,7 +39,7 @@ pub(super) static DATA: Kind = Kind {
     run: |prediction, ctx, out| each(prediction, ctx, out, data),
 };
 
-pub(super) static IMAGE: Kind = Kind {
+pub(super) static IMAGE: Hazard = Hazard {
     meta: meta(
         "change/image-missing",
         Severity::Warning,
@@ -54,7 +54,7 @@ pub(super) static IMAGE: Kind = Kind {
     run: |prediction, ctx, out| each(prediction, ctx, out, image),
 };
 
-pub(super) static GAP: Kind = Kind {
+pub(super) static GAP: Hazard = Hazard {
     meta: meta(
         "change/service-interrupted",
         Severity::Warning,

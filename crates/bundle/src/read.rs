@@ -223,7 +223,9 @@ impl Reading {
         let mut files = std::mem::take(&mut self.files);
         // The top folder and the first machine are over.
         let is_read_again = self.skims && self.over.len() > 1;
-        if let Some(listed) = files.remove(SUMS).filter(|_| !is_read_again) {
+        if let Some(listed) = files.remove(SUMS)
+            && !is_read_again
+        {
             sums::hold(&listed, &files)?;
         }
         let manifest = files.remove(MANIFEST).ok_or(format!("it has no {MANIFEST}"))?;

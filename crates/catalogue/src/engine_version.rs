@@ -27,7 +27,10 @@ impl EngineVersion {
     /// The version that the engine logged when it last started.
     pub fn of_log(log: &Log) -> Option<Self> {
         let version = |line: &Line| {
-            let field = line.fields.get("version").filter(|_| line.message == "Docker daemon")?;
+            let field = line.fields.get("version")?;
+            if line.message != "Docker daemon" {
+                return None;
+            }
             Self::parse(field)
         };
         log.lines.iter().rev().find_map(version)

@@ -73,7 +73,9 @@ pub(super) async fn os_release(session: &Session) -> Vec<Artifact> {
     }
     // The kernel is that of the node even where the file is not.
     let hidden = hidden(session, Path::new("/etc/os-release")).is_some();
-    if let (ArtifactStatus::Failed { .. }, false) = (&file.entry.status, hidden) {
+    if let ArtifactStatus::Failed { .. } = &file.entry.status
+        && !hidden
+    {
         return vec![file];
     }
     place.origin = file.entry.origin;

@@ -43,7 +43,9 @@ impl Answers {
 
     async fn examine(&self, question: Option<Question>) -> Result<Arc<Examination>, ExpectedError> {
         let adds_subject = matches!(question, Some(Question::Url(_) | Question::Connection { .. }));
-        if let (Some(recorded), false) = (&self.recorded, adds_subject) {
+        if let Some(recorded) = &self.recorded
+            && !adds_subject
+        {
             return Ok(Arc::clone(recorded));
         }
         let policy =

@@ -27,7 +27,7 @@ pub struct Interest {
 pub struct CheckContext<'a> {
     /// All the facts.
     pub snapshot: &'a Snapshot,
-    /// From where on something is said.
+    /// The thresholds at which checks report.
     pub thresholds: Thresholds,
     /// What texts mean.
     pub errors: KnownErrors,

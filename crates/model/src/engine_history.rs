@@ -47,12 +47,14 @@ pub fn engine_starts(log: &Log) -> Vec<EngineStart> {
     for line in &log.lines {
         if line.is_stop_signal() {
             stopped = stopped.or(line.at);
-        } else if let (true, Some(started)) = (line.is_engine_start(), line.at) {
+        } else if line.is_engine_start()
+            && let Some(started) = line.at
+        {
             starts.push(EngineStart { stopped: stopped.take(), started, as_member: false });
             is_ready = false;
         } else if line.is_engine_ready() {
             is_ready = true;
-        } else if let (false, Some(start)) = (is_ready, starts.last_mut()) {
+        } else if !is_ready && let Some(start) = starts.last_mut() {
             start.as_member |= is_of_swarm_component(line);
         }
     }

@@ -231,7 +231,9 @@ impl Step {
             return text.push_str(if lasts { ", and update the stack file too" } else { "" });
         };
         *node = Target::manager(ctx.manager());
-        if let Some(stack) = listed.stack().filter(|_| lasts) {
+        if let Some(stack) = listed.stack()
+            && lasts
+        {
             *text = format!("{text}. Change the stack file of {stack} too, or the next deploy will undo it");
         }
     }

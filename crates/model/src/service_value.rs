@@ -46,7 +46,10 @@ impl ServiceValue<'_> {
         if self.is_list(service) {
             new = quoted_words(&shlex::split(&new)?);
         }
-        let script = sed_script(&old, &new, &withheld).filter(|_| !old.contains("***"))?;
+        let script = sed_script(&old, &new, &withheld)?;
+        if old.contains("***") {
+            return None;
+        }
         let [template, name, script] = [&template, &service.name, &script].map(|word| shell_quote(word));
         Some(format!("{flag} \"$(docker service inspect -f {template} {name} | sed {script})\""))
     }

@@ -129,7 +129,9 @@ impl Settling {
     /// The reason to wait instead of reporting this root cause: it names no reason of its own, and every node answers again.
     pub fn postpones(&self, cause: &Finding, ctx: &CheckContext<'_>) -> Option<Gap> {
         let shows = cause.role.shows;
-        if let (true, Some(election)) = (shows == [Condition::Quorum], &self.election) {
+        if shows == [Condition::Quorum]
+            && let Some(election) = &self.election
+        {
             return Some(election.clone());
         }
         if let Some(back) =

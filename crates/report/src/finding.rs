@@ -99,7 +99,9 @@ fn consequences(writer: &mut ReportWriter<'_>, found: &[Finding], detail: Detail
                 evidence::write(writer, 8, finding.evidence(), detail)?;
             }
         }
-        if let Some(first) = same.first().filter(|_| same.len() > shown) {
+        if let Some(first) = same.first()
+            && same.len() > shown
+        {
             let more = count(same.len() - shown, "more finding");
             let text = format!("and {more} of {} (-v shows all)", first.check);
             writer.flow(Indent(6, 6), &[Span::new(Style::Faint, text)])?;

@@ -131,7 +131,9 @@ fn causes(writer: &mut ReportWriter<'_>, number: usize, group: &Group<'_>, detai
         writer.blank()?;
         finding::write(writer, &number, cause, detail)?;
     }
-    if let Some(others) = group.rest().filter(|_| !detail.verbose) {
+    if let Some(others) = group.rest()
+        && !detail.verbose
+    {
         writer.blank()?;
         writer.flow(Indent(2, 4), &[Span::new(Style::Bold, others)])?;
     }

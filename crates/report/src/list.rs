@@ -8,7 +8,7 @@ use swarm_model::Meta;
 
 /// A check as programs see it.
 #[derive(Serialize)]
-struct Listed<'a> {
+struct CheckEntry<'a> {
     id: &'a str,
     title: &'a str,
     severity: &'static str,
@@ -18,8 +18,8 @@ struct Listed<'a> {
 
 /// Writes the list of checks for programs.
 pub fn json(checks: &mut dyn Iterator<Item = &'static Meta>, out: &mut dyn Write) -> io::Result<()> {
-    let listed: Vec<Listed<'_>> = checks
-        .map(|meta| Listed {
+    let listed: Vec<CheckEntry<'_>> = checks
+        .map(|meta| CheckEntry {
             id: &meta.id,
             title: &meta.title,
             severity: meta.severity.as_str(),

@@ -91,7 +91,10 @@ fn cause(writer: &mut ReportWriter<'_>, answer: &ExplainedError) -> io::Result<(
         advice.commands.iter().try_for_each(|command| writer.line(4, Style::Cyan, command))?;
     }
     let is_empty = answer.advice.is_empty() && answer.meanings.is_empty();
-    if let Some(text) = answer.check.and_then(how_to_fix).filter(|_| is_empty && !answer.is_withheld) {
+    if let Some(text) = answer.check.and_then(how_to_fix)
+        && is_empty
+        && !answer.is_withheld
+    {
         writer.flow(Indent(2, 2), &[Span::plain(text)])?;
     } else if is_empty || answer.is_withheld {
         let text =

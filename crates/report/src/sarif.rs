@@ -94,7 +94,9 @@ fn level(severity: Severity) -> &'static str {
 fn result(found: &Finding, cause: Option<&Cause>, ids: &[&str], header: &Header) -> Value {
     let (host, taken) = (header.host.as_str(), header.taken);
     let mut text = format!("{}: {}", found.subject, found.summary);
-    if let Some(remedy) = found.remedy.as_ref().filter(|_| cause.is_none()) {
+    if let Some(remedy) = found.remedy.as_ref()
+        && cause.is_none()
+    {
         text.push_str(&format!("\n\nRemedy: {}", remedy.title));
     }
     if let Some(cause) = cause {

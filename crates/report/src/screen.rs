@@ -164,7 +164,9 @@ fn details(
         .unsettled
         .iter()
         .try_for_each(|unsettled| writer.flow(Indent(2, 2), &[Span::plain(unsettled.as_str())]))?;
-    if let Some(worst) = consequences.first().filter(|_| level >= DetailLevel::Consequences) {
+    if let Some(worst) = consequences.first()
+        && level >= DetailLevel::Consequences
+    {
         let more = if consequences.len() > 1 {
             format!(" (and {} more)", consequences.len() - 1)
         } else {

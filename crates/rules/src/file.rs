@@ -297,7 +297,9 @@ impl Reading<'_> {
             self.fault(fact.span().start, format!("there is no fact {:?}{hint}", fact.get_ref()));
         }
         let limit = timeout.as_ref().map_or(Some(TIMEOUT), |timeout| self.duration(timeout))?;
-        if let Some(timeout) = timeout.filter(|_| limit > MAX_TIMEOUT) {
+        if let Some(timeout) = timeout
+            && limit > MAX_TIMEOUT
+        {
             let what = format!("a program may run for {} s at most", MAX_TIMEOUT.as_secs());
             self.fault(timeout.span().start, what);
         }
@@ -397,7 +399,9 @@ impl Reading<'_> {
             }
         };
         let count = written.count.as_ref().map_or(1, |count| *count.get_ref());
-        if let Some(written) = written.count.as_ref().filter(|_| count == 0) {
+        if let Some(written) = written.count.as_ref()
+            && count == 0
+        {
             self.fault(written.span().start, "a count of at least 1 is expected".to_owned());
         }
         let window = written.window.as_ref().and_then(|window| self.duration(window));

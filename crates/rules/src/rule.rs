@@ -110,7 +110,9 @@ impl Check for Rule {
         for case in self.cases(ctx.snapshot, &facts, out) {
             self.judge_case(case, &facts, &context, out, &mut more);
         }
-        if let Some(last) = out.found.last_mut().filter(|_| more > 0) {
+        if let Some(last) = out.found.last_mut()
+            && more > 0
+        {
             last.summary.push_str(&format!("; {more} more subjects have the same problem"));
         }
     }

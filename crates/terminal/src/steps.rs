@@ -30,8 +30,9 @@ pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io
         let hang = indent + 4 + number.len();
         writer.flow(Indent(indent + 4, hang), &[Span::plain(number), Span::plain(step.text())])?;
         // The risk above the steps is that of the first way.
-        if let Some(warning) =
-            step.effect().warning().filter(|_| step.is_alternative() && step.effect().needs_two_facts())
+        if let Some(warning) = step.effect().warning()
+            && step.is_alternative()
+            && step.effect().needs_two_facts()
         {
             let risk = format!("{} {warning}", risk_label(step.effect().risk()));
             writer.flow(Indent(hang + 2, hang + 2), &[Span::new(Style::Yellow, risk)])?;

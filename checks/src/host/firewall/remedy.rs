@@ -262,7 +262,9 @@ fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRem
     let mut changes = Vec::new();
     for one in blocking {
         let location = &one.location;
-        if let Some(rule) = location.rule.filter(|_| is_specific(one)) {
+        if let Some(rule) = location.rule
+            && is_specific(one)
+        {
             changes.push(
                 iptables_delete(program, location, rule).map_or_else(Change::Manual, Change::Automatic),
             );
@@ -338,7 +340,9 @@ pub(in crate::host) fn nft_chain(Location { table, chain, .. }: &Location<'_>) -
 fn nft(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     let mut changes = Vec::new();
     for one in blocking {
-        if let Some((_, rule)) = one.location.rule.filter(|_| is_specific(one)) {
+        if let Some((_, rule)) = one.location.rule
+            && is_specific(one)
+        {
             let chain = nft_chain(&one.location);
             changes.push(Change::Automatic(FirewallChange::NftDelete { chain, handle: rule.handle }));
             continue;

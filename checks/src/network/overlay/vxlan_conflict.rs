@@ -67,7 +67,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             }
         }
     }
-    if let Some((log, line)) = failed.filter(|_| !explained) {
+    if let Some((log, line)) = failed
+        && !explained
+    {
         let network = network_of(line, networks).filter(|network| !network.vnis.is_empty());
         let stray = found.iter().find(|device| !networks.iter().any(|network| device.belongs_to(network)));
         match (namespaces, stray) {

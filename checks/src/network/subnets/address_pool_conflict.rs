@@ -129,7 +129,9 @@ fn overlap<'f>(
 ) -> &'f mut Finding {
     let in_swarm_pool: Vec<&Network> = networks.iter().filter(|network| is_in_swarm_pool(network)).collect();
     let listed: Vec<String> = in_swarm_pool.iter().copied().map(named).collect();
-    if let (true, Some(pair)) = (listed.is_empty(), overlapping_overlays(networks)) {
+    if listed.is_empty()
+        && let Some(pair) = overlapping_overlays(networks)
+    {
         return shared(host, networks, pair, proof, ctx, out);
     }
     if listed.is_empty() {

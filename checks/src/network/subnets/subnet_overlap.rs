@@ -198,7 +198,10 @@ fn re_create_ingress(
     networks: &Sourced<Vec<Network>>,
     network: &Network,
 ) -> Option<Remedy> {
-    let services = ctx.snapshot.services.get().ok().filter(|_| network.ingress)?;
+    let services = ctx.snapshot.services.get().ok()?;
+    if !network.ingress {
+        return None;
+    }
     let here = host.info.get().is_ok_and(|info| info.swarm.control_available);
     let through = |service: &Service| {
         let ports = service.ports.iter().filter(|port| port.ingress);

@@ -42,8 +42,9 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
         trace.fault,
         Some(PathFailure::NoSuchName(_) | PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_))))
     );
-    if let (true, Some(platform), Some(remedy)) =
-        (changes_route, Platform::with_proxy(trace.caller.name), &mut finding.remedy)
+    if changes_route
+        && let Some(platform) = Platform::with_proxy(trace.caller.name)
+        && let Some(remedy) = &mut finding.remedy
     {
         remedy.steps.push(step!(
             "paths/change-in-panel",

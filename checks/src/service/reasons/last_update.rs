@@ -21,7 +21,10 @@ pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {
         }
         _ => false,
     });
-    let gone = gone.filter(|_| !relative.is_empty())?;
+    let gone = gone?;
+    if relative.is_empty() {
+        return None;
+    }
     Some(Reason { clause: format!("its last update removed {gone}"), remedy: roll_back(service) })
 }
 

@@ -76,6 +76,9 @@ pub(super) fn refusing<'a>(
     service: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a str> {
-    let caller = ClientService::of_service(service, ctx).filter(|_| cause.error.is(Kind::RefusedLogin))?;
+    let caller = ClientService::of_service(service, ctx)?;
+    if !cause.error.is(Kind::RefusedLogin) {
+        return None;
+    }
     Some(refused_login::server(cause, &caller, ctx)?.name)
 }

@@ -90,7 +90,10 @@ pub(super) fn reason<'a>(
     let sends_path = client.env.iter().any(|(name, value)| {
         is_password(name) && value.starts_with("/run/secrets/") && !name.ends_with("_FILE")
     });
-    let (server, database) = server.zip(database).filter(|_| !sends_path)?;
+    let (server, database) = server.zip(database)?;
+    if sends_path {
+        return None;
+    }
     let is_same = |(_, own): &(String, usize)| database.hidden.logins.iter().any(|(_, other)| own == other);
     match client.secrets.iter().any(|(secret, _)| is_shared(secret))
         || client.hidden.logins.iter().any(is_same)
@@ -156,7 +159,10 @@ fn older_in_data(server: &Server<'_>, database: &Service) -> Option<Reason> {
 }
 
 fn different(client: &Service, database: &Service) -> Option<Reason> {
-    let (own, _) = client.hidden.logins.first().filter(|_| client.hidden.logins.len() == 1)?;
+    let (own, _) = client.hidden.logins.first()?;
+    if client.hidden.logins.len() != 1 {
+        return None;
+    }
     let (its, _) = database.hidden.logins.iter().min_by_key(|(name, _)| name.contains("ROOT"))?;
     let value = spec_value(database, false, &format!("s/^{its}=//p"));
     let is_plain = |name: &str| shell_quote(name) == name;

@@ -8,7 +8,10 @@ use swarm_model::{CheckContext, Target};
 pub(super) fn reason(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let has_socket = Service::mounts_engine_socket;
     let is_near = |other: &Service| other.networks.iter().any(|network| client.networks.contains(network));
-    let services = ctx.snapshot.services.get().ok().filter(|_| !has_socket(client))?;
+    let services = ctx.snapshot.services.get().ok()?;
+    if has_socket(client) {
+        return None;
+    }
     let mut proxies = services.iter().filter(|other| has_socket(other) && is_near(other));
     let proxy = proxies.next().filter(|_| proxies.next().is_none())?;
     let is_on_worker = |task: &Task| {

@@ -55,7 +55,7 @@ pub(super) fn report_obstacles(case: &Case<'_, '_>, out: &mut Findings<'_>) {
                 && sent.node(case.ctx) == host.name
                 && matches!(sent.request.front.reply, Reply::Status(_))
         });
-        if let (false, Some((lead, is_certain))) = (is_proven, obstacle(case, host)) {
+        if !is_proven && let Some((lead, is_certain)) = obstacle(case, host) {
             let summary =
                 format!("clients {} not reach {}", if is_certain { "do" } else { "may" }, visit.server());
             let finding = case.report(visit.subject(), summary, &[Request, Entrance], out);

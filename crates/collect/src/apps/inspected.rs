@@ -178,7 +178,10 @@ impl Inspected {
 
     /// For how long it has run, where it runs.
     pub(super) fn running_seconds(&self, taken: Timestamp) -> Option<i64> {
-        let started: Timestamp = self.state.started_at.parse().ok().filter(|_| self.state.running)?;
+        let started: Timestamp = self.state.started_at.parse().ok()?;
+        if !self.state.running {
+            return None;
+        }
         Some(taken.as_second() - started.as_second())
     }
 

@@ -1,6 +1,6 @@
 //! The names of the swarm as this node knows them, so that no other name is sent to a DNS server.
 
-use super::listed::Listed;
+use super::listed::RunningContainer;
 use crate::Session;
 use crate::engine_api::running;
 use std::collections::{BTreeSet, HashMap};
@@ -36,7 +36,7 @@ pub(crate) struct Directory {
     services: Vec<Service>,
     /// The position of each service, by name.
     positions: HashMap<String, usize>,
-    containers: Vec<Listed>,
+    containers: Vec<RunningContainer>,
     swarm_only: bool,
 }
 
@@ -67,7 +67,7 @@ impl Directory {
     }
 
     /// The running containers of this node.
-    pub(crate) fn containers(&self) -> &[Listed] {
+    pub(crate) fn containers(&self) -> &[RunningContainer] {
         &self.containers
     }
 
@@ -90,17 +90,17 @@ impl Directory {
     /// The names of the plain containers of this node that are unhealthy.
     pub(super) fn unhealthy(&self) -> Vec<&str> {
         let plain = self.containers.iter().filter(|container| container.service().is_none());
-        plain.filter(|container| container.is_unhealthy()).map(Listed::name).collect()
+        plain.filter(|container| container.is_unhealthy()).map(RunningContainer::name).collect()
     }
 
     /// The services and the containers of this node, with their labels.
     pub(super) fn labelled(&self) -> Vec<Labelled<'_>> {
         let mut labelled = self.labelled_services();
         // Swarm is about to replace an unhealthy task.
-        let is_passing = |container: &Listed| {
+        let is_passing = |container: &RunningContainer| {
             container.is_starting() || container.is_unhealthy() && container.service().is_some()
         };
-        let mut containers: Vec<&Listed> =
+        let mut containers: Vec<&RunningContainer> =
             self.containers.iter().filter(|container| !is_passing(container)).collect();
         // A route that replicas share belongs to the last of them, which has to be a healthy one if there is any.
         containers.sort_by_key(|container| !container.is_unhealthy());
@@ -193,7 +193,8 @@ impl Directory {
         };
         let containers = self.containers.iter().filter(|listed| names.contains(listed.workload()));
         let vips = names.iter().filter_map(|name| self.service(name)).flat_map(|service| &service.vips);
-        let all = containers.flat_map(Listed::addresses).chain(vips.map(|(id, vip)| (id.as_str(), *vip)));
+        let all =
+            containers.flat_map(RunningContainer::addresses).chain(vips.map(|(id, vip)| (id.as_str(), *vip)));
         let tasks = names.iter().flat_map(|name| self.tasks(name, own));
         all.filter(|(network, _)| is_reached(network)).map(|(_, addr)| addr).chain(tasks).collect()
     }

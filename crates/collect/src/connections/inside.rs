@@ -33,7 +33,10 @@ fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
         else {
             return None;
         };
-        let (addr, port) = remote.split_once(':').filter(|_| repeated != "00000000")?;
+        let (addr, port) = remote.split_once(':')?;
+        if repeated == "00000000" {
+            return None;
+        }
         let addr = Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes());
         Some(SocketAddr::from((addr, u16::from_str_radix(port, 16).ok()?)))
     };

@@ -9,7 +9,7 @@ use swarm_facts::{ContainerId, Timestamp};
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(crate) struct Listed {
+pub(crate) struct RunningContainer {
     pub(crate) id: ContainerId,
     names: Option<Vec<String>>,
     pub(super) labels: Option<BTreeMap<String, String>>,
@@ -32,7 +32,7 @@ struct Port {
     r#type: String,
 }
 
-impl Listed {
+impl RunningContainer {
     pub(crate) fn name(&self) -> &str {
         self.names.iter().flatten().next().map_or("", |name| name.trim_start_matches('/'))
     }

@@ -21,7 +21,7 @@ use crate::join_at_most;
 use crate::log_driver::is_removed;
 pub(crate) use directory::Directory;
 use inspected::{existing_tag, inspected};
-use listed::Listed;
+use listed::RunningContainer;
 use output::{failures, output};
 use proxy::Configuration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,7 +76,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
         });
     }
     // A request that fails may take seconds, in which tasks are replaced.
-    let listed: Vec<Listed> = if may_have_failed {
+    let listed: Vec<RunningContainer> = if may_have_failed {
         session.engine().await?.read("/containers/json").await?
     } else {
         running::all(session).await?
@@ -112,7 +112,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
 }
 
 /// The containers to examine, the most telling first.
-fn in_order(session: &Session, mut listed: Vec<Listed>, may_have_failed: bool) -> Vec<Client> {
+fn in_order(session: &Session, mut listed: Vec<RunningContainer>, may_have_failed: bool) -> Vec<Client> {
     listed.sort_by(|one, other| one.name().cmp(other.name()));
     let mut replicas: BTreeMap<&str, usize> = BTreeMap::new();
     let mut ranked = Vec::new();

@@ -2,7 +2,7 @@
 
 use super::Directory;
 use super::inspected::Inspected;
-use super::listed::Listed;
+use super::listed::RunningContainer;
 use crate::engine_api::filters;
 use crate::{Artifact, ArtifactLocation, Session, join_all};
 use swarm_facts::connection::{Line, StoppedContainer, errors, traefik_rule};
@@ -28,7 +28,7 @@ async fn on_networks(session: &Session, networks: &[&str]) -> Result<Vec<Stopped
     let states = ["created", "dead", "exited", "restarting"];
     let query = filters(&[("is-task", &["false"]), ("status", &states), ("network", networks)]);
     let path = format!("/containers/json?all=1&limit={MAX_CONTAINERS}&{query}");
-    let listed: Vec<Listed> = session.engine().await?.read(&path).await?;
+    let listed: Vec<RunningContainer> = session.engine().await?.read(&path).await?;
     Ok(join_all(listed.iter().map(|container| read(session, container)))
         .await
         .into_iter()
@@ -37,7 +37,7 @@ async fn on_networks(session: &Session, networks: &[&str]) -> Result<Vec<Stopped
 }
 
 /// Returns `None` for a container that was removed meanwhile.
-async fn read(session: &Session, listed: &Listed) -> Option<StoppedContainer> {
+async fn read(session: &Session, listed: &RunningContainer) -> Option<StoppedContainer> {
     let id = listed.id.as_str();
     let Inspected { state, config, host_config, network_settings, .. } = session.inspect_as(id).await.ok()?;
     let bindings = host_config.port_bindings.iter().flatten().filter(|(inside, _)| inside.ends_with("/tcp"));

@@ -43,7 +43,9 @@ pub(super) async fn files(
         }
         files.push(file);
     }
-    if let Some(container) = container.cloned().filter(|_| session.elsewhere().is_none()) {
+    if let Some(container) = container.cloned()
+        && session.elsewhere().is_none()
+    {
         let mounted =
             spawn_detached(move || Ok(mounted(&Process::open(&container)?))).await.unwrap_or_default();
         files.extend(mounted.into_iter().map(|(path, text)| File {

@@ -15,12 +15,12 @@ const ANONYMOUS_NAME_LENGTH: usize = 64;
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct List {
-    volumes: Option<Vec<Listed>>,
+    volumes: Option<Vec<VolumeSummary>>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Listed {
+struct VolumeSummary {
     name: String,
     driver: String,
     created_at: Option<Timestamp>,
@@ -45,7 +45,7 @@ async fn list_if_needed(session: &Session, clients: &[Client]) -> Option<Vec<Vol
     }
     let list: List = session.engine().await.ok()?.read("/volumes").await.ok()?;
     let mut volumes = Vec::new();
-    for Listed { name, driver, created_at } in list.volumes.unwrap_or_default() {
+    for VolumeSummary { name, driver, created_at } in list.volumes.unwrap_or_default() {
         if driver == "local" && name.len() != ANONYMOUS_NAME_LENGTH {
             volumes.push(Volume { name, created: created_at });
         }

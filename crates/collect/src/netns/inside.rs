@@ -46,7 +46,7 @@ pub(super) fn examine(
         _ => true,
     };
     let mut names = if has_embedded_dns { names(container) } else { Vec::new() };
-    if let (true, Ok(Some(text))) = (has_embedded_dns, &hosts) {
+    if has_embedded_dns && let Ok(Some(text)) = &hosts {
         names.extend(names_in_hosts(&String::from_utf8_lossy(text), &names));
     }
     names.retain(|name| !is_own_id(name, container));

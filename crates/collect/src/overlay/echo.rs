@@ -378,7 +378,10 @@ fn answer(packet: &[u8], identifier: u16) -> Option<Answer> {
         }
         3 => {
             let (_, of, _, quoted) = ip::read(icmp.get(8..)?)?;
-            let sequence = ours(quoted, identifier).filter(|_| quoted.first() == Some(&8))?;
+            let sequence = ours(quoted, identifier)?;
+            if quoted.first() != Some(&8) {
+                return None;
+            }
             let reply = match icmp.get(1)? {
                 4 => Reply::TooBig { mtu: word(icmp, 6)?.into() },
                 _ => Reply::Error,

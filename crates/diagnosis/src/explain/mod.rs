@@ -215,8 +215,9 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
             explained.answers.push(answer);
         }
     }
-    if let ([entry], true) =
-        (paste.entries.as_slice(), explained.answers.is_empty() && explained.routine == 0)
+    if let [entry] = paste.entries.as_slice()
+        && explained.answers.is_empty()
+        && explained.routine == 0
     {
         explained.answers.extend(rows::of_fragment(entry, errors));
         explained.unknown.retain(|_| explained.answers.is_empty());
@@ -318,7 +319,10 @@ impl Explained {
         let mut answers = best(entry, asked, of_log, is_routine);
         // Debug lines, and the command line of a unit, have the words of errors without any error.
         let may_be_sign = entry.level() >= Level::Info && !entry.text.contains("ExecStart=");
-        if let (true, Some(Known::JudgedBy(check))) = (answers.is_empty() && may_be_sign, known) {
+        if answers.is_empty()
+            && may_be_sign
+            && let Some(Known::JudgedBy(check)) = known
+        {
             answers.extend(meta(check).map(|check| ExplainedError::of_sign(check, entry)));
         }
         answers.retain(|it| !entry.is_foreign || !it.check.is_some_and(rows::is_of_gossip));

@@ -298,11 +298,8 @@ impl Paste {
                 let bare = || unquoted(text.trim()).replace("\\\"", "\"");
                 entry.text = entry.logged.as_ref().map_or_else(bare, Line::text);
             }
-            if let Some(error) = shapes
-                .err
-                .captures(line)
-                .filter(|it| !entry.text.contains(&it[1]))
-                .filter(|_| entry.logged.is_some())
+            if let Some(error) = shapes.err.captures(line).filter(|it| !entry.text.contains(&it[1]))
+                && entry.logged.is_some()
             {
                 entry.text = format!("{}: {}", entry.text, error[1].replace("\\\"", "\""));
             }

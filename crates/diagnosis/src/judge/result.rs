@@ -196,7 +196,9 @@ impl Diagnosis {
             .verdicts
             .iter_mut()
             .find(|verdict| verdict.check == swarm_checks::service::UNEXPLAINED_FAILURE.id);
-        if let Some(verdict) = verdict.filter(|_| !gaps.is_empty()) {
+        if let Some(verdict) = verdict
+            && !gaps.is_empty()
+        {
             verdict.unknown.extend(gaps);
             verdict.status = verdict.status.max(Status::Unknown);
         }

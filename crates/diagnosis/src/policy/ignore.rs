@@ -68,7 +68,10 @@ impl Ignore {
 
     /// A note for a rule that covers nothing although its subject seems to mean one of the findings.
     pub(super) fn near_miss(&self, found: &[Finding]) -> Option<String> {
-        let written = self.subject.as_ref().filter(|_| !found.iter().any(|finding| self.covers(finding)))?;
+        let written = self.subject.as_ref()?;
+        if found.iter().any(|finding| self.covers(finding)) {
+            return None;
+        }
         let may_be_meant = |finding: &&Finding| {
             written.contains(['*', ',']) || is_named(&finding.subject, written.trim().to_lowercase().as_str())
         };

@@ -41,16 +41,16 @@ pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, Expe
     let Some(typed) = name else { return Ok(showing.sheet("swarm", String::new(), showing.swarm())) };
     let (kind, name) = showing.find(typed)?;
     let sections = match kind {
-        Kind::Service => showing.service(&name),
-        Kind::Stack => showing.stack(&name),
-        Kind::Node => showing.node(&name),
-        Kind::Network => showing.network(&name),
-        Kind::Volume => showing.volume(&name),
+        ObjectKind::Service => showing.service(&name),
+        ObjectKind::Stack => showing.stack(&name),
+        ObjectKind::Node => showing.node(&name),
+        ObjectKind::Network => showing.network(&name),
+        ObjectKind::Volume => showing.volume(&name),
     };
     let is_plain = showing.callers.iter().any(|caller| caller.name == name && caller.is_plain())
         || swarm_model::paths::stopped_container(&name, &showing.ctx).is_some();
     Ok(showing.sheet(
-        if kind == Kind::Service && is_plain { "container" } else { kind.word() },
+        if kind == ObjectKind::Service && is_plain { "container" } else { kind.word() },
         name,
         sections,
     ))
@@ -64,8 +64,8 @@ pub fn logs(name: &str, containing: &str, examination: &Examination) -> Result<S
     let showing = Showing::new(examination);
     let (kind, name) = showing.find(name)?;
     let section = match kind {
-        Kind::Service => showing.service_log(&name, containing, log::LONG),
-        Kind::Node => showing.engine_log(&name, containing, log::LONG),
+        ObjectKind::Service => showing.service_log(&name, containing, log::LONG),
+        ObjectKind::Node => showing.engine_log(&name, containing, log::LONG),
         _ => {
             return Err(ExpectedError::usage(format!(
                 "{name} is a {}; only a service or a node has a log",
@@ -83,7 +83,7 @@ pub fn valid_names(examination: &Examination) -> String {
 
 /// Of two objects with one name, the earlier kind is meant.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+enum ObjectKind {
     Service,
     Stack,
     Node,
@@ -91,7 +91,7 @@ enum Kind {
     Volume,
 }
 
-impl Kind {
+impl ObjectKind {
     fn word(self) -> &'static str {
         ["service", "stack", "node", "network", "volume"][self as usize]
     }
@@ -108,26 +108,32 @@ impl<'a> Showing<'a> {
         self.examination.nodes().iter().flat_map(|node| &node.hosts)
     }
 
-    fn names(&self) -> BTreeSet<(Kind, &'a str)> {
+    fn names(&self) -> BTreeSet<(ObjectKind, &'a str)> {
         let mut names = BTreeSet::new();
         for service in self.ctx.snapshot.services.items() {
-            names.insert((Kind::Service, service.name.as_str()));
-            names.extend(service.stack().map(|stack| (Kind::Stack, stack)));
+            names.insert((ObjectKind::Service, service.name.as_str()));
+            names.extend(service.stack().map(|stack| (ObjectKind::Stack, stack)));
             let volumes =
                 service.mounts.iter().filter(|mount| mount.kind == "volume" && !mount.source.is_empty());
-            names.extend(volumes.map(|mount| (Kind::Volume, mount.source.as_str())));
+            names.extend(volumes.map(|mount| (ObjectKind::Volume, mount.source.as_str())));
         }
-        names.extend(self.callers.iter().map(|caller| (Kind::Service, caller.name)));
-        names.extend(self.ctx.snapshot.nodes.items().iter().map(|node| (Kind::Node, node.name.as_str())));
+        names.extend(self.callers.iter().map(|caller| (ObjectKind::Service, caller.name)));
+        names.extend(
+            self.ctx.snapshot.nodes.items().iter().map(|node| (ObjectKind::Node, node.name.as_str())),
+        );
         for host in self.hosts() {
-            names.insert((Kind::Node, host.name.as_str()));
-            names.extend(host.stopped.items().iter().map(|stopped| (Kind::Service, stopped.name.as_str())));
-            names.extend(host.networks.items().iter().map(|network| (Kind::Network, network.name.as_str())));
+            names.insert((ObjectKind::Node, host.name.as_str()));
+            names.extend(
+                host.stopped.items().iter().map(|stopped| (ObjectKind::Service, stopped.name.as_str())),
+            );
+            names.extend(
+                host.networks.items().iter().map(|network| (ObjectKind::Network, network.name.as_str())),
+            );
         }
         names
     }
 
-    fn find(&self, typed: &str) -> Result<(Kind, String), ExpectedError> {
+    fn find(&self, typed: &str) -> Result<(ObjectKind, String), ExpectedError> {
         let (wanted, name) = typed.split_once('/').unwrap_or(("", typed));
         let mut names = self.names();
         names.retain(|(kind, _)| wanted.is_empty() || kind.word() == wanted);

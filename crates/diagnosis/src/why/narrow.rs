@@ -48,7 +48,9 @@ impl Explanation {
             });
         }
         (diagnosis.verdicts, diagnosis.ignored) = (verdicts, Vec::new());
-        if let Some(hop) = broken.filter(|_| diagnosis.findings.is_empty()) {
+        if let Some(hop) = broken
+            && diagnosis.findings.is_empty()
+        {
             let mut out = Findings::new(UNEXPLAINED_FAILURE);
             out.report(
                 Subject::Cluster,

@@ -40,13 +40,17 @@ impl AnswerBuilder<'_, '_> {
         }
         // An error that none of these layers shows, such as tasks that do not start here.
         let error = self.relate(|found| found.severity == Severity::Error && found.subject == subject);
-        if let Some(error) = error.filter(|_| !self.has_broken_hop()) {
+        if let Some(error) = error
+            && !self.has_broken_hop()
+        {
             let seen = self.model.reported_by(error, Condition::Containers, subject.clone());
             self.show(statement!("{node} works", "{node} has an error"), seen);
         }
         let vital =
             self.vitals.get(&Part::Node(node.clone())).filter(|vital| vital.health > Health::NotTried);
-        if let Some(vital) = vital.filter(|_| !self.has_broken_hop()) {
+        if let Some(vital) = vital
+            && !self.has_broken_hop()
+        {
             self.relate(|finding| vital.is_explained_by(finding));
             self.show_vital(vital);
         }

@@ -86,8 +86,9 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
         // Traefik logs no user agent by default, so any request since the start of this run may be ours.
         if line.text.contains("swarm-doctor/") || number.is_some() && line.at >= Some(now) {
             // Our own success still shows that an outage is over.
-            if let Some((counts, _)) =
-                routes.get_mut(&key).filter(|_| (200..300).contains(&status) && seconds < Some(SLOW))
+            if let Some((counts, _)) = routes.get_mut(&key)
+                && (200..300).contains(&status)
+                && seconds < Some(SLOW)
             {
                 counts.streak = 0;
             }

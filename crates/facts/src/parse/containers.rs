@@ -10,7 +10,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 
 #[derive(Deserialize)]
-struct Listed {
+struct ContainerSummary {
     #[serde(rename = "Id")]
     id: ContainerId,
 }
@@ -109,7 +109,7 @@ struct EndpointSettings {
 
 /// The containers of the list that could be inspected. One that could not be has ended since it was listed.
 pub(crate) fn containers(list: RawArtifact<'_>) -> Fact<Vec<Container>> {
-    list.json().map(|listed: Vec<Listed>| {
+    list.json().map(|listed: Vec<ContainerSummary>| {
         let mut containers: Vec<_> = listed.into_iter().filter_map(|it| container(list, it.id)).collect();
         containers.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         containers

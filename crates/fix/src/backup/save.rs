@@ -94,7 +94,9 @@ async fn save_to(
         stop = Some(planned);
     }
     let doubt = context.interrupts.unless_caught(freshness::confirm(&live, &info, context)).await?.err();
-    if let Some(why) = doubt.as_ref().filter(|_| path.exists()) {
+    if let Some(why) = doubt.as_ref()
+        && path.exists()
+    {
         return Err(ExpectedError::refused(format!(
             "{} was not replaced: the state in {} may be out of date, because {why}; back up another manager, or name a new file",
             path.display(),

@@ -72,7 +72,9 @@ impl Session<'_> {
             if grace.is_none_or(|grace| now >= deadline + grace) {
                 return Ok(verification);
             }
-            if let (Verification::Unknown(why), POLL_INTERVAL, true) = (verification, pause, now >= deadline)
+            if let Verification::Unknown(why) = verification
+                && pause == POLL_INTERVAL
+                && now >= deadline
             {
                 self.console.say(MessageKind::Plain, &format!("Still waiting: {why}."));
                 pause = SLOW_POLL_INTERVAL;

@@ -1,7 +1,7 @@
 //! Changes one value in the text of a YAML document. The result is parsed again, and counts only if nothing else has changed.
 
 use super::Obstacle;
-use super::syntax::{Kind, Node, parse};
+use super::syntax::{Node, NodeKind, parse};
 use serde_json::{Value, json};
 use std::ops::Range;
 
@@ -56,10 +56,10 @@ impl Document {
         }
         let nested = |keys: &[String]| keys.iter().rev().fold(new.clone(), |inner, key| json!({key: inner}));
         match (node.kind, rest) {
-            (Kind::Alias, [_, ..]) => Err(Obstacle::Anchor),
-            (_, []) | (Kind::Scalar, _) => Ok(self.replacement(node, &nested(rest))),
-            (Kind::List { .. }, _) => Ok(self.addition(node, json!([new]))),
-            (Kind::Map { .. }, _) => Ok(self.addition(node, nested(rest))),
+            (NodeKind::Alias, [_, ..]) => Err(Obstacle::Anchor),
+            (_, []) | (NodeKind::Scalar, _) => Ok(self.replacement(node, &nested(rest))),
+            (NodeKind::List { .. }, _) => Ok(self.addition(node, json!([new]))),
+            (NodeKind::Map { .. }, _) => Ok(self.addition(node, nested(rest))),
         }
     }
 
@@ -67,7 +67,7 @@ impl Document {
         let (Range { start, end }, written) = (node.place.clone(), inline(new));
         match node.kind {
             // Brackets have to stand further right than their key, and a dash does not.
-            Kind::List { in_brackets: false } | Kind::Map { in_brackets: false } => {
+            NodeKind::List { in_brackets: false } | NodeKind::Map { in_brackets: false } => {
                 let line = self.line_start(start);
                 match self.text[..line].trim_end() {
                     before if before.ends_with(':') => (before.len()..end, format!(" {written}")),
@@ -75,7 +75,9 @@ impl Document {
                 }
             }
             _ if start == end => (start..end, format!(" {written}")),
-            Kind::Scalar if self.text[start..].starts_with('"') => (start..end, as_parsed(new).to_string()),
+            NodeKind::Scalar if self.text[start..].starts_with('"') => {
+                (start..end, as_parsed(new).to_string())
+            }
             _ => (start..end, written),
         }
     }

@@ -12,7 +12,7 @@ const MAX_DEPTH: usize = 32;
 
 pub(super) struct Node {
     pub(super) place: Range<usize>,
-    pub(super) kind: Kind,
+    pub(super) kind: NodeKind,
     /// The items of a list, or the keys and values of a mapping by turns.
     pub(super) children: Vec<Node>,
     /// With aliases followed and merge keys merged. Each scalar is a string or null.
@@ -20,7 +20,7 @@ pub(super) struct Node {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum NodeKind {
     Scalar,
     Alias,
     List { in_brackets: bool },
@@ -60,10 +60,11 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
                     }
                     _ => text[..end].trim_end().len(),
                 };
-                let mut scalar = node(end, Kind::Scalar, if is_null { Value::Null } else { scalar.into() });
+                let mut scalar =
+                    node(end, NodeKind::Scalar, if is_null { Value::Null } else { scalar.into() });
                 // A value that is left out belongs right after the colon of its key.
-                if let Some(key) =
-                    open.last().and_then(|(parent, _)| parent.children.last()).filter(|_| !is_written)
+                if let Some(key) = open.last().and_then(|(parent, _)| parent.children.last())
+                    && !is_written
                 {
                     let at = key.place.end + usize::from(text[key.place.end..].starts_with(':'));
                     scalar.place = at..at;
@@ -73,13 +74,15 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
             Event::Alias(anchor) => {
                 let value = anchors.get(&anchor).cloned().unwrap_or_default();
                 repeated += value.to_string().len();
-                (node(end, Kind::Alias, value), 0)
+                (node(end, NodeKind::Alias, value), 0)
             }
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) if open.len() < MAX_DEPTH => {
                 // A list that is not indented begins after its first dash.
                 let kind = match event {
-                    Event::SequenceStart(..) => Kind::List { in_brackets: text[start..].starts_with('[') },
-                    _ => Kind::Map { in_brackets: text[start..].starts_with('{') },
+                    Event::SequenceStart(..) => {
+                        NodeKind::List { in_brackets: text[start..].starts_with('[') }
+                    }
+                    _ => NodeKind::Map { in_brackets: text[start..].starts_with('{') },
                 };
                 open.push((node(start, kind, Value::Null), anchor));
                 continue;
@@ -130,18 +133,18 @@ fn quoted_length(text: &str) -> usize {
 
 impl Node {
     pub(super) fn is_in_brackets(&self) -> bool {
-        matches!(self.kind, Kind::List { in_brackets: true } | Kind::Map { in_brackets: true })
+        matches!(self.kind, NodeKind::List { in_brackets: true } | NodeKind::Map { in_brackets: true })
     }
 
     /// Each item of a list, or each key of a mapping with its value.
     pub(super) fn entries(&self) -> Vec<&[Self]> {
-        self.children.chunks(if matches!(self.kind, Kind::Map { .. }) { 2 } else { 1 }).collect()
+        self.children.chunks(if matches!(self.kind, NodeKind::Map { .. }) { 2 } else { 1 }).collect()
     }
 
     /// The entry with this key or index, unless it is only inherited.
     pub(super) fn position(&self, key: &str) -> Option<usize> {
         match self.kind {
-            Kind::Map { .. } => self.entries().iter().rposition(|entry| entry[0].value == key),
+            NodeKind::Map { .. } => self.entries().iter().rposition(|entry| entry[0].value == key),
             _ => key.parse().ok().filter(|index| *index < self.children.len()),
         }
     }
@@ -151,7 +154,7 @@ impl Node {
     }
 
     fn resolved(&self) -> Value {
-        if matches!(self.kind, Kind::List { .. }) {
+        if matches!(self.kind, NodeKind::List { .. }) {
             return self.children.iter().map(|item| item.value.clone()).collect();
         }
         let mut entries = Map::new();

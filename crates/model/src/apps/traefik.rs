@@ -159,7 +159,9 @@ pub fn wrong_option<'a>(
         })
     });
     // Without a version the tag is `latest`, which is 3.
-    if let Some(removed) = removed.filter(|_| major.is_none_or(|major| major >= 3)) {
+    if let Some(removed) = removed
+        && major.is_none_or(|major| major >= 3)
+    {
         return Some(removed);
     }
     let newer = settings.iter().find(|(name, _)| major == Some(2) && is_below(name, "providers.swarm"));
@@ -283,7 +285,10 @@ pub fn proxy_flaw<'a>(
     let from = |major: u32| proxies.iter().all(|proxy| proxy.version.is_some_and(|version| version >= major));
     let has = |prefix: &str| labels.clone().any(|(name, _)| name.starts_with(prefix));
     let first = labels.clone().find(|(name, _)| name.ends_with("frontend.rule"));
-    if let Some((name, _)) = first.filter(|_| from(2) && !has("traefik.http.routers.")) {
+    if let Some((name, _)) = first
+        && from(2)
+        && !has("traefik.http.routers.")
+    {
         return Some(Flaw::FirstVersion(name.to_owned()));
     }
     if from(3)

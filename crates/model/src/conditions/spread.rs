@@ -135,7 +135,9 @@ impl<'a> Spread<'a> {
             finding.ends().filter(|(_, peers)| self.has_several_hosts && !peers.is_empty())?;
         let mut reports = Vec::new();
         for (at, other) in self.by_check.get(&*finding.check)? {
-            if let Some((reporter, its_peers)) = other.ends().filter(|_| other.has_any(&finding.flows)) {
+            if let Some((reporter, its_peers)) = other.ends()
+                && other.has_any(&finding.flows)
+            {
                 reports.push((*at, reporter, its_peers));
             }
         }

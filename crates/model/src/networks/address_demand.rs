@@ -64,7 +64,10 @@ impl<'a> Demand<'a> {
 /// The assignable addresses of a subnet: all but the network, gateway and broadcast address.
 pub fn capacity(subnet: &str) -> Option<u64> {
     let subnet: Address = subnet.parse().ok()?;
-    let bits = 32_u32.checked_sub(subnet.prefix.into()).filter(|_| subnet.addr.is_ipv4())?;
+    let bits = 32_u32.checked_sub(subnet.prefix.into())?;
+    if !subnet.addr.is_ipv4() {
+        return None;
+    }
     Some((1_u64 << bits).saturating_sub(3))
 }
 

@@ -38,7 +38,9 @@ pub fn report<'f>(
     }
     finding.hops = hops(trace, fault);
     finding.also_affects(of_client).on_nodes(here);
-    if let Some(failure) = dependency.failure.as_ref().filter(|_| trace.is_tried()) {
+    if let Some(failure) = dependency.failure.as_ref()
+        && trace.is_tried()
+    {
         finding.with(caller.evidence(format!("{}: {}", caller.name, failure.line)));
     }
     if let Some(Err(error)) = dependency.probe.as_ref().map(|probe| &probe.resolved) {

@@ -98,7 +98,8 @@ pub fn listen_everywhere(
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     let change = service.and_then(|service| unbound(service, port));
-    if let Some(owner) = ClientService::called(name, ctx).filter(|_| change.is_none())
+    if let Some(owner) = ClientService::called(name, ctx)
+        && change.is_none()
         && let Some(line) = owner.read.and_then(|(client, _)| client.loopback.as_ref())
     {
         let mut steps = edit(&owner, line, "0.0.0.0", ctx).into_iter();

@@ -124,7 +124,10 @@ fn in_config(member: &Member<'_>, host_setting: &HostSetting, name: &str) -> Opt
 
 /// The option of `docker service update` that gives these arguments new values. `None` where the place of a value is not certain.
 fn with_arguments(member: &Member<'_>, new: &[(&Setting, String)]) -> Option<String> {
-    let service = member.spec.filter(|_| !new.is_empty())?;
+    let service = member.spec?;
+    if new.is_empty() {
+        return None;
+    }
     let edit = |(setting, value): &(&Setting, String)| {
         let words: Vec<&String> = service.command.iter().chain(&service.args).collect();
         let name = setting.name.trim_start_matches('-');
@@ -233,7 +236,10 @@ fn template_note(origin: &Origin) -> Option<&'static str> {
 
 /// A ZooKeeper server that cannot bind its own entry listens on all addresses instead; its peers keep the name.
 fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &CheckContext<'_>) -> Option<Remedy> {
-    let own = host_settings.first().filter(|_| member.program.name == "zookeeper")?;
+    let own = host_settings.first()?;
+    if member.program.name != "zookeeper" {
+        return None;
+    }
     let (name, entry) = (&own.setting.name, &own.setting.value);
     let wild = replace_host(entry, &own.host, "0.0.0.0");
     let list = member.written(name).filter(|list| list.contains(entry.as_str()));

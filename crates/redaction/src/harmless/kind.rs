@@ -5,7 +5,7 @@ use crate::names::{is_secret, words};
 
 /// What a value is, by its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum ValueKind {
     /// A secret or a login: not even a number is harmless.
     Secret,
     /// Names of hosts or of other objects.
@@ -30,7 +30,7 @@ const CHOICE: &str = "arch backend bridge certresolver condition driver entrypoi
 const QUANTITY: &str = "buffer bytes count delay gid interval limit max maxmemory memory millis min ms period seconds size \
                         timeout ttl uid";
 
-impl Kind {
+impl ValueKind {
     /// The kind of the values under a name. `is_setting` knows more names whose values are no secrets.
     pub(super) fn new(name: &str, is_setting: fn(&str) -> bool) -> Self {
         let words = words(name);

@@ -12,7 +12,7 @@ pub use forms::{is_domain, is_ordinary, is_plain};
 
 use crate::Withheld;
 use forms::{is_among, is_identifier, runs};
-use kind::Kind;
+use kind::ValueKind;
 use std::collections::BTreeSet;
 
 /// What stands in the place of a value that may be a secret. That of a known secret has three asterisks.
@@ -47,9 +47,9 @@ enum Syntax {
 /// What the words so far say about the next one.
 struct Context {
     /// The kind of the whole value.
-    outer: Kind,
+    outer: ValueKind,
     /// The kind that a name or an option gives to what follows it.
-    named: Option<Kind>,
+    named: Option<ValueKind>,
     /// The next word is a program or a directive.
     is_first: bool,
     /// How many bytes at the end of the line cannot be part of a value.
@@ -67,10 +67,10 @@ impl Harmless {
 
     /// The value of a variable, a label or an option.
     pub fn value(&mut self, name: &str, value: &str) -> String {
-        let kind = Kind::new(name, self.is_setting);
+        let kind = ValueKind::new(name, self.is_setting);
         // A whole file is more than its name says.
-        let is_file = kind != Kind::Secret && value.trim().contains('\n');
-        self.learnt(name, if is_file { Kind::Other } else { kind }, value, Syntax::Value)
+        let is_file = kind != ValueKind::Secret && value.trim().contains('\n');
+        self.learnt(name, if is_file { ValueKind::Other } else { kind }, value, Syntax::Value)
     }
 
     /// The name of a variable, a label or an option.
@@ -95,7 +95,7 @@ impl Harmless {
 
     /// A command line, or the first item of a command.
     pub fn command(&mut self, line: &str) -> String {
-        self.learnt("", Kind::Other, line, Syntax::Command)
+        self.learnt("", ValueKind::Other, line, Syntax::Command)
     }
 
     /// An argument, behind these other ones.
@@ -106,17 +106,22 @@ impl Harmless {
             [first] if is_among("CMD CMD-SHELL", first) => self.command(argument),
             [.., shell, flag] if is_shell(shell) && flag.starts_with('-') => self.command(argument),
             [.., flag] if flag.starts_with('-') && !flag.contains(['=', ' ']) => {
-                let kind = Kind::new(flag.trim_start_matches('-'), self.is_setting);
+                let kind = ValueKind::new(flag.trim_start_matches('-'), self.is_setting);
                 let is_flag = argument.starts_with("--") || argument.starts_with('-') && argument.len() == 2;
-                self.learnt(flag, if is_flag { Kind::Other } else { kind }, argument, Syntax::Value)
+                self.learnt(flag, if is_flag { ValueKind::Other } else { kind }, argument, Syntax::Value)
             }
-            _ => self.learnt(before.last().map_or("", String::as_str), Kind::Other, argument, Syntax::Value),
+            _ => self.learnt(
+                before.last().map_or("", String::as_str),
+                ValueKind::Other,
+                argument,
+                Syntax::Value,
+            ),
         }
     }
 
     /// A configuration file of any format. Its lines keep their numbers.
     pub fn file(&mut self, text: &str) -> String {
-        self.learnt("", Kind::Other, text, Syntax::File)
+        self.learnt("", ValueKind::Other, text, Syntax::File)
     }
 
     /// Output of a program, without the words that were withheld from values so far: programs repeat their arguments.
@@ -135,13 +140,13 @@ impl Harmless {
     }
 
     /// What is kept of a value. The rest is remembered, with the name or the argument before it.
-    fn learnt(&mut self, before: &str, outer: Kind, value: &str, syntax: Syntax) -> String {
+    fn learnt(&mut self, before: &str, outer: ValueKind, value: &str, syntax: Syntax) -> String {
         let kept = self.text(outer, value, syntax);
         self.withheld.learn(before, value, &kept);
         kept
     }
 
-    fn text(&mut self, outer: Kind, text: &str, syntax: Syntax) -> String {
+    fn text(&mut self, outer: ValueKind, text: &str, syntax: Syntax) -> String {
         let (text, atoms) = self.without_atoms(outer, text);
         let mut context =
             Context { outer, named: None, is_first: syntax == Syntax::Command, tail_bytes: 0, syntax };
@@ -198,7 +203,7 @@ impl Harmless {
                     let kind = context.kind();
                     // The other members of `gcomm://db1,db2`.
                     if word.contains("://") && behind.starts_with(',') && !has_login {
-                        context.named = Some(Kind::Host);
+                        context.named = Some(ValueKind::Host);
                     }
                     has_value |= runs(word).next().is_some() || word.contains(ATOM);
                     // The value of an attribute or an option ends here.
@@ -238,8 +243,9 @@ impl Harmless {
         let follows =
             if behind.is_empty() { after.trim_start() } else { behind.trim_start_matches(['"', '\'', '\\']) };
         let is_assigned = follows.starts_with('=');
-        if context.kind() == Kind::Secret
-            && (context.outer == Kind::Secret || !word.starts_with("--") && word.len() > 2 && !is_assigned)
+        if context.kind() == ValueKind::Secret
+            && (context.outer == ValueKind::Secret
+                || !word.starts_with("--") && word.len() > 2 && !is_assigned)
         {
             return None;
         }
@@ -250,7 +256,7 @@ impl Harmless {
         if let Some(flag) = self.flag(word, is_assigned) {
             let name = word.trim_start_matches('-');
             let name = name.strip_prefix(['D', 'E']).filter(|name| name.contains('.')).unwrap_or(name);
-            context.named = Some(Kind::new(name, self.is_setting));
+            context.named = Some(ValueKind::new(name, self.is_setting));
             return Some(flag);
         }
         let name = word.strip_suffix(':').unwrap_or(word);
@@ -268,13 +274,13 @@ impl Harmless {
             return None;
         }
         if is_key || context.syntax == Syntax::File {
-            context.named = Some(Kind::new(name, self.is_setting));
+            context.named = Some(ValueKind::new(name, self.is_setting));
         }
         (is_key || name.split('/').all(|part| part.is_empty() || is_plain(part))).then(|| word.to_owned())
     }
 
     /// The text with [`ATOM`] for each variable, template and mark, and what each stands for.
-    fn without_atoms(&mut self, kind: Kind, text: &str) -> (String, Vec<String>) {
+    fn without_atoms(&mut self, kind: ValueKind, text: &str) -> (String, Vec<String>) {
         let (mut plain, mut atoms) = (String::with_capacity(text.len()), Vec::new());
         let mut rest = text;
         while let Some(at) = rest.find(['$', '{', '*', ATOM]) {
@@ -291,7 +297,7 @@ impl Harmless {
     }
 
     /// The length of the variable, template or mark that a text begins with, and what is kept of it.
-    fn atom(&mut self, kind: Kind, text: &str, in_word: bool) -> Option<(usize, String)> {
+    fn atom(&mut self, kind: ValueKind, text: &str, in_word: bool) -> Option<(usize, String)> {
         let whole = |length: usize| Some((length, text[..length].to_owned()));
         let near = &text[..crate::scan::floor(text, LONGEST_ATOM)];
         if text.starts_with(ATOM) {
@@ -329,8 +335,8 @@ impl Harmless {
         if operator.ends_with('?') && default.contains(' ') && runs(default).all(is_word) {
             return whole(start + default.len() + 1);
         }
-        let kind = match (kind, Kind::new(variable, self.is_setting)) {
-            (Kind::Secret, _) | (_, Kind::Other) => kind,
+        let kind = match (kind, ValueKind::new(variable, self.is_setting)) {
+            (ValueKind::Secret, _) | (_, ValueKind::Other) => kind,
             (_, own) => own,
         };
         Some((
@@ -341,8 +347,8 @@ impl Harmless {
 }
 
 impl Context {
-    fn kind(&self) -> Kind {
-        self.named.filter(|_| self.outer != Kind::Secret).unwrap_or(self.outer)
+    fn kind(&self) -> ValueKind {
+        self.named.filter(|_| self.outer != ValueKind::Secret).unwrap_or(self.outer)
     }
 }
 

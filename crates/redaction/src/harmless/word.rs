@@ -4,7 +4,7 @@ use super::forms::{
     is_address, is_among, is_domain, is_file, is_identifier, is_number, is_ordinary, is_plain, is_port,
     is_switch, runs,
 };
-use super::kind::Kind;
+use super::kind::ValueKind;
 use super::{ATOM, Harmless, WITHHELD};
 
 /// Users, which are no hosts in `admin:1234`.
@@ -19,7 +19,7 @@ fn is_worded(part: &str) -> bool {
 
 impl Harmless {
     /// The harmless parts of a word; `None` where it has none.
-    pub(super) fn word(&mut self, kind: Kind, word: &str) -> Option<String> {
+    pub(super) fn word(&mut self, kind: ValueKind, word: &str) -> Option<String> {
         let is_operator = runs(word).next().is_none() && word.chars().filter(|it| *it != ATOM).count() <= 2;
         if is_switch(word) || is_operator && word.chars().all(|char| char.is_ascii() || char == ATOM) {
             return Some(word.to_owned());
@@ -28,14 +28,15 @@ impl Harmless {
             let is_scheme = scheme.split([':', '+']).all(is_plain) && scheme.len() <= 32;
             return is_scheme.then(|| format!("{scheme}://{}", self.url(kind, scheme, rest)));
         }
-        if kind == Kind::Secret {
+        if kind == ValueKind::Secret {
             return word.starts_with("/run/secrets/").then(|| self.path(word, is_plain));
         }
-        if is_address(word) || is_number(word, kind == Kind::Quantity) || self.is_name(kind, word) {
+        if is_address(word) || is_number(word, kind == ValueKind::Quantity) || self.is_name(kind, word) {
             return Some(word.to_owned());
         }
         if let Some((user, host)) = word.rsplit_once('@') {
-            let user = self.name_or_mark(if kind == Kind::Choice { kind } else { Kind::Other }, user);
+            let user =
+                self.name_or_mark(if kind == ValueKind::Choice { kind } else { ValueKind::Other }, user);
             return Some(format!("{user}@{}", self.located(kind, host)?));
         }
         if ["/", "./", "../", "~/"].iter().any(|start| word.trim_start_matches(ATOM).starts_with(start)) {
@@ -58,13 +59,13 @@ impl Harmless {
             return Some(word.to_owned());
         }
         let attached = name.strip_prefix(first)?;
-        let kind = if "apPwu".contains(first) { Kind::Secret } else { Kind::Other };
+        let kind = if "apPwu".contains(first) { ValueKind::Secret } else { ValueKind::Other };
         Some(format!("-{first}{}", self.word(kind, attached).unwrap_or_else(|| self.mark(attached))))
     }
 
     /// Whether a word is a name that is known, or that the kind expects.
-    fn is_name(&mut self, kind: Kind, word: &str) -> bool {
-        let is_host = is_domain(word) && is_identifier(word) || kind == Kind::Host && is_plain(word);
+    fn is_name(&mut self, kind: ValueKind, word: &str) -> bool {
+        let is_host = is_domain(word) && is_identifier(word) || kind == ValueKind::Host && is_plain(word);
         if is_host {
             self.hosts.insert(word.to_owned());
         }
@@ -81,13 +82,13 @@ impl Harmless {
         self.names.contains(&lower) || is_numbered || is_ordinary(word)
     }
 
-    fn name_or_mark(&mut self, kind: Kind, word: &str) -> String {
+    fn name_or_mark(&mut self, kind: ValueKind, word: &str) -> String {
         let is_empty = word.chars().all(|char| char == ATOM);
         if is_empty || self.is_name(kind, word) { word.to_owned() } else { self.mark(word) }
     }
 
     /// What follows the scheme of a URL.
-    fn url(&mut self, kind: Kind, scheme: &str, rest: &str) -> String {
+    fn url(&mut self, kind: ValueKind, scheme: &str, rest: &str) -> String {
         let (user, rest) = match rest.rsplit_once('@') {
             // With HTTP a user alone is a token.
             Some((user, rest)) if !scheme.starts_with("http") && self.knows(user) => {
@@ -101,20 +102,20 @@ impl Harmless {
         // The path at a public server may be all that a caller has to know, as that of a webhook.
         let path = match host {
             "" => self.path(path, is_plain),
-            _ if is_domain(host) || kind == Kind::Secret => self.path(path, is_ordinary),
+            _ if is_domain(host) || kind == ValueKind::Secret => self.path(path, is_ordinary),
             _ => self.path(path, is_worded),
         };
-        let authority = self.authority(Kind::Host, authority).unwrap_or_else(|| self.mark(authority));
+        let authority = self.authority(ValueKind::Host, authority).unwrap_or_else(|| self.mark(authority));
         format!("{user}{authority}{path}")
     }
 
     /// `host:port/path`, where each part is optional.
-    fn located(&mut self, kind: Kind, word: &str) -> Option<String> {
+    fn located(&mut self, kind: ValueKind, word: &str) -> Option<String> {
         let (authority, path) = word.split_at(word.find('/').unwrap_or(word.len()));
         let is_address = is_address(authority) || is_number(authority, false);
         let authority = if is_address { authority.to_owned() } else { self.authority(kind, authority)? };
         let is_harmless = match authority.split_once(':') {
-            _ if kind == Kind::Choice => is_plain,
+            _ if kind == ValueKind::Choice => is_plain,
             Some((_, "")) => is_plain,
             Some((host, _)) if !is_domain(host) => is_worded,
             _ => is_ordinary,
@@ -123,25 +124,26 @@ impl Harmless {
     }
 
     /// A host and what follows it behind colons: ports, or words such as `participant`.
-    fn authority(&mut self, kind: Kind, word: &str) -> Option<String> {
+    fn authority(&mut self, kind: ValueKind, word: &str) -> Option<String> {
         let mut parts = word.split(':');
         let host = parts.next()?;
         let rest: Vec<&str> = parts.collect();
         let is_login = !rest.is_empty()
-            && (is_among(USERS, host) && !self.knows(host) || Kind::new(host, |_| false) == Kind::Secret);
+            && (is_among(USERS, host) && !self.knows(host)
+                || ValueKind::new(host, |_| false) == ValueKind::Secret);
         let has_port = matches!(rest[..], [port] if is_port(port)) && !host.contains(char::is_uppercase);
-        if is_login && kind != Kind::Host && !self.names.contains(host) {
+        if is_login && kind != ValueKind::Host && !self.names.contains(host) {
             return None;
         }
         let is_host = host.chars().all(|char| char == ATOM || char == '*')
             || is_address(host)
-            || self.is_name(if has_port { Kind::Host } else { kind }, host);
+            || self.is_name(if has_port { ValueKind::Host } else { kind }, host);
         if !is_host {
             return None;
         }
         let mut kept = host.to_owned();
         for part in rest {
-            let is_tag = kind == Kind::Choice && is_plain(part);
+            let is_tag = kind == ValueKind::Choice && is_plain(part);
             let is_kept = part.is_empty() || is_port(part) || is_address(part) || is_tag || self.knows(part);
             kept.push(':');
             kept += &if is_kept { part.to_owned() } else { self.mark(part) };

@@ -4,7 +4,7 @@ use super::get::{Answered, get};
 use crate::connections::directory::Directory;
 use crate::connections::inside::listeners;
 use crate::connections::inspected::{Inspected, inspected};
-use crate::connections::listed::Listed;
+use crate::connections::listed::RunningContainer;
 use crate::connections::proxy::Configuration;
 use crate::netns::Process;
 use crate::{Session, join_all, spawn_detached, why};
@@ -46,7 +46,10 @@ pub(super) struct FrontProxy {
 }
 
 impl FrontProxy {
-    pub(super) async fn on_this_node(session: &Session, container: &Listed) -> Result<Self, GapReason> {
+    pub(super) async fn on_this_node(
+        session: &Session,
+        container: &RunningContainer,
+    ) -> Result<Self, GapReason> {
         let (id, directory) = (container.id.clone(), Arc::clone(Directory::of(session).await));
         let inspected = inspected(session, &id).await?;
         let labelled = directory.routes_of(&inspected.config.image, container.workload());

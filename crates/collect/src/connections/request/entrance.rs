@@ -1,6 +1,6 @@
 //! Chooses the node and the container at which a request enters the swarm.
 
-use crate::connections::listed::Listed;
+use crate::connections::listed::RunningContainer;
 use crate::connections::published::serving_nodes;
 use std::net::IpAddr;
 use swarm_facts::host::Protocol;
@@ -15,7 +15,7 @@ const MAX_SENDING_PEERS: usize = 4;
 pub(super) struct Surroundings<'a> {
     pub(super) snapshot: Snapshot,
     pub(super) peers: &'a [Peer],
-    pub(super) containers: &'a [Listed],
+    pub(super) containers: &'a [RunningContainer],
     /// A node that a manager says serves the port.
     pub(super) serving: Option<IpAddr>,
 }
@@ -27,7 +27,7 @@ pub(super) struct Entrance<'a> {
     /// The service or plain container that has the port.
     pub(super) service: Option<String>,
     /// A container of it on this node.
-    pub(super) container: Option<&'a Listed>,
+    pub(super) container: Option<&'a RunningContainer>,
     /// The port inside that container.
     pub(super) target: u16,
     /// Whether anything is known to have the port.

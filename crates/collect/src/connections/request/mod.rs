@@ -89,8 +89,10 @@ async fn send_all(session: &Session) -> Outcomes {
     }
     let sender = Sender::new(session).await;
     let mut urls = Vec::from_iter(options.request.clone().map(|url| (url, Occasion::Typed)));
-    urls.extend(options.listed_urls.iter().map(|url| (url.clone(), Occasion::Listed)));
-    if let (true, Ok(sender)) = (options.sites, &sender) {
+    urls.extend(options.listed_urls.iter().map(|url| (url.clone(), Occasion::RunningContainer)));
+    if options.sites
+        && let Ok(sender) = &sender
+    {
         for (url, reason) in sender.start_pages().await {
             match reason {
                 _ if urls.iter().any(|(known, _)| *known == url) => {}

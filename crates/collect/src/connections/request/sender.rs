@@ -35,7 +35,7 @@ pub(super) const REQUEST_LIMIT: Duration = public::RESOLVE_LIMIT
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Occasion {
     Typed,
-    Listed,
+    RunningContainer,
     Discovered,
 }
 

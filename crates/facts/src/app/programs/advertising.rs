@@ -290,7 +290,10 @@ fn read(settings: &Settings, options: &Options) -> Config {
         !host.is_empty() && host != "0.0.0.0"
     });
     let is_open = settings.value(options.advertise).is_none() && !binds_one;
-    if let (Some((fix, argument)), Some((setting, _)), true) = (options.own, listed.first(), is_open) {
+    if let Some((fix, argument)) = options.own
+        && let Some((setting, _)) = listed.first()
+        && is_open
+    {
         requirements.push(Requirement::OwnInterface {
             setting: (*setting).clone(),
             fix,

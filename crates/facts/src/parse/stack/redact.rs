@@ -144,7 +144,9 @@ fn next(levels: &mut [Level], text: Option<String>) {
             return;
         }
     }
-    if let Some(text) = text.as_deref().filter(|_| !level.mapping) {
+    if let Some(text) = text.as_deref()
+        && !level.mapping
+    {
         if level.items.len() == MAX_ITEMS {
             level.items.remove(0);
         }

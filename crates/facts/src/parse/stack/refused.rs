@@ -63,7 +63,9 @@ pub(super) fn of_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
     faults.extend(of_logging(name, yaml));
     let health = yaml.get("healthcheck");
     let disabled = health.and_then(|health| health.get("disable")).filter(|it| it.text() == Some("true"));
-    if let Some(disabled) = disabled.filter(|_| health.is_some_and(|health| health.get("test").is_some())) {
+    if let Some(disabled) = disabled
+        && health.is_some_and(|health| health.get("test").is_some())
+    {
         faults.push(refused_at(disabled.line, path(&["healthcheck"]), "has both test and disable"));
     }
     faults
@@ -251,7 +253,9 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
             let problem = format!("is {:?}, but must be replicated or global", mode.value);
             refuse(mode.line, &["mode"], &problem);
         }
-        if let Some(replicas) = within(&["replicas"]).filter(|_| mode.value.starts_with("global")) {
+        if let Some(replicas) = within(&["replicas"])
+            && mode.value.starts_with("global")
+        {
             refuse(replicas.line, &["replicas"], "is set, but a global service has none");
         }
     }
@@ -262,7 +266,7 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
         }
     }
     if let Some(config) = within(&["update_config"])
-        .filter(|_| text(&["mode"]).is_some_and(|mode| mode.value.ends_with("-job")))
+        && text(&["mode"]).is_some_and(|mode| mode.value.ends_with("-job"))
     {
         refuse(config.line, &["update_config"], "is set, and a job has none");
     }

@@ -174,8 +174,8 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
         let (event, span) = event.map_err(|error| {
             let mark = error.marker();
             let mut what = error.info().to_owned();
-            if let Some(line) =
-                lines.get(mark.line().saturating_sub(1)).filter(|_| what.ends_with("unknown anchor"))
+            if let Some(line) = lines.get(mark.line().saturating_sub(1))
+                && what.ends_with("unknown anchor")
             {
                 let name: String =
                     line.chars().skip(mark.col() + 1).take_while(|char| !" ,]}".contains(*char)).collect();

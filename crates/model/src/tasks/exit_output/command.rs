@@ -31,7 +31,9 @@ impl Explained<'_> {
             return cure;
         }
         let mut error = self.error.clone().with("service", name);
-        if let Some(service) = service.filter(|_| self.writer == Writer::Exited) {
+        if let Some(service) = service
+            && self.writer == Writer::Exited
+        {
             error = error.confirmed_by(service);
         }
         let logs = format!("docker service logs --tail 50 {}", shell_quote(name));
