@@ -31,81 +31,89 @@ check! {
 const GENERATED: &str = ", which then is in the certificate that it generates; where conf is a volume, first move \
                          the generated keystore.p12 and truststore.p12 out of it";
 
+/// The setting with the hosts that NiFi accepts.
+const PROXY_HOST: [&str; 2] = ["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"];
+const MISDIRECTED: u16 = 421;
+/// How many characters of the answer are quoted.
+const MAX_QUOTED: usize = 200;
+
+struct Refusal<'a> {
+    probe: &'a HttpProbe,
+    reply: &'a Reply,
+    error: ErrorMatch,
+    /// The host that the request was for, with its port.
+    host: &'a str,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    for (member, (probe, (reply, found)), _) in first_per_service(&all, refused) {
-        let (host, words) = (called(probe), found.cause());
-        let summary =
-            format!("NiFi in {} answers {} {words} to requests for {host}", member.name(), reply.status);
-        let begin: String =
-            reply.body.lines().map(str::trim).collect::<Vec<_>>().join(" ").chars().take(200).collect();
+    let members = members(ctx, out);
+    for (member, refusal, _) in first_per_service(&members, first_refusal) {
+        let Refusal { probe, reply, error, host } = &refusal;
+        let summary = format!(
+            "NiFi in {} answers {} {} to requests for {host}",
+            member.name(),
+            reply.status,
+            error.cause()
+        );
+        let body = Vec::from_iter(reply.body.lines().map(str::trim)).join(" ");
+        let quote: String = body.chars().take(MAX_QUOTED).collect();
         let finding =
-            out.report(member.subject(), summary, member.shown(format!("GET {}: {begin}", probe.url)));
-        let proxy =
-            member.app.and_then(|app| app.settings.first(&["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"]));
-        if let Some(setting) = proxy {
-            finding.with(member.evidence(setting));
-        }
-        let listed = proxy.map(|setting| setting.value.as_str()).filter(|value| !value.is_empty());
-        let list = listed.map_or_else(|| host.clone(), |listed| format!("{listed},{host}"));
-        let step = if found.is(Kind::NameNotCertified) && has_own_certificate(member) {
-            let name = host.rsplit_once(':').map_or(host.as_str(), |(name, _)| name);
-            step!("apps/certify-name", Target::AnyManager, name)
-        } else {
-            let note = if found.is(Kind::NameNotCertified) { GENERATED } else { "" };
-            let change = ServiceChange::Environment { name: "NIFI_WEB_PROXY_HOST".into(), value: list };
-            Step::update(member.service, format!("let NiFi accept requests for {host}{note}"), vec![change])
-        };
+            out.report(member.subject(), summary, member.shown(format!("GET {}: {quote}", probe.url)));
+
+        let setting = member.app.and_then(|app| app.settings.first(&PROXY_HOST));
+        let step = refusal.step(member, setting.map_or("", |setting| &setting.value));
+        finding.with_all(setting.map(|setting| member.evidence(setting)));
         finding.remedy(remedy!("apps/accept-host", Target::AnyManager, host).then([step]));
     }
     Ok(())
 }
 
-fn has_own_certificate(member: &Member<'_>) -> bool {
-    member.app.is_some_and(|app| app.settings.value(&["KEYSTORE_PATH"]).is_some())
+fn first_refusal<'a>(member: &'a Member<'_>) -> Option<Refusal<'a>> {
+    member.app?.http_probes.iter().filter_map(Refusal::find).find(|refusal| refusal.affects_clients(member))
 }
 
-/// The first relevant request that was refused.
-fn refused<'m>(member: &'m Member<'_>) -> Option<(&'m HttpProbe, (&'m Reply, ErrorMatch))> {
-    let mut probe = member.app?.http_probes.iter().filter(|probe| counts(probe, member));
-    probe.find_map(|probe| Some((probe, refusal(probe)?)))
-}
-
-/// Whether callers send such requests: from outside through a published port, or peers to the advertised address.
-fn counts(probe: &HttpProbe, member: &Member<'_>) -> bool {
-    let settings = member.app.map(|app| &app.settings);
-    let proxy = settings.and_then(|it| it.value(&["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"]));
-    match &probe.host {
-        // Browsers use a name that the certificate lists, and not the address of a node.
-        Some(_)
-            if has_own_certificate(member)
-                && refusal(probe).is_some_and(|it| it.1.is(Kind::NameNotCertified)) =>
-        {
-            false
-        }
-        Some(host) => {
-            let port = host.rsplit(':').next().unwrap_or_default();
-            proxy.is_none_or(|setting| {
-                refusal(probe).is_some_and(|(reply, _)| reply.status == 421) && !setting.value.contains(port)
-            })
-        }
-        None => {
-            let name = called(probe);
-            let name = name.rsplit_once(':').map_or(name.as_str(), |(name, _)| name);
-            member.config.clustered
-                && member.advertised().any(|(_, host_setting)| host_setting.host.eq_ignore_ascii_case(name))
-        }
+impl<'a> Refusal<'a> {
+    fn find(probe: &'a HttpProbe) -> Option<Self> {
+        let reply = probe.result.as_ref().ok()?;
+        let (_, error) = first_sign(&[Kind::HostRefused, Kind::NameNotCertified], &reply.body)?;
+        let host = probe.host.as_deref().or(probe.url.split('/').nth(2)).unwrap_or_default();
+        Some(Self { probe, reply, error, host })
     }
-}
 
-/// The host that the request was for.
-fn called(probe: &HttpProbe) -> String {
-    let authority = probe.url.split('/').nth(2).unwrap_or_default();
-    probe.host.clone().unwrap_or_else(|| authority.to_owned())
-}
+    fn name(&self) -> &str {
+        self.host.rsplit_once(':').map_or(self.host, |(name, _)| name)
+    }
 
-/// The answer, where it is a refusal, and its text.
-fn refusal(probe: &HttpProbe) -> Option<(&Reply, ErrorMatch)> {
-    let reply = probe.result.as_ref().ok()?;
-    Some((reply, first_sign(&[Kind::HostRefused, Kind::NameNotCertified], &reply.body)?.1))
+    /// Whether the name is missing in a certificate that the user has supplied.
+    fn needs_new_certificate(&self, member: &Member<'_>) -> bool {
+        self.error.is(Kind::NameNotCertified)
+            && member.app.is_some_and(|app| app.settings.value(&["KEYSTORE_PATH"]).is_some())
+    }
+
+    /// Whether clients send such requests: peers to the advertised address, or browsers through a published port.
+    fn affects_clients(&self, member: &Member<'_>) -> bool {
+        if self.probe.host.is_none() {
+            return member.config.clustered
+                && member.advertised().any(|(_, setting)| setting.host.eq_ignore_ascii_case(self.name()));
+        }
+        // Browsers use a name that the certificate lists, and not the address of a node.
+        if self.needs_new_certificate(member) {
+            return false;
+        }
+        let Some(accepted) = member.app.and_then(|app| app.settings.value(&PROXY_HOST)) else { return true };
+        let port = self.host.rsplit(':').next().unwrap_or_default();
+        self.reply.status == MISDIRECTED && !accepted.value.contains(port)
+    }
+
+    /// `accepted` is the present list of hosts.
+    fn step(&self, member: &Member<'_>, accepted: &str) -> Step {
+        if self.needs_new_certificate(member) {
+            return step!("apps/certify-name", Target::AnyManager, name = self.name());
+        }
+        let host = self.host;
+        let value = if accepted.is_empty() { host.to_owned() } else { format!("{accepted},{host}") };
+        let note = if self.error.is(Kind::NameNotCertified) { GENERATED } else { "" };
+        let change = ServiceChange::Environment { name: "NIFI_WEB_PROXY_HOST".into(), value };
+        Step::update(member.service, format!("let NiFi accept requests for {host}{note}"), [change])
+    }
 }

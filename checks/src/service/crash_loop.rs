@@ -1,19 +1,19 @@
 use super::exit::{Exit, container};
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Changed, RestartCondition, Service, Task};
-use swarm_facts::{SignedDuration, TaskState};
-use swarm_model::phrase::{because, join_names};
+use swarm_facts::{NodeName, SignedDuration, TaskState};
+use swarm_model::phrase::{because, join_names, times};
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::exit_output::{Explained, is_killed, unhealthy};
-use swarm_model::tasks::health_output::{Cause, health_output};
+use swarm_model::tasks::health_output::{Cause, HealthOutput, health_output};
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
 use swarm_model::tasks::{Purpose, exit_output, purpose};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Depth, Evidence, Findings, Remedy, ServiceChange,
-    Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Condition, Confidence, Depth, Evidence, Finding, Findings, Remedy,
+    ServiceChange, Severity, Step, Subject, Target,
 };
 
 check! {
@@ -49,7 +49,7 @@ const MAX_EXPLAINED_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(1
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let tasks = ctx.snapshot.tasks.get()?;
+    ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
     for (service, vital) in services.iter().zip(ctx.service_vitals()) {
         if let Some(gap) = vital.gap()
@@ -57,105 +57,183 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         {
             out.inconclusive(service, gap);
         }
+        if let Some(crash_loop) = CrashLoop::find(service, ctx) {
+            crash_loop.report(ctx, out)?;
+        }
+    }
+    Ok(())
+}
+
+struct CrashLoop<'a> {
+    service: &'a Service,
+    slots: Vec<Slot<'a>>,
+    looping_slots: usize,
+    /// The exits in the slot that has the most, the newest first.
+    deaths: Vec<&'a Task>,
+    last: &'a Task,
+    nodes: Vec<NodeName>,
+    /// Whether its health check ended a program that exits with 0 on SIGTERM, which leaves a task without an error.
+    is_stopped: bool,
+    health: Option<HealthOutput>,
+    health_cause: Option<Cause>,
+    exit: Exit<'a>,
+}
+
+impl<'a> CrashLoop<'a> {
+    fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
         let slots = slots(service, ctx);
         let is_down = is_down_for_good(service, &slots, ctx);
         let looping: Vec<Vec<&Task>> =
             slots.iter().filter_map(|slot| deaths(service, slot, is_down, ctx)).collect();
-        let Some(worst) = looping.iter().max_by_key(|deaths| deaths.len()) else { continue };
-        let (Some(last), Some(first)) = (worst.first(), worst.last()) else { continue };
-        let is_given_up = service.has_restart_limit() && slots.iter().all(|slot| slot.current().is_none());
-        let is_steady =
-            |slot: &Slot<'_>| slot.running().is_some_and(|it| ctx.age_of(it.since) > MAX_CRASH_LIFETIME);
-        let is_from_outside = |task: &Task| is_killed(task) && !is_explained(service, task, ctx);
-        let outlasts_kills = worst.iter().all(|task| is_from_outside(task)) && slots.iter().all(is_steady);
-        let span = seconds_since(first.created, ctx) - seconds_since(last.since, ctx);
-        let times = match worst.len() {
-            1 => "once".to_owned(),
-            many => format!("{} in {span} s", swarm_model::phrase::times(many)),
-        };
-        let slots = match looping.len() {
-            1 => String::new(),
-            many => format!(" in each of {many} slots"),
-        };
-        let nodes = nodes_of(looping.iter().flatten().copied(), ctx);
+        let deaths = looping.iter().max_by_key(|deaths| deaths.len())?.clone();
+        let last = *deaths.first()?;
+
         // The node that was examined may run another slot.
-        let all: Vec<&Task> = worst.iter().chain(looping.iter().flatten()).copied().collect();
+        let all: Vec<&Task> = deaths.iter().chain(looping.iter().flatten()).copied().collect();
         let crashed = container(&all, ctx);
-        // A program that exits with 0 on SIGTERM leaves a task without an error.
-        let stopped =
+        let is_stopped =
             last.state == TaskState::Complete && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
-        let health = (unhealthy(last) || stopped).then(|| health_output(worst, crashed, ctx)).flatten();
-        let failing = health.as_ref().and_then(|health| Cause::of(&health.text));
+        let health = if unhealthy(last) || is_stopped { health_output(&deaths, crashed, ctx) } else { None };
+        let health_cause = health.as_ref().and_then(|health| Cause::of(&health.text));
         // A program that waits for a name does not listen yet.
         let waits = |cause: &Explained<'_>| {
-            matches!(failing, Some(Cause::Refused(_))) && cause.error.is(Kind::Unresolved)
+            matches!(health_cause, Some(Cause::Refused(_))) && cause.error.is(Kind::Unresolved)
         };
         let exit = Exit::new(service, &all, waits, ctx);
-        let late = exit.needed.as_ref().filter(|it| is_given_up && it.came_after(last));
-        let late =
-            late.map(|it| format!("it needs {}, which started only after the last attempt", it.service.name));
-        let why = late.clone().or_else(|| exit.known()).or_else(|| failing.as_ref().map(Cause::state));
-        let is_oom = crashed.is_some_and(|(_, exited)| exited.oom_killed);
-        let (what, how) = ending(service, last, &join_names(&nodes), stopped, is_oom);
-        let quoted = if why.is_some() { String::new() } else { exit.why() };
-        let of_code = meaning(last).filter(|_| !stopped && !unhealthy(last));
-        let why = why.as_deref().or(of_code).map(because).unwrap_or_default();
-        let summary = format!("{what}{why} ({how} {times}{slots}){quoted}");
-        let shown = |task: &Task| {
+        let nodes = nodes_of(looping.iter().flatten().copied(), ctx);
+        Some(Self {
+            service,
+            slots,
+            looping_slots: looping.len(),
+            deaths,
+            last,
+            nodes,
+            is_stopped,
+            health,
+            health_cause,
+            exit,
+        })
+    }
+
+    fn report(self, ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> CheckResult {
+        let (services, tasks) = (ctx.snapshot.services.get()?, ctx.snapshot.tasks.get()?);
+        let (service, last) = (self.service, self.last);
+        let evidence = |task: &Task| {
             let life = seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
             let error = if task.error.is_empty() { "exit code 0" } else { &task.error };
-            format!("task {}: {} {life} s after it was created: {error}", task.id, task.state)
+            Evidence::value(
+                tasks,
+                format!("task {}: {} {life} s after it was created: {error}", task.id, task.state),
+            )
         };
-        let subject = Subject::Service(service.name.clone());
-        let finding = out.report(subject, summary, Evidence::value(tasks, shown(last)));
-        // A client that is deployed with its server often exits once or twice before that one answers.
-        if worst.len() < 3 && !is_killed(last) && !is_given_up || outlasts_kills {
+        let finding = out.report(Subject::workload(&service.name), self.summary(ctx), evidence(last));
+        finding.with_all(self.deaths.iter().skip(1).take(2).map(|task| evidence(task)));
+        if self.may_pass(ctx) {
             finding.severity(Severity::Warning);
         }
-        for earlier in worst.iter().skip(1).take(2) {
-            finding.with(Evidence::value(tasks, shown(earlier)));
-        }
         if service.limits.memory_bytes > 0 && last.exit_code == Some(137) && !unhealthy(last) {
-            let shown =
-                format!("{}: memory limit {} MiB", service.name, service.limits.memory_bytes / (1 << 20));
-            finding.with(Evidence::value(services, shown));
-            if !crashed.is_some_and(|(_, exited)| exited.oom_killed) {
+            let mib = service.limits.memory_bytes >> 20;
+            finding.with(Evidence::value(services, format!("{}: memory limit {mib} MiB", service.name)));
+            if !self.is_oom() {
                 finding.confidence(Confidence::Medium);
             }
         }
-        if let Some(health) = health {
-            finding.with(health.evidence);
+        if let Some(health) = &self.health {
+            finding.with(health.evidence.clone());
         } else if unhealthy(last)
-            && let [_, command @ ..] = service.health_test.as_slice()
+            && let [_, command @ ..] = &service.health_test[..]
         {
             // Its output is on another node.
             finding.with(Evidence::value(services, format!("its health check: {}", command.join(" "))));
         }
-        exit.show(finding, ctx);
-        if !why.is_empty() {
+        self.exit.show(finding, ctx);
+        if self.reason().is_some() || self.meaning_of_code().is_some() {
             finding.depth = finding.depth.max(Depth::Meaning);
         }
         // The program worked until its check was changed, so no fault of what it connects to is the reason.
-        if unhealthy(last) && exit.began_with(&Changed::HealthCheck) {
+        if unhealthy(last) && self.exit.began_with(&Changed::HealthCheck) {
             finding.role.shows = &[Condition::Healthy];
         }
-        let node = Target::manager(nodes.first().cloned());
-        let is_examined = ctx.snapshot.hosts.iter().any(|host| nodes.contains(&host.name));
-        finding.on_nodes(nodes);
-        let mut remedy = match failing.filter(|_| exit.cause.is_none()) {
-            _ if late.is_some() => without_limit(service),
-            Some(failing) => {
-                finding.known_error(failing.error());
-                failing.remedy(&service.name, &service.health_test)
-            }
-            None => exit.remedy(node, ctx).unwrap_or_else(|| remedy(service, last, is_examined, ctx)),
+        finding.on_nodes(self.nodes.clone());
+        self.add_remedy(finding, ctx);
+        Ok(())
+    }
+
+    fn summary(&self, ctx: &CheckContext<'_>) -> String {
+        let (what, how) =
+            ending(self.service, self.last, &join_names(&self.nodes), self.is_stopped, self.is_oom());
+        let (why, quote) = match self.reason() {
+            Some(reason) => (because(&reason), String::new()),
+            None => (self.meaning_of_code().map(because).unwrap_or_default(), self.exit.why()),
         };
-        if is_given_up && late.is_none() {
+        let mut count = times(self.deaths.len());
+        if let [last, .., first] = self.deaths[..] {
+            count += &format!(" in {} s", seconds_since(first.created, ctx) - seconds_since(last.since, ctx));
+        }
+        if self.looping_slots > 1 {
+            count += &format!(" in each of {} slots", self.looping_slots);
+        }
+        format!("{what}{why} ({how} {count}){quote}")
+    }
+
+    fn reason(&self) -> Option<String> {
+        if let Some(server) = self.late_server() {
+            return Some(format!("it needs {server}, which started only after the last attempt"));
+        }
+        self.exit.known().or_else(|| self.health_cause.as_ref().map(Cause::state))
+    }
+
+    fn meaning_of_code(&self) -> Option<&'static str> {
+        if self.is_stopped || unhealthy(self.last) { None } else { meaning(self.last) }
+    }
+
+    /// The server that it needs, if that came up only after swarm had given up.
+    fn late_server(&self) -> Option<&'a str> {
+        let needed = self.exit.needed.as_ref()?;
+        (self.is_given_up() && needed.came_after(self.last)).then_some(needed.service.name.as_str())
+    }
+
+    fn is_given_up(&self) -> bool {
+        self.service.has_restart_limit() && self.slots.iter().all(|slot| slot.current().is_none())
+    }
+
+    fn is_oom(&self) -> bool {
+        self.exit.container.is_some_and(|(_, exited)| exited.oom_killed)
+    }
+
+    /// Whether the exits may end by themselves, or have ended.
+    fn may_pass(&self, ctx: &CheckContext<'_>) -> bool {
+        // A client that is deployed with its server often exits once or twice before that one answers.
+        if self.deaths.len() < 3 && !is_killed(self.last) && !self.is_given_up() {
+            return true;
+        }
+        let is_steady =
+            |slot: &Slot<'_>| slot.running().is_some_and(|task| ctx.age_of(task.since) > MAX_CRASH_LIFETIME);
+        let is_from_outside = |task: &&Task| is_killed(task) && !is_explained(self.service, task, ctx);
+        self.deaths.iter().all(is_from_outside) && self.slots.iter().all(is_steady)
+    }
+
+    fn add_remedy(self, finding: &mut Finding, ctx: &CheckContext<'_>) {
+        let (service, is_given_up) = (self.service, self.is_given_up());
+        if self.late_server().is_some() {
+            finding.remedy(or_roll_back(without_limit(service), service, ctx));
+            return;
+        }
+        let mut remedy = if self.exit.cause.is_none()
+            && let Some(cause) = self.health_cause
+        {
+            finding.known_error(cause.error());
+            cause.remedy(&service.name, &service.health_test)
+        } else {
+            let is_examined = ctx.snapshot.hosts.iter().any(|host| self.nodes.contains(&host.name));
+            let node = Target::manager(self.nodes.first().cloned());
+            self.exit.remedy(node, ctx).unwrap_or_else(|| remedy(service, self.last, is_examined, ctx))
+        };
+        if is_given_up {
             remedy.steps.push(step!("service/start-given-up", Target::AnyManager, service = service.name));
         }
         finding.remedy(or_roll_back(remedy, service, ctx));
     }
-    Ok(())
 }
 
 /// Whether no task runs, and a single exit in a slot already shows that restarts will not help.
