@@ -4,7 +4,7 @@ use clap::Parser;
 use std::io::Write as _;
 use std::process;
 use std::time::Instant;
-use swarm_doctor::cli::{Cli, Format, Invocation, OVERVIEW, invocation, suggestion};
+use swarm_doctor::cli::{Cli, Format, Invocation, OVERVIEW, RUN_OVERVIEW, invocation, suggestion};
 use swarm_doctor::commands::execute;
 use swarm_doctor::error::notice;
 use swarm_doctor::terminal::Printable;
@@ -23,8 +23,13 @@ fn main() -> process::ExitCode {
             return process::ExitCode::from(2);
         }
     };
-    if words.get(1).is_some_and(|word| word == "--help" || word == "-h") {
-        drop(write!(std::io::stdout(), "{OVERVIEW}"));
+    let overview = match &words[..] {
+        [_, option, ..] if option == "--help" || option == "-h" => Some(OVERVIEW),
+        [_, command, option] if command == "run" && option == "-h" => Some(RUN_OVERVIEW),
+        _ => None,
+    };
+    if let Some(overview) = overview {
+        drop(write!(std::io::stdout(), "{overview}"));
         return process::ExitCode::SUCCESS;
     }
     let Cli { command, debug } = match Cli::try_parse_from(words) {

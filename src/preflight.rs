@@ -111,6 +111,12 @@ async fn examine(
     let by = if is_offline { "--offline" } else { "preflight, because this host is in no swarm" };
     let of_files = policy.clone().asking_only("stack", by)?;
     let mut diagnosis = judged(&snapshot, &manifest, &of_files);
+    let rules = Vec::from_iter(policy.catalogue.rules().map(|rule| rule.meta().id.as_ref()));
+    if !rules.is_empty() {
+        diagnosis
+            .notes
+            .push(format!("rules judge a running swarm, so these did not run: {}", rules.join(", ")));
+    }
     if is_offline {
         let selected = of_files.selection.note();
         diagnosis.notes.retain(|note| Some(note) != selected.as_ref());

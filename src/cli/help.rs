@@ -28,8 +28,32 @@ No swarm at hand? Try `demo`, `demo why` and `demo show`.
 `COMMAND --help` has its options. `help` has all commands and exit codes.
 ";
 
+/// What `run -h` prints.
+pub const RUN_OVERVIEW: &str = "\
+Examines this node, and names the root causes. Only --fix changes anything.
+
+Usage: sudo swarm-doctor run [OPTIONS] [CHECK]...
+
+A CHECK is an id, a category or a topic, such as firewall. '!ID' excludes one.
+
+  --all-nodes         Examine every node of the swarm
+  --sites             Also request the start page of each site
+  --bundle PATH       Examine saved facts instead of this node
+  --fix               Apply the remedies, asking before each one
+  -y, --yes           With --fix, apply the safe ones without asking
+  --dry-run           Show what --fix would do
+  -v, --verbose       Show all evidence and every check
+  -o FORMAT           human, short, json, junit, sarif, markdown, html, ...
+  --wait DURATION     Retry until the run passes, such as --wait 2m
+  --fail-on SEVERITY  error (the default), warning or never
+  --checks DIR        Also run the rules in this folder
+
+Exits with 0 if all is well, 1 for an error, and 3 if a check is incomplete.
+`run --help` has all options.
+";
+
 /// Words from other tools, each with what does that here.
-const GUESSES: [(&[&str], &str); 9] = [
+const GUESSES: [(&[&str], &str); 10] = [
     (&["status", "health", "diagnose", "doctor", "analyze", "scan"], "run"),
     (&["inspect", "describe", "logs", "log", "ps", "ls", "info", "get"], "show"),
     (&["drain"], "preflight --drain"),
@@ -37,6 +61,7 @@ const GUESSES: [(&[&str], &str); 9] = [
     (&["lint", "validate"], "preflight --stack FILE --offline"),
     (&["repair"], "run --fix"),
     (&["watch", "monitor"], "run --watch 30s"),
+    (&["--force-new-cluster"], "--fix"),
     (&["--json"], "-o json"),
     (&["--all", "-a", "-A"], "--all-nodes"),
 ];
@@ -50,13 +75,13 @@ pub fn suggestion(error: &clap::Error) -> Option<String> {
     else {
         return None;
     };
-    let commands = if is_command { super::command_names() } else { Vec::new() };
+    let known = if is_command { super::command_names() } else { vec!["--fix".to_owned()] };
     let guessed = GUESSES
         .iter()
         .find(|(words, _)| words.contains(&typed.as_str()) && is_command != typed.starts_with('-'));
     let meant = guessed
         .map(|(_, meant)| *meant)
-        .or_else(|| nearest(typed, commands.iter().map(String::as_str)).filter(|near| near != typed))?;
+        .or_else(|| nearest(typed, known.iter().map(String::as_str)).filter(|near| near != typed))?;
     Some(format!(
         "there is no {} {typed:?}; did you mean `{meant}`?",
         if is_command { "command" } else { "option" }
@@ -77,12 +102,23 @@ mod tests {
     }
 
     #[test]
+    fn the_overview_of_run_has_real_options_on_one_screen() {
+        assert!(RUN_OVERVIEW.lines().count() < 24 && RUN_OVERVIEW.lines().all(|line| line.len() <= 80));
+        let whole =
+            crate::cli::Cli::try_parse_from(["swarm-doctor", "run", "--help"]).unwrap_err().to_string();
+        for option in RUN_OVERVIEW.split([' ', ',', '`']).filter(|word| word.starts_with("--")) {
+            assert!(whole.contains(option), "{option}");
+        }
+    }
+
+    #[test]
     fn a_guess_or_a_typo_gets_a_suggestion() {
         for (typed, meant) in [
             ("rnu", "run"),
             ("wyh", "why"),
             ("status", "run"),
             ("drain node2", "preflight --drain"),
+            ("run --fxi", "--fix"),
             ("run --json", "-o json"),
             ("run --all", "--all-nodes"),
         ] {

@@ -7,7 +7,7 @@ mod plugin;
 use clap::{Parser, Subcommand, ValueEnum};
 use std::path::{Path, PathBuf};
 
-pub use help::{OVERVIEW, suggestion};
+pub use help::{OVERVIEW, RUN_OVERVIEW, suggestion};
 pub use order::ordered;
 pub use plugin::{Invocation, invocation};
 pub use swarm_options::*;
@@ -93,11 +93,11 @@ pub enum Command {
     Timeline(Box<Timeline>),
     /// Apply the remedy of one check
     ///
-    /// Like `run --fix` for a single check.
+    /// Like `run --fix` for a single check. Without a check, it is `run --fix`.
     Fix(Fix),
     /// Roll back a fix
     Undo {
-        /// Receipt of the fix; without it, the receipts are listed
+        /// Receipt of the fix; at a terminal, the default is the last
         receipt: Option<String>,
         /// Where facts are collected from.
         #[command(flatten)]
@@ -123,7 +123,7 @@ pub enum Command {
     /// Check a join, deployment, drain, reboot or upgrade first
     ///
     /// Changes nothing, neither on this host nor on the manager. Without --join and --stack it checks this host, and on a
-    /// manager prints how another host joins.
+    /// manager prints how another host joins. `preflight FILE` is short for `preflight --stack FILE`.
     Preflight(Box<Preflight>),
     /// Show the network paths to the other nodes by layer
     ///
@@ -153,7 +153,7 @@ pub enum Command {
     Serve(Serve),
     /// List the checks
     List {
-        /// List only this category, such as network
+        /// List only this category or topic, such as ingress
         category: Option<String>,
         /// Also list the facts that each check reads
         #[arg(short, long)]

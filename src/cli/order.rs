@@ -1,4 +1,4 @@
-//! Options before the command. The parser knows the options of a command only behind its name.
+//! Options before the command, and short forms. The parser knows the options of a command only behind its name.
 
 use super::Cli;
 use clap::{Arg, CommandFactory as _};
@@ -27,6 +27,50 @@ pub fn ordered(words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     } else {
         let name = words.remove(command);
         words.insert(1, name);
+    }
+    if let [_, name, arguments @ ..] = &words[..]
+        && (name == "fix" || name == "preflight")
+    {
+        let expanded = expand(&cli, name, arguments);
+        words.splice(1.., expanded);
+    }
+    words
+}
+
+/// Writes out two short forms: `fix` without a check is `run --fix`, and `preflight FILE` is `preflight --stack FILE`.
+fn expand(cli: &clap::Command, name: &OsString, arguments: &[OsString]) -> Vec<OsString> {
+    let commands = cli.find_subcommand(name).into_iter().chain(cli.find_subcommand("run"));
+    let known: Vec<&Arg> = commands.flat_map(clap::Command::get_arguments).collect();
+    let mut words = vec![name.clone()];
+    let (mut is_bare, mut rest) = (name == "fix", arguments.iter());
+    while let Some(word) = rest.next() {
+        let text = word.to_string_lossy();
+        let is_option = text.len() > 1 && text.starts_with('-');
+        is_bare &= is_option && !["-h", "--help"].contains(&&*text);
+        if !is_option && name == "preflight" {
+            words.push("--stack".into());
+        }
+        words.push(word.clone());
+        if is_option && takes_next(&known, &text) {
+            words.extend(rest.next().cloned());
+        }
+    }
+    if is_bare { as_run(arguments) } else { words }
+}
+
+/// The options of `fix` as a command line of `run`, whose `--fix` takes the level.
+fn as_run(options: &[OsString]) -> Vec<OsString> {
+    let (mut words, mut rest) = (vec!["run".into(), "--fix".into()], options.iter());
+    while let Some(word) = rest.next() {
+        let level = if word == "--level" {
+            rest.next().and_then(|level| level.to_str())
+        } else {
+            word.to_str().and_then(|word| word.strip_prefix("--level="))
+        };
+        match level {
+            Some(level) => words[1] = format!("--fix={level}").into(),
+            None => words.push(word.clone()),
+        }
     }
     words
 }
@@ -75,6 +119,11 @@ mod tests {
             ("sd --help", "sd --help"),
             ("sd --root /mnt", "sd run --root /mnt"),
             ("sd --root", "sd run --root"),
+            ("sd fix", "sd run --fix"),
+            ("sd fix -y --level safe --stack a.yml", "sd run --fix=safe -y --stack a.yml"),
+            ("sd fix -y live-restore", "sd fix -y live-restore"),
+            ("sd fix -h", "sd fix -h"),
+            ("sd preflight a.yml -o json --stack b.yml", "sd preflight --stack a.yml -o json --stack b.yml"),
             ("sd lst", "sd lst"),
         ] {
             assert_eq!(line(typed), parsed);

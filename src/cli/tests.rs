@@ -27,12 +27,6 @@ fn help_fits_a_page_of_80_columns() {
 }
 
 #[test]
-fn the_short_help_of_run_fits_two_screens() {
-    let help = built(100).find_subcommand_mut("run").unwrap().render_help().to_string();
-    assert!(help.lines().count() <= 60, "{} lines\n{help}", help.lines().count());
-}
-
-#[test]
 fn the_first_line_of_each_help_text_is_a_fragment_of_60_characters() {
     let cli = built(100);
     let commands: Vec<&clap::Command> =

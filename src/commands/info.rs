@@ -23,12 +23,18 @@ pub(super) fn list(
     let terminal = Terminal::stdout(When::Auto);
     let catalogue = loaded(folders)?;
     let is_listed = |id: &str| category.is_none_or(|category| id.split('/').next() == Some(category));
-    let mut checks = catalogue.metas().filter(|meta| is_listed(&meta.id)).peekable();
-    if let (Some(category), None) = (category, checks.peek()) {
-        return Err(ExpectedError::usage(format!(
-            "there is no category {category:?}; `swarm-doctor list` shows all"
-        )));
+    let mut checks: Vec<_> = catalogue.metas().filter(|meta| is_listed(&meta.id)).collect();
+    if checks.is_empty()
+        && let Some(topic) = category
+    {
+        checks.extend(check_id::about(topic, &catalogue));
+        if checks.is_empty() {
+            return Err(ExpectedError::usage(format!(
+                "no check is about {topic:?}; `swarm-doctor list` shows all"
+            )));
+        }
     }
+    let mut checks = checks.into_iter();
     print(|out| {
         if json {
             report::list_json(&mut checks, out)

@@ -20,10 +20,15 @@ use swarm_terminal::{Console, MessageKind, Stream, Terminal};
 use tokio::signal::unix::{SignalKind, signal};
 
 pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCode, ExpectedError> {
+    if let [level] = checks
+        && run.fix == Some(None)
+        && <Level as clap::ValueEnum>::from_str(level, false).is_ok()
+    {
+        return Err(ExpectedError::usage(format!(
+            "a level follows --fix with an equals sign: --fix={level}"
+        )));
+    }
     let policy = Policy::of(&run.gate, checks).map_err(|error| match checks {
-        [level] if run.fix == Some(None) && <Level as clap::ValueEnum>::from_str(level, false).is_ok() => {
-            ExpectedError::usage(format!("a level follows --fix with an equals sign: --fix={level}"))
-        }
         // Only a check or a category can be wrong where the options alone are right.
         [name] if !name.contains(['/', '!']) && Policy::of(&run.gate, &[]).is_ok() => {
             ExpectedError::usage(format!(

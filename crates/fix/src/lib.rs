@@ -279,7 +279,7 @@ fn ensure_answerable(yes: bool, hint: &str) -> std::result::Result<(), ExpectedE
     Err(ExpectedError::refused(why))
 }
 
-/// Undoes one fix, or lists the receipts where none is named.
+/// Undoes one fix. Where none is named, it offers the last one at a terminal, and otherwise lists the receipts.
 ///
 /// # Errors
 /// Where it is refused.
@@ -291,7 +291,9 @@ pub fn undo<'a>(
     console: &'a Console,
 ) -> LocalBoxFuture<'a, std::result::Result<Ended, ExpectedError>> {
     Box::pin(async move {
-        let Some(id) = receipt else {
+        let may_offer = receipt.is_none() && !confirmation.yes && std::io::stdin().is_terminal();
+        let last = if may_offer { last_fix(kept)? } else { None };
+        let Some(id) = receipt.or(last.as_deref()) else {
             let (lines, _) = history(kept)?;
             console.say(MessageKind::Plain, "Name the receipt to undo: swarm-doctor undo RECEIPT");
             console.lines(&lines);
@@ -307,6 +309,15 @@ pub fn undo<'a>(
         };
         interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
     })
+}
+
+/// The newest receipt whose changes are still in place.
+fn last_fix(kept: &Receipts) -> Result<Option<String>> {
+    let records = journal::records(&kept.state_dir.join("receipts"), &RealSystem::of_files())?;
+    let readable = records.into_iter().filter_map(|(_, record)| record.ok());
+    let in_place =
+        readable.filter(|record| record.outcome != Some(Outcome::RolledBack) && !record.needs_no_undo());
+    Ok(in_place.map(|record| record.id).max())
 }
 
 /// Shows how a receipt would be undone, asks for consent, and undoes it. The caller holds the lock.

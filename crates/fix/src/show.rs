@@ -42,7 +42,11 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]
         }
         diff(writer, difference)?;
         if plan.lost_managers().is_none() && !plan.rest.is_empty() {
-            let lead = if plan.here.is_empty() { "By hand:" } else { "Then, by hand:" };
+            let lead = if plan.here.is_empty() || plan.rest[0].is_alternative() {
+                "By hand:"
+            } else {
+                "Then, by hand:"
+            };
             writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
             if plan.here.is_empty() {
                 writer.flow(Indent(2, 4), &[Span::plain(risk_line(remedy))])?;

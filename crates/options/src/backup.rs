@@ -19,7 +19,7 @@ pub struct Backup {
     #[arg(long)]
     pub stop: bool,
     /// Stop dockerd without asking
-    #[arg(long, requires = "stop")]
+    #[arg(short, long, requires = "stop")]
     pub yes: bool,
     /// Data root of dockerd, for when it is down
     ///
@@ -57,7 +57,7 @@ pub struct Restore {
     #[arg(long)]
     pub dry_run: bool,
     /// Do not ask; needs --confirm
-    #[arg(long)]
+    #[arg(short, long)]
     pub yes: bool,
     /// Allow it with --yes: restore=HOSTNAME
     #[arg(long, value_name = "restore=NODE")]

@@ -101,7 +101,7 @@ impl From<Fix> for Run {
 #[command(next_help_heading = "Fix options")]
 pub struct Fixing {
     /// Apply without asking; above safe, name the level
-    #[arg(long)]
+    #[arg(short, long)]
     pub yes: bool,
     /// Print what would be done and change nothing
     #[arg(long)]
@@ -155,7 +155,7 @@ pub struct Confirmation {
     /// Undo without asking; above safe, name the level
     ///
     /// Without a terminal, a safe undo needs no --yes.
-    #[arg(long)]
+    #[arg(short, long)]
     pub yes: bool,
     /// Highest level that --yes allows
     #[arg(long, value_name = "LEVEL")]

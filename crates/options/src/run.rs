@@ -13,7 +13,7 @@ use std::time::Duration;
 /// Arguments of `run`.
 #[derive(Clone, Debug, Args)]
 pub struct Chosen {
-    /// Run only these checks or categories; `!` excludes one
+    /// Only these checks, categories or topics; `!` excludes
     ///
     /// `swarm-doctor list` prints the ids. Only the facts that these checks need are collected.
     #[arg(value_name = "CHECK")]
@@ -162,7 +162,7 @@ pub struct Preflight {
 }
 
 fn hide_fix_option(option: Arg) -> Arg {
-    let hidden = option.get_help_heading() == Some("Fix options");
+    let hidden = option.is_hide_set() || option.get_help_heading() == Some("Fix options");
     option.hide(hidden)
 }
 

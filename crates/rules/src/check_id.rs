@@ -2,11 +2,14 @@
 
 use crate::Catalogue;
 use swarm_checks::renamed;
+use swarm_facts::app::Program;
 use swarm_model::Meta;
 use swarm_terminal::spelling::hint;
 
 /// How many candidates of an ambiguous part are named.
 const MAX_LISTED: usize = 8;
+/// A shorter word would match by chance.
+const MIN_TOPIC: usize = 3;
 
 /// A check, with the old id if it was selected by that.
 #[derive(Clone, Copy)]
@@ -47,8 +50,24 @@ pub fn exact(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
     Err(format!("there is no check {text:?}{hint}"))
 }
 
+/// The checks in whose id or title a word begins like this one. A clustered program also has all checks of applications.
+pub fn about(topic: &str, catalogue: &Catalogue) -> impl Iterator<Item = &'static Meta> {
+    let topic = topic.to_ascii_lowercase();
+    let is_program = Program::named(&topic).is_some();
+    // With a slash, it was meant as an id.
+    let is_word = topic.len() >= MIN_TOPIC && !topic.contains('/');
+    catalogue.metas().filter(move |meta| {
+        let text = format!("{} {}", meta.id, meta.title).to_ascii_lowercase();
+        let has_word = text.match_indices(&topic).any(|(at, _)| !text[..at].ends_with(char::is_alphanumeric));
+        is_word && has_word || is_program && meta.id.starts_with("apps/")
+    })
+}
+
 /// The check of an id, of an old id, or of a part that only one id has.
 pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
+    if text.trim_start_matches('-') == "force-new-cluster" {
+        return exact("swarm/lost-quorum", catalogue);
+    }
     let error = match exact(text, catalogue) {
         Ok(found) => return Ok(found),
         Err(error) => error,
@@ -80,7 +99,7 @@ mod tests {
 
     #[test]
     fn a_check_is_found_by_its_id_its_name_a_part_or_an_old_id() {
-        for text in ["swarm/lost-quorum", "lost-quorum", "lost-q"] {
+        for text in ["swarm/lost-quorum", "lost-quorum", "lost-q", "force-new-cluster"] {
             assert_eq!(found(text), Ok("swarm/lost-quorum"), "{text}");
         }
         let old = find("swarm/locked", &Catalogue::default()).map(|found| (found.id(), found.notice()));

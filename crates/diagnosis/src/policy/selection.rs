@@ -4,8 +4,9 @@ use super::current;
 use std::collections::BTreeSet;
 use swarm_facts::FactGroup;
 use swarm_model::conditions::Layer;
+use swarm_model::phrase::and_more;
 use swarm_model::{Condition, Meta};
-use swarm_rules::Catalogue;
+use swarm_rules::{Catalogue, check_id};
 use swarm_terminal::spelling::hint;
 
 /// The header of a report is made of these.
@@ -32,12 +33,12 @@ struct Chosen {
     all: usize,
     /// Where they were chosen.
     by: String,
-    /// Checks that were named by an old id.
+    /// Checks that were named by an old id or by a topic.
     notices: BTreeSet<String>,
 }
 
 impl Selection {
-    /// Selects ids and categories; `!` before one excludes it, also as a possible cause.
+    /// Selects ids, categories and topics; `!` before one excludes it, also as a possible cause.
     pub fn of(words: &[String], by: &str, catalogue: &Catalogue) -> Result<Self, String> {
         let mut wanted = BTreeSet::new();
         let mut refused = BTreeSet::new();
@@ -48,7 +49,8 @@ impl Selection {
                 Some(word) => refused.extend(named(current(word, catalogue, &mut notices), catalogue)?),
                 None => {
                     any = true;
-                    wanted.extend(named(current(word, catalogue, &mut notices), catalogue)?);
+                    let exact = named(current(word, catalogue, &mut notices), catalogue);
+                    wanted.extend(exact.or_else(|error| about(word, catalogue, &mut notices).ok_or(error))?);
                 }
             }
         }
@@ -165,7 +167,21 @@ fn category(meta: &'static Meta) -> &'static str {
     id(meta).split('/').next().unwrap_or_default()
 }
 
-/// The ids that a word selects.
+/// The checks about a topic, with a notice that names them. An exclusion has to be exact, so that it hides nothing by chance.
+fn about(word: &str, catalogue: &Catalogue, notices: &mut BTreeSet<String>) -> Option<Vec<&'static str>> {
+    const MAX_NAMED: usize = 6;
+    let ids: Vec<_> =
+        check_id::about(word, catalogue).filter(|meta| category(meta) != ON_REQUEST).map(id).collect();
+    let (first, others) = ids.split_at(ids.len().min(MAX_NAMED));
+    if first.is_empty() {
+        return None;
+    }
+    let hint = if others.is_empty() { String::new() } else { format!("; `list {word}` has all") };
+    notices.insert(format!("{word:?} selects {}{}{hint}", first.join(", "), and_more(others.len())));
+    Some(ids)
+}
+
+/// The ids that an id or a category selects.
 fn named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String> {
     let all =
         catalogue.metas().chain([&swarm_checks::interrupted_fix::META, &swarm_checks::temporary_fix::META]);

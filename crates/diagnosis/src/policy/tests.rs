@@ -75,9 +75,14 @@ fn checks_are_chosen_by_id_and_category_and_left_out_with_a_bang() {
     let rest = chosen(&["!dns", "!swarm/autolock-locked"]).unwrap();
     assert!(!rest.asks(meta("dns/vip-pinned-in-hosts")) && !rest.judges(meta("swarm/autolock-locked")));
     assert!(rest.asks(meta("swarm/lost-quorum")));
+    for (topic, check) in [("firewall", "host/firewall-drops-swarm"), ("NiFi", "apps/binds-foreign-address")]
+    {
+        let about = chosen(&[topic]).unwrap();
+        assert!(about.asks(meta(check)) && !about.asks(meta("swarm/lost-quorum")), "{topic}");
+    }
     for (words, why) in [
         (&["netwrok"][..], "there is no check or category \"netwrok\"; did you mean network?"),
-        (&["path-mtu"], "there is no check or category \"path-mtu\"; did you mean network/path-mtu?"),
+        (&["!path-mtu"], "there is no check or category \"path-mtu\"; did you mean network/path-mtu?"),
         (&["!xyzzy"], "there is no check or category \"xyzzy\""),
         (&["dns", "!dns"], "dns !dns leaves no check to run"),
     ] {
