@@ -137,6 +137,7 @@ impl Expression {
             parts: BTreeMap::new(),
             wrong: Vec::new(),
             warnings: Vec::new(),
+            optional_texts: Vec::new(),
         };
         reader.read(&tree);
         if !reader.wrong.is_empty() {
@@ -145,6 +146,7 @@ impl Expression {
         let (facts, values, parts) =
             (reader.facts, reader.values.into_values().collect::<BTreeSet<_>>(), reader.parts);
         let is_value = |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
+        super::unset_text::make_empty(&mut tree, &reader.optional_texts);
         budget::count(&mut tree, parts.keys().flat_map(|path| &path.steps).any(is_value));
         Ok(Self { text: text.to_owned(), facts, values, parts, warnings: reader.warnings, tree })
     }
@@ -271,6 +273,8 @@ struct Reader<'a> {
     parts: BTreeMap<Path, usize>,
     wrong: Vec<Wrong>,
     warnings: Vec<String>,
+    /// The ids of the fields that are a text or null.
+    optional_texts: Vec<u64>,
 }
 
 impl Reader<'_> {
@@ -279,7 +283,11 @@ impl Reader<'_> {
             Expr::Ident(name) => self.variable(name),
             Expr::Select(select) => {
                 let operand = self.read(&select.operand);
-                self.field(&operand, &select.field)
+                let field = self.field(&operand, &select.field);
+                if !select.test && super::unset_text::is_optional(field.shape) {
+                    self.optional_texts.push(node.id);
+                }
+                field
             }
             Expr::Call(call) => self.call(call),
             Expr::List(list) => {
@@ -399,7 +407,7 @@ impl Reader<'_> {
             (operators::EQUALS | operators::NOT_EQUALS, [_, _]) => {
                 for (value, other) in args.iter().zip(call.args.iter().rev()) {
                     if let (Some(path), Expr::Literal(constant)) = (&value.path, &other.expr)
-                        && let Some(reason) = super::never_equal::reason(value.shape, constant)
+                        && let Some(reason) = super::never_equal::reason(path, value.shape, constant)
                     {
                         let when = if name == operators::EQUALS { "never" } else { "always" };
                         self.warnings.push(format!("a comparison is {when} true, because {path} {reason}"));

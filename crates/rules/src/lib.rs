@@ -16,6 +16,7 @@ mod program;
 mod rule;
 mod schema;
 mod serializer;
+mod unset_text;
 mod values;
 
 #[cfg(test)]

@@ -1,15 +1,23 @@
 //! Comparisons with a constant whose result the schema of the facts already gives.
 
+use super::expression::{Path, Step};
 use super::schema::{Shape, resolved};
 use cel::common::ast::LiteralValue;
 use serde_json::Value;
 
 /// Why no value of this shape equals the constant, as it follows the name of the field.
-pub(super) fn reason(shape: Shape, constant: &LiteralValue) -> Option<String> {
+pub(super) fn reason(path: &Path, shape: Shape, constant: &LiteralValue) -> Option<String> {
     let Shape::Of(written) = shape else { return None };
     let schema = resolved(written);
     if let (LiteralValue::String(text), Some(choices)) = (constant, choices(schema)) {
         return (!choices.contains(&text.inner())).then(|| format!("is one of {}", choices.join(", ")));
+    }
+    // The docker command prints these words with a capital, and the API does not.
+    if let (LiteralValue::String(text), [Step::Field(field)]) = (constant, &path.steps[..])
+        && ["state", "desired", "availability"].contains(&field.as_str())
+        && text.inner().contains(char::is_uppercase)
+    {
+        return Some("is a word in lower case".to_owned());
     }
     let is_optional = written.get("anyOf").is_some() || schema["type"].is_array();
     let kind = schema["type"].as_str().or_else(|| schema["type"][0].as_str())?;

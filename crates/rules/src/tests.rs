@@ -336,6 +336,7 @@ fn a_comparison_that_can_never_be_true_gets_a_warning() {
         ("service", "service.health_test == null", "never true, because service.health_test is a list"),
         ("service", r#""3" != service.replicas"#, "always true, because service.replicas is a number"),
         ("service", r#"service.env["PORT"] == 80"#, "put the value in quotes"),
+        ("task", r#"task.state == "Pending""#, "in lower case"),
         ("node", r#"node.state == "Down""#, "is one of"),
     ] {
         assert!(rule(subject, when).warnings().concat().contains(warning), "{when}");
@@ -358,5 +359,37 @@ fn the_examples_in_the_table_of_facts_are_valid() {
     assert!(rows.len() > 10);
     for row in rows {
         assert_eq!(rule(row.split('.').next().unwrap(), row.rsplit('`').nth(1).unwrap()).warnings(), [""; 0]);
+    }
+}
+
+#[test]
+fn each_fact_in_the_table_has_the_type_and_the_default_that_it_states() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/inquiry/services.tar.zst");
+    let (snapshot, _) = swarm_diagnosis::offline(&[path.into()], &Default::default()).unwrap();
+    for (subject, when) in [
+        ("service", r#"service.name == "db" && service.image.contains("busybox")"#),
+        ("service", r#"service.hostname == "" && size(service.hostname) == 0 && service.hostname == null"#),
+        ("service", r#"service.hostname.startsWith("db")"#),
+        ("service", r#"service.name == "agent" && service.replicas == null"#),
+        ("service", "service.replicas == 1"),
+        (
+            "service",
+            r#""DB_PORT" in service.env && service.env["DB_PORT"] == "5432" && !("team" in service.labels)"#,
+        ),
+        ("service", "size(service.health_test) == 0"),
+        ("service", "service.limits.memory_bytes == 0 && service.reserved.nano_cpus == 0"),
+        ("service", "!service.ports.exists(p, p.published == p.target && p.ingress)"),
+        (
+            "service",
+            r#"service.mounts.exists(m, m.kind == "bind" && m.source == "/srv/data" && m.target == "/data" && !m.read_only)"#,
+        ),
+        ("service", r#""node.hostname==node1" in service.placement.constraints"#),
+        ("node", r#"!("zone" in node.labels) && node.state == "ready" && node.availability == "active""#),
+        ("task", r#"task.state == "failed" && task.desired == "shutdown""#),
+        ("network", r#"network.name == "app" && network.driver == "overlay""#),
+    ] {
+        let rule = rule(subject, when);
+        let out = judged(&rule, &snapshot);
+        assert!(!out.found.is_empty() && out.unknown.is_empty(), "{when}: {:?}", out.unknown);
     }
 }
