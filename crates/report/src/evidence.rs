@@ -1,7 +1,9 @@
 //! Evidence for people: where it was read, when it was logged, and what it is.
 
 use super::Detail;
+use regex::Regex;
 use std::io;
+use std::sync::LazyLock;
 use swarm_facts::stack::STANDARD_INPUT;
 use swarm_facts::{FactGroup, Timestamp};
 use swarm_model::{Evidence, Finding};
@@ -41,8 +43,8 @@ pub(super) fn write_beside(
 ) -> io::Result<()> {
     let text = match piece {
         Evidence::Line { source, line, text, .. } => format!(" {}:{line}: {text}", source.origin),
-        Evidence::Value { shown, .. } => format!(" {}", without_task_ids(shown)),
-        Evidence::Absent { source, what } => format!(" {}: {what}", source.origin),
+        Evidence::Value { shown, .. } => format!(" {}", without_ids(shown)),
+        Evidence::Absent { what, .. } => format!(" {}{what}", place(piece, Timestamp::UNIX_EPOCH)),
     };
     let text = shortened(&text, 2, writer);
     writer.flow(Indent(0, 2), &[heading, Span::plain(text)])
@@ -89,22 +91,16 @@ fn age(at: Timestamp, taken: Timestamp) -> String {
 }
 
 fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail: Detail) -> io::Result<()> {
-    // The manager's lists speak for themselves.
-    if let Evidence::Value { source, shown } = evidence
-        && matches!(source.need, FactGroup::Tasks | FactGroup::Services | FactGroup::Nodes)
-        && !detail.verbose
-    {
-        let text = shortened(&without_task_ids(shown), indent + 2, writer);
+    let (origin, text) = if detail.verbose {
+        (format!("{}: ", origin(evidence, detail.taken)), text(evidence).to_owned())
+    } else {
+        (place(evidence, detail.taken), without_ids(text(evidence)))
+    };
+    let text = writer.clean(&text).into_owned();
+    if origin.is_empty() {
+        let text = shortened(&text, indent + 2, writer);
         return writer.flow(Indent(indent, indent + 2), &[Span::plain(text)]);
     }
-    let origin = match evidence {
-        // How the rules were read from the kernel is nothing to look up.
-        Evidence::Value { source, .. } if source.need == FactGroup::Firewall && !detail.verbose => {
-            format!("{}: ", source.need.name())
-        }
-        _ => format!("{}: ", origin(evidence, detail.taken)),
-    };
-    let text = writer.clean(text(evidence)).into_owned();
     let beside = columns(&writer.clean(&origin)) + columns(&text) <= writer.room(indent);
     if beside {
         let spans = [Span::new(Style::Faint, origin), Span::plain(text)];
@@ -121,25 +117,48 @@ fn shortened(text: &str, indent: usize, writer: &ReportWriter<'_>) -> String {
     cut(&writer.clean(text), writer.room(indent) * LINES, writer.ascii).into_owned()
 }
 
-fn without_task_ids(text: &str) -> String {
-    const ID_LENGTH: usize = 25;
-    let mut parts = text.split("task ");
-    let mut short = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let after_word = part.trim_start_matches(|char: char| char.is_ascii_alphanumeric());
-        short.extend(if part.len() - after_word.len() == ID_LENGTH {
-            ["task", after_word]
-        } else {
-            ["task ", part]
-        });
+/// Where a piece was seen, with a colon. How it was read from the engine or the kernel is left to `-v`.
+fn place(evidence: &Evidence, taken: Timestamp) -> String {
+    use FactGroup::{
+        Apps, Connections, Containers, Disk, Firewall, Info, Interfaces, Networks, Nodes, Ping, Routes,
+        Services, Sockets, Swarm, Tasks, Version,
+    };
+    let (Evidence::Value { source, .. } | Evidence::Absent { source, .. }) = evidence else {
+        return format!("{}: ", origin(evidence, taken));
+    };
+    let is_value = matches!(evidence, Evidence::Value { .. });
+    let what = match source.need {
+        // These name their service or node themselves.
+        Apps | Connections | Nodes | Services | Tasks if is_value => return String::new(),
+        Containers | Disk | Firewall | Info | Interfaces | Networks | Nodes | Ping | Routes | Services
+        | Sockets | Swarm | Tasks | Version => source.need.name(),
+        _ if source.origin.contains("netlink") => source.need.name(),
+        _ => return format!("{}: ", source.origin),
+    };
+    // Where several nodes were examined, an origin begins with its node.
+    match source.origin.split_once(": ").filter(|(node, _)| *node != "netlink" && !node.contains(' ')) {
+        Some((node, _)) => format!("{what} on {node}: "),
+        None => format!("{what}: "),
     }
-    short
+}
+
+/// A text without the IDs of tasks and the handles of firewall rules.
+pub(super) fn without_ids(text: &str) -> String {
+    static IDS: LazyLock<Result<Regex, regex::Error>> =
+        LazyLock::new(|| Regex::new(r"(?-u)(task) [a-z0-9]{25}\b|(\.\d+)\.[a-z0-9]{25}\b| # handle \d+"));
+    IDS.as_ref().map_or_else(|_| text.to_owned(), |ids| ids.replace_all(text, "$1$2").into_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use swarm_facts::Source;
+
+    #[test]
+    fn ids_and_handles_are_left_out() {
+        let id = "9dlsyb8ukm07yzcyl4h1c9o2w";
+        assert_eq!(without_ids(&format!("task {id} in web.1.{id}: drop # handle 49")), "task in web.1: drop");
+    }
 
     #[test]
     fn a_line_of_a_log_comes_with_its_time_and_age() {

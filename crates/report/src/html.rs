@@ -67,9 +67,9 @@ impl Format for Html {
         facts(diagnosis, self.age, out)?;
         sections::index(diagnosis, out)?;
         writeln!(out, "</header>\n<main>")?;
+        sections::findings(diagnosis, out)?;
         services::write(diagnosis, out)?;
         swarm(diagnosis, out)?;
-        sections::findings(diagnosis, out)?;
         sections::next(diagnosis, out)?;
         timeline::write(diagnosis.timeline.as_ref(), out)?;
         sections::paths(diagnosis, out)?;

@@ -112,7 +112,10 @@ pub(super) fn list(writer: &mut ReportWriter<'_>, groups: &[Group<'_>], max_caus
         let severity = group.first.severity();
         let symbol =
             Span::new(Style::of(severity), format!("{} ", writer.symbol(Symbol::Severity(severity))));
-        writer.flow(Indent(0, 2), &[symbol, Span::new(Style::Bold, group.sentence())])?;
+        writer.flow(
+            Indent(0, 2),
+            &[symbol, Span::new(Style::Bold, evidence::without_ids(&group.sentence()))],
+        )?;
     }
     match groups.len().saturating_sub(max_causes) {
         0 => Ok(()),

@@ -28,7 +28,7 @@ pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io
         count += usize::from(!step.is_alternative());
         let number = if is_numbered && !step.is_alternative() { format!("{count}. ") } else { String::new() };
         let hang = indent + 4 + number.len();
-        writer.flow(Indent(indent + 4, hang), &[Span::plain(number), Span::plain(step.text())])?;
+        writer.flow(Indent(indent + 4, hang), &[Span::plain(number), Span::plain(labelled(step))])?;
         // The risk above the steps is that of the first way.
         if let Some(warning) = step.effect().warning()
             && step.is_alternative()
@@ -42,6 +42,15 @@ pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io
         }
     }
     Ok(())
+}
+
+/// The text of a step, with a label in place of the "or" of an alternative.
+fn labelled(step: &Step) -> String {
+    let text = step.text();
+    match text.strip_prefix("or, ").or_else(|| text.strip_prefix("or ")) {
+        Some(way) if step.is_alternative() => format!("Alternative: {way}"),
+        _ => text,
+    }
 }
 
 /// "Manual" says who applies a remedy, and is no risk.

@@ -36,7 +36,8 @@ pub fn install_doctor(lab: &Lab, doctor: &Path) -> Result<()> {
     if !lab.nodes().iter().all(Node::is_server) {
         return lab.nodes().iter().try_for_each(|node| node.install(doctor));
     }
-    let source = Source { binary: doctor.to_owned(), time: 0, folder: lab.dir().to_owned() };
+    let source =
+        Source { binary: doctor.to_owned(), notices: Vec::new(), time: 0, folder: lab.dir().to_owned() };
     let package = debian::package(&source, debian::Compression::None)?;
     lab.nodes().iter().try_for_each(|node| node.install_package(&package))
 }

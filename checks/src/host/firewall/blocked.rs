@@ -331,7 +331,7 @@ fn reason(owner: &RuleOwner, location: &Location<'_>) -> String {
             format!("a rich rule of zone {zone} blocks it, {}", render(location))
         }
         (RuleOwner::Firewalld { zone: Some(zone), .. }, _) => {
-            format!("zone {zone} does not open the port, {}", render(location))
+            format!("zone {zone} does not open the port")
         }
         (RuleOwner::Ufw, None) => {
             format!("no ufw rule allows it, and the default is {}", render(location))
