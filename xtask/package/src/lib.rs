@@ -19,6 +19,8 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub struct Source {
     /// The program.
     pub binary: PathBuf,
+    /// The licences of what it contains, each with the name of its file.
+    pub notices: Vec<(&'static str, Vec<u8>)>,
     /// The time of every file, in seconds since 1970.
     pub time: u64,
     /// Where the packages go.

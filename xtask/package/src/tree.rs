@@ -61,8 +61,15 @@ pub fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
             Entry::File(0o644, gzip(&page)?),
         ));
     }
+    entries.extend(notices(source));
     entries.sort_by(|one, other| one.0.cmp(&other.0));
     Ok(entries)
+}
+
+/// The licences, which the image has too.
+pub fn notices(source: &Source) -> impl Iterator<Item = (PathBuf, Entry)> {
+    let folder = Path::new("usr/share/licenses/swarm-doctor");
+    source.notices.iter().map(|(name, text)| (folder.join(name), Entry::File(0o644, text.clone())))
 }
 
 /// The manual pages, by name: of the program and of each command.

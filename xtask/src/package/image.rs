@@ -1,7 +1,7 @@
 //! The image from scratch, as an OCI layout that `docker load` reads: engines before 25 read `manifest.json`, later ones
 //! `index.json`.
 
-use super::tree::{Entry, tar};
+use super::tree::{Entry, notices, tar};
 use super::{Source, VERSION, digest};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -11,13 +11,14 @@ const NAME: &str = "swarm-doctor";
 
 pub(super) fn image(source: &Source) -> anyhow::Result<PathBuf> {
     let binary = Entry::File(0o755, std::fs::read(&source.binary)?);
-    let files = [
+    let mut files = vec![
         ("run".into(), Entry::Folder),
         ("tmp".into(), Entry::Folder),
         ("usr/bin/swarm-doctor".into(), binary),
         // The docker command and the doctor look for the engine's socket there.
         ("var/run".into(), Entry::Link("../run")),
     ];
+    files.extend(notices(source));
     let layer = tar(&files, Path::new(""), source.time)?;
     let created = created(source.time)?;
     let config = serde_json::to_vec(&json!({

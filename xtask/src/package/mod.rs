@@ -3,6 +3,7 @@
 
 mod archive;
 mod image;
+mod notices;
 mod rpm;
 
 use crate::dist;
@@ -26,7 +27,8 @@ pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> an
     std::fs::create_dir_all(&folder)?;
     let mut made = Vec::new();
     for binary in binaries {
-        let source = Source { binary, time: time()?, folder: folder.clone() };
+        let notices = notices::notices(Architecture::of_binary(&binary)?)?;
+        let source = Source { binary, notices, time: time()?, folder: folder.clone() };
         let program = folder.join(format!("swarm-doctor-{VERSION}-{}", source.architecture()?.name));
         std::fs::copy(&source.binary, &program)?;
         made.extend([
