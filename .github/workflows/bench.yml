@@ -18,12 +18,12 @@ jobs:
       image: rust:1-bookworm
       options: --privileged --cgroupns host --volume /var/tmp
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: cargo xtask install
       - run: cargo xtask faults --fix --jobs 9 --engine ${{ matrix.engine }} --json target/outcomes.json
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: failures-${{ matrix.engine }}
@@ -38,7 +38,7 @@ jobs:
       image: rust:1-bookworm
       options: --privileged --cgroupns host --volume /var/tmp
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/prepare

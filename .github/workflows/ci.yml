@@ -23,7 +23,7 @@ jobs:
       image: rust:1-bookworm
       options: --privileged --cgroupns host --volume /var/tmp
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/prepare
@@ -31,7 +31,7 @@ jobs:
           cache-key: ${{ matrix.stage }}
       - name: Restore the engines and images of the lab
         if: matrix.stage == 'live' || matrix.stage == 'guest'
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: /var/cache/swarm-lab
           key: lab-${{ matrix.stage }}-${{ hashFiles('tests/lab/src/**') }}
@@ -41,7 +41,7 @@ jobs:
     timeout-minutes: 20
     container: rust:1.88.0-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: Swatinem/rust-cache@v2

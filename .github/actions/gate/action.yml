@@ -58,7 +58,7 @@ runs:
         fi
         exit "$code"
     - if: ${{ !cancelled() && inputs.upload-sarif == 'true' && steps.examine.outputs.sarif != '' }}
-      uses: github/codeql-action/upload-sarif@v3
+      uses: github/codeql-action/upload-sarif@v4
       with:
         sarif_file: ${{ steps.examine.outputs.sarif }}
         category: ${{ inputs.stack == '' && 'swarm-doctor' || 'swarm-doctor-stack' }}

@@ -10,7 +10,7 @@ runs:
     - name: Install npm
       shell: bash
       run: apt-get update && apt-get install -y --no-install-recommends npm
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
