@@ -75,8 +75,7 @@ fn an_address_is_followed_to_its_route_and_its_owner() {
 #[test]
 fn an_error_behind_a_login_leads_to_the_setting_of_its_server() {
     let question = swarm_diagnosis::why::Question::of("https://shop.example/api/cart", None).unwrap();
-    let mut policy = Policy::default();
-    policy.interest = question.interest();
+    let policy = Policy { interest: question.interest(), ..Policy::default() };
     let (_, diagnosis) = offline(&[fixtures().join("inquiry/error-behind-login.tar.zst")], &policy).unwrap();
     let finding = cause("shop_api", &diagnosis);
     assert!(finding.summary.contains("shop_cache sets maxmemory in line 3"), "{}", finding.summary);
