@@ -28,7 +28,7 @@ check! {
     /// Source: moby#27399, moby#31281; Docker docs "Manage swarm service networks".
     "network/subnet-overlap": Error, "the subnet of a Docker network overlaps another network";
     healthy "the subnets of the Docker networks overlap no other network";
-    needs Networks, Interfaces, Routes, ResolvConf, Info, Nodes, Services, Version, EngineLog;
+    needs Networks, Interfaces, Routes, ResolvConf, Info, Nodes, Services, Version, EngineLog, Probes;
     explains LocalSubnet, Session, Egress;
     for each Host: run
 }
