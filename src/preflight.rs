@@ -41,7 +41,7 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
         set_aside_running_services(&mut diagnosis);
     }
     if is_whole && diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
-        let token = join.and_then(|join| join.token).filter(|_| preflight.join.show_token);
+        let token = if preflight.join.show_token { join.and_then(|join| join.token) } else { None };
         let token = token.as_ref().map_or(MASKED, |token| token.0.trim());
         diagnosis.next = deploy.map_or_else(|| next(&snapshot, token), |step| vec![step]);
     }
@@ -96,9 +96,10 @@ async fn examine(
     }
     let (is_for_stack, is_offline) = (asked.stack.is_some(), asked.is_offline());
     let save = preflight.save.as_deref();
-    let Member { snapshot, manifest } = match is_offline {
-        true => files_alone(preflight, policy, asked).await?,
-        false => live(&preflight.source, save, policy, asked).await?,
+    let Member { snapshot, manifest } = if is_offline {
+        files_alone(preflight, policy, asked).await?
+    } else {
+        live(&preflight.source, save, policy, asked).await?
     };
     if !is_for_stack || snapshot.hosts.iter().any(is_node) {
         let mut diagnosis = judged(&snapshot, &manifest, policy);
@@ -253,7 +254,10 @@ fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
 /// On a manager that others join.
 fn inviting(host: &Host) -> Vec<Step> {
     let Ok(info) = host.info.get() else { return Vec::new() };
-    let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.control_available) else { return Vec::new() };
+    if !info.swarm.control_available {
+        return Vec::new();
+    }
+    let Some(addr) = info.swarm.node_addr else { return Vec::new() };
     vec![
         step!("join/print-tokens", host),
         step!("join/check-with-token", swarm_model::Target::Described("the joining host"), addr),

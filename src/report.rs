@@ -43,7 +43,8 @@ impl Deref for Voice {
 /// Whether to use colour, where `NO_COLOR` is the only variable.
 pub fn color_wanted(when: When, is_terminal: bool, no_color: Option<&OsStr>) -> bool {
     let value = |name: &str| {
-        no_color.filter(|_| name == "NO_COLOR").unwrap_or_default().to_string_lossy().into_owned()
+        let value = if name == "NO_COLOR" { no_color } else { None };
+        value.unwrap_or_default().to_string_lossy().into_owned()
     };
     swarm_terminal::color_wanted(when, is_terminal, &value)
 }

@@ -31,9 +31,12 @@ pub async fn wait(
         } else {
             Some(fails(&diagnosis))
         };
-        let Some(why) = why.filter(|_| !left.is_zero()) else {
-            diagnosis.give_up_waiting();
-            return Ok(diagnosis);
+        let why = match why {
+            Some(why) if !left.is_zero() => why,
+            _ => {
+                diagnosis.give_up_waiting();
+                return Ok(diagnosis);
+            }
         };
         if printed.as_ref() != Some(&why) {
             console.say(MessageKind::Plain, &format!("Waiting, {} s left: {why}", left.as_secs()));

@@ -70,9 +70,10 @@ const GUESSES: [(&[&str], &str); 10] = [
 pub fn suggestion(error: &clap::Error) -> Option<String> {
     let is_command = error.kind() == ErrorKind::InvalidSubcommand;
     let wrong = error.get(if is_command { ContextKind::InvalidSubcommand } else { ContextKind::InvalidArg });
-    let ContextValue::String(typed) =
-        wrong.filter(|_| is_command || error.kind() == ErrorKind::UnknownArgument)?
-    else {
+    if !is_command && error.kind() != ErrorKind::UnknownArgument {
+        return None;
+    }
+    let ContextValue::String(typed) = wrong? else {
         return None;
     };
     let known = if is_command { super::command_names() } else { vec!["--fix".to_owned()] };

@@ -29,7 +29,8 @@ pub(super) fn explain(
     let catalogue = info::loaded(folders)?;
     let errors = catalogue.errors;
     let is_word = text != "-" && !text.contains(char::is_whitespace);
-    let no_check = match what.filter(|_| is_word).map(|id| info::explain(id, &catalogue)) {
+    let maybe_check = if is_word { what.map(|id| info::explain(id, &catalogue)) } else { None };
+    let no_check = match maybe_check {
         Some(Ok(code)) => return Ok(code),
         Some(Err(error)) => Some(error),
         None => None,

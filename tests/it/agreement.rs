@@ -172,7 +172,9 @@ fn disagreement(answer: &Explanation, asked: &Asked, run: &Diagnosis, snapshot: 
     }
     let error =
         found.iter().find(|finding| finding.severity == Severity::Error && asked.has_on_path(finding));
-    if let Some(error) = error.filter(|_| answer.state() != State::Broken || answer.causes.is_empty()) {
+    if (answer.state() != State::Broken || answer.causes.is_empty())
+        && let Some(error) = error
+    {
         return Some(format!("it misses {}", error.check));
     }
     // A port that nothing publishes, or a node that has left, is wrong only for someone who asks about it.

@@ -193,7 +193,7 @@ fn no_worker_is_given_a_command_for_managers() {
             let Target::Node(name) = step.target() else { continue };
             let commands = step.commands();
             let refused = |command: &&String| for_managers.iter().any(|noun| command.starts_with(noun));
-            let wrong = commands.iter().find(refused).filter(|_| workers.contains(name));
+            let wrong = if workers.contains(name) { commands.iter().find(refused) } else { None };
             assert_eq!(wrong, None, "{}: {name} is a worker", scenario.folder.display());
         }
     }

@@ -92,11 +92,9 @@ fn a_clock_that_is_ahead_is_corrected() {
         for clock in clocks.value.iter_mut().filter(|it| is_ahead || it.addr.to_string() == "192.0.2.4") {
             clock.ahead_ms = Some(if is_ahead { -90_000 } else { 90_000 });
         }
-        log.value
-            .lines
-            .iter_mut()
-            .filter(|_| is_ahead)
-            .for_each(|line| line.at = line.at.map(|at| at + ahead));
+        if is_ahead {
+            log.value.lines.iter_mut().for_each(|line| line.at = line.at.map(|at| at + ahead));
+        }
     }
     assert_incidents(&nodes);
     let holes = timeline(&nodes, "16:00:00", "16:36:00").holes;

@@ -91,7 +91,10 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
                     answer.state()
                 ));
             }
-            let Some(deployment) = Deployment::find(&first, &seen).ok().filter(|_| is_service) else {
+            if !is_service {
+                continue;
+            }
+            let Some(deployment) = Deployment::find(&first, &seen).ok() else {
                 continue;
             };
             let passes = deployment.verdict(&seen).answer.state() == State::Holds;

@@ -17,8 +17,10 @@ fn each_fault_is_the_first_finding_and_undone_there_is_none() {
 #[ignore = "live: cargo xtask live NAME"]
 fn the_printed_remedy_connects_a_cluster_of_real_nifi() {
     needs_a_lab!();
-    let outcomes =
-        passed(|fault| fault.with_remedy().filter(|_| fault.name == "nifi/web-host-is-service"), true);
+    let outcomes = passed(
+        |fault| if fault.name == "nifi/web-host-is-service" { fault.with_remedy() } else { None },
+        true,
+    );
     assert!(matches!(&outcomes[..], [outcome] if outcome.verdict == Verdict::Healed));
 }
 

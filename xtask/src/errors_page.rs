@@ -33,9 +33,10 @@ fn entry(row: &Row) -> Option<String> {
     };
     let prose = |text: String| text.replace('<', "\\<").replace('*', "\\*").replace('\n', " ");
     let meanings = found.meanings().into_iter().map(|meaning| format!("\n  - {}", prose(meaning.cause)));
-    let remedy = match row.meanings.is_empty() {
-        true => format!("Remedy: {}.", prose(found.remedy())),
-        false => format!("Meanings:{}", meanings.collect::<String>()),
+    let remedy = if row.meanings.is_empty() {
+        format!("Remedy: {}.", prose(found.remedy()))
+    } else {
+        format!("Meanings:{}", meanings.collect::<String>())
     };
     Some(format!(
         "\n### {}\n\n```text\n{sample}\n```\n\n- Cause: {}.\n- {remedy}\n- Source of the words: {}.\n{commands}",

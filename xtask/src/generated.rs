@@ -176,8 +176,12 @@ fn show(trial: &Result<Trial>) {
     let baseline =
         trial.baseline.as_ref().map(|(grade, _)| format!(" (baseline {grade:?})")).unwrap_or_default();
     eprintln!("{:4} {:?}{baseline}  {}", trial.number, trial.grade.0, trial.faults.join(" AND "));
-    let details = trial.symptom.iter().chain(&trial.grade.1).filter(|_| !trial.grade.0.is_right());
-    details.for_each(|line| eprintln!("       {line}"));
+    let details = if trial.grade.0.is_right() {
+        Vec::new()
+    } else {
+        trial.symptom.iter().chain(&trial.grade.1).collect()
+    };
+    details.iter().for_each(|line| eprintln!("       {line}"));
     if let Some(seconds) = trial.right_after.filter(|seconds| *seconds > 0.0) {
         eprintln!("       the right answer came after {seconds:.0} s");
     }

@@ -57,9 +57,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         {
             finding.with(member.shown(format!("its log: {line}")));
         }
-        finding.remedy(match zookeeper {
-            true => own_number(member, first.what.trim_start_matches("server.")),
-            false => own_name(member, &host_settings, ctx),
+        finding.remedy(if zookeeper {
+            own_number(member, first.what.trim_start_matches("server."))
+        } else {
+            own_name(member, &host_settings, ctx)
         });
     }
     Ok(())

@@ -33,7 +33,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for member in all.iter().filter(|member| member.service != sentinel.service) {
         for requirement in &member.config.requirements {
             let Requirement::DirectConnection { setting, host, fix } = requirement else { continue };
-            let Some(spec) = member.spec.filter(|_| !reported.contains(&member.service)) else { continue };
+            let Some(spec) = member.spec else { continue };
+            if reported.contains(&member.service) {
+                continue;
+            }
             let services = ctx.snapshot.services.get()?;
             let primary = services.iter().find(|other| {
                 other.stack() == spec.stack()

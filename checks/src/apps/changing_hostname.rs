@@ -33,10 +33,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         });
         let Some((data, spec)) = folder.zip(member.spec) else { continue };
         let mount = spec.mounts.iter().find(|mount| mount.target.starts_with(data));
-        let Some(mount) = mount.filter(|_| spec.hostname.is_none() && !reported.contains(&member.service))
-        else {
+        let Some(mount) = mount else {
             continue;
         };
+        if spec.hostname.is_some() || reported.contains(&member.service) {
+            continue;
+        }
         reported.push(member.service);
         let summary = format!(
             "{} in {} stores its data in {} under its hostname, which is the id of each new container",

@@ -47,7 +47,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let answered = answered(member, app, &all);
         // What its API says is newer than its log.
         let is_connected = app.answer(NODE_LIST).is_some_and(|(_, reply)| reply.status == 200);
-        let cause = cause.filter(|_| !is_connected);
+        let cause = if is_connected { None } else { cause };
         let line =
             cause.map(|(_, line)| ("is not connected to its cluster".into(), format!("its log: {line}")));
         let mut proofs = answered.into_iter().chain(line);

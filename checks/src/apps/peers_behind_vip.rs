@@ -81,7 +81,7 @@ fn wrong<'m>(
             );
             let value = replace_host(&setting.value, host, &format!("tasks.{host}"));
             let change = ServiceChange::Environment { name: setting.name.clone(), value };
-            Some((setting, summary, Some(change).filter(|_| setting.origin == Origin::Environment)))
+            Some((setting, summary, (setting.origin == Origin::Environment).then_some(change)))
         }
         Requirement::OwnEntry { setting, hosts } => {
             let own = hosts.iter().find(|host| member.goes_by(host))?;

@@ -44,13 +44,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             None if member.app.is_some() || member.program.name != "nifi" => continue,
             None => {
                 let ports: Vec<_> = published.collect();
-                match ports.iter().any(|it| it.target == own) {
-                    true => continue,
-                    false => ports,
-                }
+                if ports.iter().any(|it| it.target == own) { continue } else { ports }
             }
         };
-        let Some(port) = closed.first().filter(|_| !reported.contains(&member.service)) else { continue };
+        let Some(port) = closed.first() else { continue };
+        if reported.contains(&member.service) {
+            continue;
+        }
         reported.push(member.service);
         let (published, target) = (port.published, port.target);
         let summary = format!(

@@ -37,7 +37,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     }
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        let Some(spec) = member.spec.filter(|_| member.needs_session_affinity()) else { continue };
+        if !member.needs_session_affinity() {
+            continue;
+        }
+        let Some(spec) = member.spec else { continue };
         let web = member.config.endpoints.iter().find(|it| it.what == WEB_SERVER).and_then(|it| it.port);
         let Some(port) = spec.ports.iter().find(|port| port.ingress && Some(port.target) == web) else {
             continue;

@@ -40,9 +40,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let step = match (&setting.origin, &wrong.meant) {
                 (Origin::Environment, None) if name == "ZOO_SERVERS" => {
                     let whole = member.written(name).unwrap_or_else(|| setting.value.clone());
-                    let with_port = |entry: &str| match entry.contains(';') {
-                        true => entry.to_owned(),
-                        false => format!("{entry};2181"),
+                    let with_port = |entry: &str| {
+                        if entry.contains(';') { entry.to_owned() } else { format!("{entry};2181") }
                     };
                     let value = whole.split_whitespace().map(with_port).collect::<Vec<_>>().join(" ");
                     let change = ServiceChange::Environment { name: name.clone(), value };

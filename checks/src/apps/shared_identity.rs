@@ -32,7 +32,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for (at, member) in members.iter().enumerate() {
         let alike = hostname_for_all(member);
         let setting = alike.as_ref().or(member.config.identity.as_ref());
-        let Some(setting) = setting.filter(|_| member.is_clustered()) else { continue };
+        let Some(setting) = setting else { continue };
+        if !member.is_clustered() {
+            continue;
+        }
         if reported.contains(&member.service) {
             continue;
         }

@@ -72,9 +72,12 @@ fn by_task_name<'a>(
         Requirement::TaskName { setting } => Some(setting),
         _ => None,
     });
-    let Some(setting) = found.filter(|_| member.has_twins() && !reported.contains(&member.service)) else {
+    let Some(setting) = found else {
         return;
     };
+    if !member.has_twins() || reported.contains(&member.service) {
+        return;
+    }
     let fits =
         member.spec.and_then(|spec| spec.hostname.as_deref()).is_some_and(|name| name.contains(".Task."));
     if fits {

@@ -181,11 +181,8 @@ impl<'a> Waiting<'a> {
                 Some(Mention { place, name: name.clone(), in_health_check: false, logged })
             })
         };
-        other
-            .names()
-            .chain(other.hostname.as_deref().filter(|_| !is_self))
-            .filter(|name| !in_hosts_file(name))
-            .find_map(found)
+        let hostname = if is_self { None } else { other.hostname.as_deref() };
+        other.names().chain(hostname).filter(|name| !in_hosts_file(name)).find_map(found)
     }
 }
 

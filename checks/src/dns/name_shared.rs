@@ -154,8 +154,8 @@ fn report(
                 value: own.name.clone(),
             };
             let text = format!("use {intended} instead of {name} in {variable}");
-            let step =
-                Step::update(&client.name, text, Vec::from_iter(own.filter(|_| whole_value).map(change)));
+            let replaced = if whole_value { own.map(change) } else { None };
+            let step = Step::update(&client.name, text, Vec::from_iter(replaced));
             remedy!("dns/use-full-name", Target::AnyManager, variable, client = client.name, intended)
                 .then([step])
         }

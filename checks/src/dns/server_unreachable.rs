@@ -34,7 +34,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         let Some(netns) = out.known(container, container.netns.get()) else { continue };
         let failed: Vec<_> =
             netns.servers.iter().filter_map(|it| Some((it.addr, it.result.as_ref().err()?))).collect();
-        let Some((addr, error)) = failed.first().filter(|_| reported.insert(service)) else { continue };
+        let Some((addr, error)) = failed.first() else { continue };
+        if !reported.insert(service) {
+            continue;
+        }
         let addrs: Vec<String> = failed.iter().map(|(addr, _)| addr.to_string()).collect();
         let all = failed.len() == netns.servers.len();
         let rest = if all { "" } else { "; another configured server answers" };

@@ -115,10 +115,12 @@ fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     let leads_out = |netns: &Netns| netns.default_route == Some(true) && !netns.upstream.is_empty();
     let asked: Vec<_> = seen.into_iter().filter(|(_, netns)| leads_out(netns)).collect();
     let silent = |netns: &Netns| netns.upstream.iter().all(|server| server.result.is_err());
-    let Some((container, first)) = asked.first().filter(|_| asked.iter().all(|(_, netns)| silent(netns)))
-    else {
+    let Some((container, first)) = asked.first() else {
         return Ok(());
     };
+    if !asked.iter().all(|(_, netns)| silent(netns)) {
+        return Ok(());
+    }
     let servers: Vec<IpAddr> = first.upstream.iter().map(|server| server.addr).collect();
     let names = joined(servers.iter());
     let summary = format!(
@@ -195,10 +197,10 @@ fn internal_network<'a>(host: &'a Host, failures: &Failures<'_>) -> Option<&'a N
     let client =
         failures.last.fields.get("client-addr")?.split_once(':')?.1.parse::<std::net::SocketAddr>().ok()?;
     let networks = &host.networks.get().ok()?.value;
-    networks
-        .iter()
-        .find(|network| network.internal && network.subnet_of(client.ip()).is_some())
-        .filter(|_| failures.error == NO_ROUTE)
+    if failures.error != NO_ROUTE {
+        return None;
+    }
+    networks.iter().find(|network| network.internal && network.subnet_of(client.ip()).is_some())
 }
 
 /// Names outside the swarm do not resolve in containers that have no way out, and that is intended.

@@ -112,10 +112,12 @@ fn other_services_by_dns(
         let name = &answer.name;
         let addrs = netns.addresses_of(name);
         let tasks = netns.addresses_of(&format!("tasks.{name}"));
-        let Some(line) = hosts.lines_for(name).next().filter(|_| !addrs.is_empty() && !tasks.is_empty())
-        else {
+        let Some(line) = hosts.lines_for(name).next() else {
             continue;
         };
+        if addrs.is_empty() || tasks.is_empty() {
+            continue;
+        }
         if addrs.contains(&line.addr) || tasks.contains(&line.addr) {
             continue;
         }

@@ -40,9 +40,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .filter(|one| is_api(one, process))
         .map(|one| SocketAddr::new(one.addr, one.port))
         .collect();
-    let Some(first) = open.first().filter(|_| !verifies_clients(host, process).unwrap_or(true)) else {
-        return if open.is_empty() { Ok(()) } else { verifies_clients(host, process).map(drop) };
-    };
+    let Some(first) = open.first() else { return Ok(()) };
+    if verifies_clients(host, process)? {
+        return Ok(());
+    }
     let summary =
         format!("dockerd (pid {}) exposes the Docker API at {first} without authentication", process.pid);
     let finding =

@@ -65,7 +65,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let reason = log.lines.iter().rev().filter(beside).find(is_reason);
     let Some(reason) = reason else { return Ok(()) };
     let oom = is_oom_kill(reason);
-    let exhausted = exit_cause(reason.program, &reason.message, host, ctx).filter(|_| is_exhaustion(reason));
+    let exhausted =
+        if is_exhaustion(reason) { exit_cause(reason.program, &reason.message, host, ctx) } else { None };
     let at = log
         .date_of(last)
         .map(|at| at.strftime(", last at %Y-%m-%d %H:%M:%S UTC").to_string())

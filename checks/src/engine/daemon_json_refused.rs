@@ -122,8 +122,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         // dockerd counts a key inside a group as one of the file; a pointer to it would differ.
         let editable = |refusal: &Refusal| !refusal.edits.is_empty() && config.contains_key(&refusal.key);
         let editable = refusals.iter().all(editable);
-        let edits =
-            refusals.iter().filter(|_| editable).flat_map(|refusal| refusal.steps(host, file)).collect();
+        let edits = if editable {
+            refusals.iter().flat_map(|refusal| refusal.steps(host, file)).collect()
+        } else {
+            Vec::new()
+        };
         finding.remedy(remedy(host, file, &advice, edits, process.is_some()));
         return Ok(());
     }
@@ -216,7 +219,7 @@ fn refusal(
     }
     // dockerd merges the runtimes of both places.
     let name = directive.flag.as_deref().unwrap_or(key);
-    let flag = process.filter(|_| key != "runtimes").and_then(|process| flag_of(process, name));
+    let flag = if key != "runtimes" { process.and_then(|process| flag_of(process, name)) } else { None };
     let flag = flag?;
     // With the same value in both places the key in the file is redundant.
     let same = process.and_then(|process| process.flag(name)) == Some(flag_value(value).as_str());

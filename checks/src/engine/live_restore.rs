@@ -63,7 +63,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         // File, flags and the running configuration all count, so without one of them the state is unknown. An engine that
         // does not run has no running configuration.
         file?;
-        let memory = info.as_ref().err().filter(|_| running);
+        let memory = if running { info.as_ref().err() } else { None };
         let gap = process.as_ref().err().or(memory).filter(|gap| gap.why.is_inconclusive());
         return gap.map_or(Ok(()), |gap| Err(gap.clone()));
     }

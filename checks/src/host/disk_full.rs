@@ -60,7 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let logs: Vec<&ContainerLog> = logs.collect();
     let of_log =
         logs.first().map(|log| format!("; the log of {} takes {}", owner(log, host).0, mebibytes(log.bytes)));
-    let bulk = disk.largest.first().filter(|_| logs.is_empty());
+    let bulk = if logs.is_empty() { disk.largest.first() } else { None };
     let of_bulk = bulk.map(|bulk| format!("; {} takes {}", bulk.path, mebibytes(bulk.bytes)));
     let summary = format!("the data root {} {state}{}", disk.path, of_log.or(of_bulk).unwrap_or_default());
     let finding = out.report(host, summary, Evidence::value(disk, shown));
@@ -75,9 +75,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     finding.remedy(if let Some(bulk) = bulk.filter(|bulk| !can_be_pruned(bulk)) {
         // The journal of a database is a .log too, so the folder has to say the same.
-        match bulk.is_file && !bulk.is_inside && bulk.path.ends_with(".log") && bulk.path.contains("/log/") {
-            true => remedy!("host/empty-other-log", host, path = bulk.path),
-            false => remedy!("host/shrink-bulk", host, path = bulk.path),
+        if bulk.is_file && !bulk.is_inside && bulk.path.ends_with(".log") && bulk.path.contains("/log/") {
+            remedy!("host/empty-other-log", host, path = bulk.path)
+        } else {
+            remedy!("host/shrink-bulk", host, path = bulk.path)
         }
     } else if logs.is_empty() {
         with_room(remedy(host, &disk.path, disk.read_only), host, disk)
@@ -139,9 +140,10 @@ fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
 }
 
 fn remedy(host: &Host, folder: &str, read_only: bool) -> Remedy {
-    match read_only {
-        true => remedy!("host/make-writable", host, folder),
-        false => remedy!("host/free-data-root", host, folder),
+    if read_only {
+        remedy!("host/make-writable", host, folder)
+    } else {
+        remedy!("host/free-data-root", host, folder)
     }
 }
 

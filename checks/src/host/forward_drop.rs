@@ -164,11 +164,10 @@ fn inward(
         let (owner, rule, node) = (RuleOwner::of(&location), render(&location), &host.name);
         let listed = joined(ports.iter().map(Published::describe));
         let verb = if rejects { "rejects" } else { "drops" };
-        let summary = match lacks_engine_rule {
-            true => format!("dockerd's firewall rule for the published port {listed} is missing on {node}"),
-            false => {
-                format!("{} on {node} {verb} packets to the published port {listed}: {rule}", owner.name())
-            }
+        let summary = if lacks_engine_rule {
+            format!("dockerd's firewall rule for the published port {listed} is missing on {node}")
+        } else {
+            format!("{} on {node} {verb} packets to the published port {listed}: {rule}", owner.name())
         };
         let obstacle = Obstacle { host, location: &location, ruleset: firewall };
         let remedy = if lacks_engine_rule { publish_again(&ports, host) } else { obstacle.let_in(&ports) };

@@ -52,7 +52,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let no_backend = lines.iter().any(|line| contains(line, "Module ip_tables not found"));
-    let module = table_module(line).filter(|_| !no_backend).unwrap_or(module);
+    let module = if no_backend { module } else { table_module(line).unwrap_or(module) };
     let effect = if engine.running().is_some() {
         "dockerd cannot create firewall rules for its networks"
     } else {

@@ -38,7 +38,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let info = host.info.get()?;
     host.networks.get()?;
     host.swarm_state.get()?;
-    let Some(own) = info.swarm.node_addr.filter(|_| info.swarm.state == LocalState::Active) else {
+    if info.swarm.state != LocalState::Active {
+        return Ok(());
+    }
+    let Some(own) = info.swarm.node_addr else {
         return Ok(());
     };
     let Some(arrival) = interfaces.iter().find(|interface| interface.holds(own)) else { return Ok(()) };

@@ -45,18 +45,17 @@ fn desktop_members(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
     // The VM has this hostname on every computer, and nothing listens on the swarm ports of the computer itself.
     let is_desktop =
         |node: &&Node| node.name.as_str() == "docker-desktop" && !examined(node) && !answers(node);
-    for node in nodes.iter().filter(is_desktop).filter(|_| first && nodes.len() > 1) {
-        let summary = format!(
-            "overlay networks do not reach {} because its engine runs in the VM of Docker Desktop, which other nodes cannot reach",
-            node.name
-        );
-        let shown = format!("{}: Description.Hostname: {}", node.id, node.name);
-        out.report(node, summary, Evidence::value(nodes, shown)).severity(Severity::Error).remedy(remedy!(
-            "host/replace-desktop-member",
-            host,
-            node = node.name,
-            id = node.id
-        ));
+    if first && nodes.len() > 1 {
+        for node in nodes.iter().filter(is_desktop) {
+            let summary = format!(
+                "overlay networks do not reach {} because its engine runs in the VM of Docker Desktop, which other nodes cannot reach",
+                node.name
+            );
+            let shown = format!("{}: Description.Hostname: {}", node.id, node.name);
+            out.report(node, summary, Evidence::value(nodes, shown))
+                .severity(Severity::Error)
+                .remedy(remedy!("host/replace-desktop-member", host, node = node.name, id = node.id));
+        }
     }
     Ok(())
 }

@@ -25,7 +25,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for host in &ctx.snapshot.hosts {
         let file = host.daemon_json.get()?;
         let pools = file.value.as_ref().and_then(|file| file.key("default-address-pools"));
-        let Some(pools) = pools.filter(|_| cluster.address_pools == ["10.0.0.0/8"]) else { continue };
+        if cluster.address_pools != ["10.0.0.0/8"] {
+            continue;
+        }
+        let Some(pools) = pools else { continue };
         let summary = format!(
             "overlay networks take their subnets from 10.0.0.0/8, not from daemon.json of {}",
             host.name

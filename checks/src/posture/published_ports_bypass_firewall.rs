@@ -37,7 +37,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .flat_map(|network| &network.ports)
         .map(|port| format!("{} ({})", port.published, port.service))
         .collect();
-    let Some(ufw) = ufw.filter(|_| !ports.is_empty()) else { return Ok(()) };
+    if ports.is_empty() {
+        return Ok(());
+    }
+    let Some(ufw) = ufw else { return Ok(()) };
     let summary = format!("published ports on {} bypass the rules of ufw: {}", host.name, ports.join(", "));
     out.report(host, summary, Evidence::value(firewall, format!("chain {}", ufw.name)))
         .with(Evidence::value(networks, format!("published: {}", ports.join(", "))))

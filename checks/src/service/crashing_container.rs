@@ -66,14 +66,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         let container = exited(ctx, |exited| exited.service.as_str() == id);
         let killed = shows(Kind::Unhealthy, last.error()) || last.error().contains("(137)");
-        let cause = container
-            .filter(|_| !killed)
-            .and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
+        let cause = if killed {
+            None
+        } else {
+            container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors))
+        };
         let service = name_of(id, host, container.map(|(_, exited)| exited.name.as_str()));
-        let quoted = container
-            .filter(|_| !killed && cause.is_none())
-            .map(|(_, exited)| exit_output(exited))
-            .unwrap_or_default();
+        let quoted = if !killed && cause.is_none() {
+            container.map(|(_, exited)| exit_output(exited)).unwrap_or_default()
+        } else {
+            String::new()
+        };
         let why = cause.as_ref().map(|cause| because(&cause.error.cause())).unwrap_or_default();
         let how = last.error().trim_start_matches("task: ");
         let summary =

@@ -64,13 +64,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
         let name = caller.name;
-        let (state, shown) = match is_repeated {
-            _ if is_lasting => ("has logged an error", format!("{}: {}", client.name, cause.line)),
-            true => ("keeps failing", repeated(client)),
-            false if lasts => {
-                ("runs without a file that it refuses", format!("{}: {}", client.name, cause.line))
-            }
-            false => ("runs, but its clients fail", format!("{}: {}", client.name, cause.line)),
+        let logged = format!("{}: {}", client.name, cause.line);
+        let (state, shown) = if is_lasting {
+            ("has logged an error", logged)
+        } else if is_repeated {
+            ("keeps failing", repeated(client))
+        } else if lasts {
+            ("runs without a file that it refuses", logged)
+        } else {
+            ("runs, but its clients fail", logged)
         };
         let found = caller.service.and_then(|service| reason(&cause, service, ctx));
         // A server writes the same words about its clients.
@@ -168,7 +170,8 @@ fn unknown_error<'a>(
     let has_reason = relayed.as_ref().is_some_and(|relayed| {
         relayed.is_newer_than(caller) && relayed.lead(read_log.clone(), ctx).is_reason
     });
-    let Some((server, failure)) = missed_at_start(caller, ctx).filter(|_| !has_reason) else {
+    let missed = if has_reason { None } else { missed_at_start(caller, ctx) };
+    let Some((server, failure)) = missed else {
         let summary = format!("{name} keeps writing an error: {}", without_time(&client.whole_message(line)));
         let finding = out.report(subject, summary, caller.evidence(repeated(client)));
         finding.severity(Severity::Info).remedy(read_log);

@@ -59,7 +59,8 @@ impl<'a> Exit<'a> {
 
     /// The known cause, else what the program wrote last, as it follows the exit code.
     pub(super) fn why(&self) -> String {
-        let quoted = || self.container.filter(|_| !self.is_killed).map(|(_, exited)| exit_output(exited));
+        let quoted =
+            || if self.is_killed { None } else { self.container.map(|(_, exited)| exit_output(exited)) };
         self.known().map(|known| format!(": {known}")).or_else(quoted).unwrap_or_default()
     }
 
@@ -102,13 +103,13 @@ impl<'a> Exit<'a> {
                 cause?.remedy(format!("Stop {name} from crashing"), name, Some(service), node.clone(), ctx);
             Some(remedy.then(way_back.into_iter().flatten()))
         };
-        let of_file = || correct_file(&container.filter(|_| !is_killed)?.1.lines, service, &node);
+        let of_file = || if is_killed { None } else { correct_file(&container?.1.lines, service, &node) };
         let of_update =
             || update.filter(|it| !is_killed && (it.is_cause || it.is_paused)).map(|_| roll_back(service));
         reason
             .map(|it| it.remedy)
             .or_else(|| needed?.remedy())
-            .or_else(|| of_file().filter(|_| is_vague))
+            .or_else(|| if is_vague { of_file() } else { None })
             .or_else(of_cause)
             .or_else(of_file)
             .or_else(of_update)

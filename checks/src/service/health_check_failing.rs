@@ -139,7 +139,7 @@ fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
         texts.flat_map(|text| text.split(|char: char| char.is_whitespace() || "\"'`(),;".contains(char)));
     let is_local =
         |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|addr| addr.is_loopback());
-    words.filter_map(host_and_port).find_map(|(host, port)| Some((host, port?)).filter(|_| is_local(host)))
+    words.filter_map(host_and_port).find_map(|(host, port)| is_local(host).then_some((host, port?)))
 }
 
 /// Whether something was reported.

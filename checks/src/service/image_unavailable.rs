@@ -106,9 +106,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         let (text, service_name) =
             (reason.as_ref().map_or_else(|| UNKNOWN.to_owned(), ErrorMatch::remedy), &service.name);
-        let mut remedy = match stalled {
-            true => remedy!("service/pull-image-again", node, image = short, service_name, text),
-            false => remedy!("service/pull-image", node, image = short, service_name, text),
+        let mut remedy = if stalled {
+            remedy!("service/pull-image-again", node, image = short, service_name, text)
+        } else {
+            remedy!("service/pull-image", node, image = short, service_name, text)
         };
         remedy.asked_way =
             Some(Box::new(step!("service/use-other-image", Target::AnyManager, service = service_name)));
@@ -148,7 +149,7 @@ fn passed_over<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
     };
     let is_running =
         ctx.tasks_of(service).any(|it| it.state == TaskState::Running && it.template == service.template);
-    rejected().filter(is_last).filter(|_| is_running && service.replicas > Some(1)).collect()
+    if is_running && service.replicas > Some(1) { rejected().filter(is_last).collect() } else { Vec::new() }
 }
 
 /// The reason that says most about the errors of an image.

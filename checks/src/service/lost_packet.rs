@@ -189,7 +189,8 @@ fn removable(loss: &Loss) -> Option<(String, String)> {
             format!("ip neigh del {} dev {}", entry.addr, shell_quote(&entry.interface)),
         )),
         // The rules of bridges and load balancers are the engine's own.
-        _ => in_task(loss.firewall.as_ref().filter(|_| matches!(loss.end, Namespace::Task { .. }))?, loss),
+        _ if matches!(loss.end, Namespace::Task { .. }) => in_task(loss.firewall.as_ref()?, loss),
+        _ => None,
     }
 }
 

@@ -61,10 +61,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         } else {
             None
         };
-        let ended: Vec<&Task> = failed()
-            .filter(|_| matches!(first.state, TaskState::Failed | TaskState::Ready))
-            .into_iter()
-            .collect();
+        let ended: Vec<&Task> = if matches!(first.state, TaskState::Failed | TaskState::Ready) {
+            failed().into_iter().collect()
+        } else {
+            Vec::new()
+        };
         let exit = Exit::new(service, &ended, |_| false, ctx);
         let why = exit.why();
         let summary = format!(
@@ -97,7 +98,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         exit.show(finding, ctx);
         let general = remedy(service, first, at.first().cloned());
-        let of_cause = exit.remedy(Target::manager(at.first().cloned()), ctx).filter(|_| !ended.is_empty());
+        let of_cause =
+            if ended.is_empty() { None } else { exit.remedy(Target::manager(at.first().cloned()), ctx) };
         finding.remedy(match (&unallocated, of_cause) {
             (Some(reason), _) => reason.remedy(service),
             (None, Some(of_cause)) => of_cause.then(general.steps),

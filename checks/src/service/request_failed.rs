@@ -174,7 +174,7 @@ impl<'a, 'c> Case<'a, 'c> {
     /// The workload whose settings lack the route, and what they lack.
     fn missing_route(&self) -> Option<(&'a str, Hypothesis)> {
         let request = self.visit.sent.request;
-        let routing = request.routing.as_ref().filter(|_| !request.is_default_site);
+        let routing = if request.is_default_site { None } else { request.routing.as_ref() };
         unrouted(self.proxy()?, self.visit.url.as_ref()?, routing, self.ctx)
     }
 

@@ -121,7 +121,7 @@ fn report_files<'a>(
 ) {
     let name = proxy.name;
     // Traefik does not log that a file has been mended.
-    let error = table.errors.first().filter(|_| !missing.is_empty() || table.unread.is_some());
+    let error = if !missing.is_empty() || table.unread.is_some() { table.errors.first() } else { None };
     let (summary, remedy) = match (error, missing.first(), proxy.container) {
         (Some(error), ..) => (
             format!("{name} cannot load its route files: {}", without_time(error)),

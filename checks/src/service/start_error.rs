@@ -88,18 +88,18 @@ fn with_values(error: ErrorMatch, service: &Service) -> ErrorMatch {
     let config = format!("{}-{}", service.name, source.rsplit('/').next().unwrap_or_default());
     let program = mounted_program(&error, service)
         .map_or_else(|| "FILE".to_owned(), |file| file.under(&file.mount.source));
-    let (option, words) = match service.command.is_empty() {
-        true => ("--args", &service.args),
-        false => ("--entrypoint", &service.command),
+    let (option, words) = if service.command.is_empty() {
+        ("--args", &service.args)
+    } else {
+        ("--entrypoint", &service.command)
     };
     // The client splits the value of both options into words.
     let line =
         words.iter().enumerate().map(|(at, word)| if at == 0 { word.clone() } else { quote_word(word) });
-    let error = match words.is_empty() {
-        true => error,
-        false => {
-            error.with("command_option", option).with("command_line", line.collect::<Vec<_>>().join(" "))
-        }
+    let error = if words.is_empty() {
+        error
+    } else {
+        error.with("command_option", option).with("command_line", line.collect::<Vec<_>>().join(" "))
     };
     error
         .with("service", &service.name)

@@ -177,7 +177,7 @@ fn judge(
             let step = Step::update(
                 service,
                 text,
-                Vec::from_iter(Some(change).filter(|_| port.protocol == Some(Protocol::Tcp))),
+                Vec::from_iter((port.protocol == Some(Protocol::Tcp)).then_some(change)),
             );
             (
                 format!("listens on {} instead", list(&ports)),

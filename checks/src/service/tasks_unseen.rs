@@ -78,7 +78,10 @@ fn out_of_reach<'a>(
     let nodes =
         |of| Server::of(of, &[], ctx).instances.into_iter().filter_map(|it| it.node).collect::<BTreeSet<_>>();
     let (own, of_proxy) = (nodes(service), nodes(proxy));
-    let Some(node) = of_proxy.first().filter(|_| !own.is_empty() && service.id != proxy.id) else { return };
+    let Some(node) = of_proxy.first() else { return };
+    if own.is_empty() || service.id == proxy.id {
+        return;
+    }
     let (name, by) = (&service.name, &proxy.name);
     let (mut reasons, mut changes) = (Vec::new(), Vec::new());
     if own.is_disjoint(&of_proxy) {
@@ -90,7 +93,7 @@ fn out_of_reach<'a>(
         changes = constrain(service, format!("node.hostname=={node}"), holder.as_slice());
     }
     let is_shared = proxy.networks.iter().any(|id| service.networks.contains(id));
-    let network = proxy.networks.first().filter(|_| !is_shared).map(|id| network_name(id, ctx));
+    let network = if is_shared { None } else { proxy.networks.first().map(|id| network_name(id, ctx)) };
     if let Some(network) = network.filter(|name| name != "host") {
         reasons.push(format!("shares no network with {name}"));
         changes.push(ServiceChange::Network(network));

@@ -4,6 +4,7 @@ use super::traefik_proxy::Traefik;
 use super::traefik_remedy::set_labels;
 use std::collections::BTreeSet;
 use swarm_facts::Sourced;
+use swarm_facts::only;
 use swarm_facts::service::Service;
 use swarm_model::apps::traefik::is_routed;
 use swarm_model::phrase::join_names;
@@ -30,8 +31,8 @@ struct Wrong {
 impl Defined {
     /// `None` unless there is one Traefik: with several, a route may be for another.
     pub(super) fn find(proxies: &[Traefik<'_>], services: &[Service]) -> Option<Self> {
-        let mut proxies = proxies.iter().filter(|it| !it.is_scaled_down()).filter_map(Traefik::settings);
-        let options = proxies.next().filter(|_| proxies.next().is_none())?;
+        let proxies = proxies.iter().filter(|it| !it.is_scaled_down()).filter_map(Traefik::settings);
+        let options = only(proxies)?;
         let below = |prefix: &str| {
             let names = options.iter().filter_map(|(name, _)| name.strip_prefix(prefix)?.split('.').next());
             names.map(str::to_owned).collect::<BTreeSet<_>>()
@@ -101,7 +102,10 @@ impl Defined {
     fn entry_point(&self, names: &[&str]) -> Option<(String, Option<String>)> {
         let exists =
             |name: &&str| *name == "traefik" || self.entry_points.contains(&name.to_ascii_lowercase());
-        let first = names.first().filter(|_| !self.entry_points.is_empty() && !names.iter().any(exists))?;
+        if self.entry_points.is_empty() || names.iter().any(exists) {
+            return None;
+        }
+        let first = names.first()?;
         let is_secure = |name: &str| ["sec", "https", "tls", "ssl"].iter().any(|part| name.contains(part));
         let meant =
             self.entry_points.iter().rev().max_by_key(|it| {

@@ -88,15 +88,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             flaw_without_swarm(labels, on_containers)
         } else {
             let is_seen = by_containers && !all.iter().all(|proxy| proxy.is_apart_from(service, ctx));
-            flaw(labels.clone(), on_containers.filter(|_| !is_seen))
-                .or_else(|| proxy_flaw(labels.clone(), &proxies))
-                .or_else(|| {
+            let unseen = if is_seen { Vec::new() } else { on_containers.collect() };
+            flaw(labels.clone(), unseen.into_iter()).or_else(|| proxy_flaw(labels.clone(), &proxies)).or_else(
+                || {
                     // Traefik may also pick the address on the ingress network, which takes only published ports.
                     let mut networks = networks_of(service);
                     networks
                         .extend(service.ports.iter().any(|port| port.ingress).then(|| "ingress".to_owned()));
                     named.as_ref().ok().and_then(|()| network_flaw(labels, &networks, &proxies))
-                })
+                },
+            )
         };
         let Some(found) = found else {
             if !proxies.is_empty() && !defined.as_ref().is_some_and(|it| it.report(service, services, out)) {
@@ -200,17 +201,15 @@ fn report_option(
     };
     let args = with_joined_values(&proxy.args);
     let line = args.iter().map(corrected).collect::<Vec<_>>().join(" ");
-    let change = match args.iter().any(|word| is_option(word)) {
-        true => ServiceValue::Arguments.option(proxy, &line),
-        false => Some(format!(
-            "--env-add TRAEFIK_{}=unix://{SOCKET}",
-            option.replace('.', "_").to_ascii_uppercase()
-        )),
+    let change = if args.iter().any(|word| is_option(word)) {
+        ServiceValue::Arguments.option(proxy, &line)
+    } else {
+        Some(format!("--env-add TRAEFIK_{}=unix://{SOCKET}", option.replace('.', "_").to_ascii_uppercase()))
     };
     let mount =
         format!(" --mount-add type=bind,src={SOCKET},dst={SOCKET},ro --constraint-add node.role==manager");
     let mount = if proxy.mounts_engine_socket() { "" } else { &mount };
-    let options = change.filter(|_| file.is_none()).map(|it| it + mount);
+    let options = if file.is_none() { change.map(|it| it + mount) } else { None };
     let summary = format!("{name} is configured with {}, {}", wrong.name, wrong.effect);
     let step = Step::update_by_hand(
         name,

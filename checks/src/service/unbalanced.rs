@@ -37,7 +37,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let running: Vec<&Task> = own()
             .filter(|task| task.state == TaskState::Running && task.desired == TaskState::Running)
             .collect();
-        let Some(first) = running.first().filter(|_| running.len() > 1) else { continue };
+        let Some(first) = running.first() else { continue };
+        if running.len() <= 1 {
+            continue;
+        }
         let together = running.iter().all(|task| task.node == first.node);
         let settled = running.iter().all(|task| ctx.age_of(task.since) > MIN_TASK_AGE)
             && ctx.age_of(service.updated) > MIN_TASK_AGE;

@@ -2,6 +2,7 @@ mod diagnosis;
 
 use diagnosis::Scheduling;
 use swarm_catalogue::{Kind, shows};
+use swarm_facts::only;
 use swarm_facts::service::{Service, SpecPart, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Availability, SignedDuration, Sourced, TaskState};
@@ -150,7 +151,7 @@ fn data_node<'a>(service: &Service, nodes: &'a [Node], ctx: &CheckContext<'_>) -
             holders.extend(nodes.iter().find(|node| node.name == host.name && is_open(node)));
         }
     }
-    holders.pop().filter(|_| holders.is_empty())
+    only(holders)
 }
 
 fn waits(task: &Task, ctx: &CheckContext<'_>) -> bool {

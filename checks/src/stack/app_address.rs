@@ -90,8 +90,9 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
         |host: &&HostSetting| service.fixed_addresses.iter().any(|address| address.value == host.host);
     let is_of_all = |host: &&HostSetting| member.several && stands_for_service(host);
     let bound = member.config.endpoints.iter().filter_map(|endpoint| endpoint.bind.as_ref());
-    let advertised = member.config.endpoints.iter().filter_map(|endpoint| endpoint.advertise.as_ref());
-    let advertised = advertised.filter(|_| member.config.clustered || member.several);
+    let for_peers =
+        if member.config.clustered || member.several { &member.config.endpoints[..] } else { &[] };
+    let advertised = for_peers.iter().filter_map(|endpoint| endpoint.advertise.as_ref());
     if let Some((host, client)) = shut_out(member, compose) {
         let summary = format!(
             "{client} connects to {name}, which listens only on {} inside its container ({})",
@@ -125,7 +126,7 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
         ));
         return;
     }
-    let of_all = advertised.clone().filter(|_| member.program.name != "zookeeper").find(is_of_all);
+    let of_all = if member.program.name == "zookeeper" { None } else { advertised.clone().find(is_of_all) };
     let (host, what, why) = if let Some(host) = bound.clone().find(is_vip) {
         (
             host,
@@ -241,7 +242,10 @@ fn shut_out<'m>(member: &'m Member<'_>, compose: &'m Compose) -> Option<(&'m Hos
         let host = endpoint.bind.as_ref().filter(is_loopback)?;
         let same = member.config.endpoints.iter().filter(|other| other.port == endpoint.port);
         let alone = same.filter_map(|other| other.bind.as_ref()).all(|host| is_loopback(&host));
-        Some((host, client(member, compose, endpoint.port?)?)).filter(|_| alone)
+        if !alone {
+            return None;
+        }
+        Some((host, client(member, compose, endpoint.port?)?))
     })
 }
 
@@ -325,7 +329,7 @@ fn hostname(member: &Member<'_>, out: &mut Findings<'_>) {
     let (stack, service, name) = (member.stack, member.service, member.name());
     let Some(hostname) = &service.hostname else { return };
     let shared = member.several && !hostname.value.contains("{{");
-    let severity = severity_of_service_name(member).filter(|_| !shared);
+    let severity = if shared { None } else { severity_of_service_name(member) };
     let summary = if shared {
         format!("all tasks of {name} have the hostname {}", hostname.value)
     } else if hostname.value == *name && !service.dnsrr && binds(member, name) && severity.is_some() {

@@ -30,8 +30,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let image = service.image.as_ref().map_or("", |image| base_name(&image.value));
-        let first = service.ports.first().filter(|_| service.ports.iter().all(|port| port.value.ingress));
-        let (Some(port), true) = (first, image.starts_with("nginx")) else { continue };
+        let first =
+            if service.ports.iter().all(|port| port.value.ingress) { service.ports.first() } else { None };
+        if !image.starts_with("nginx") {
+            continue;
+        }
+        let Some(port) = first else { continue };
         let found = mounted(stack, service).find_map(|file| {
             let text = &file.text.0;
             let is_closed = text.lines().any(|line| line.trim() == "deny all;");

@@ -29,9 +29,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let configs = compose.resources.iter().filter(|it| it.kind == Kind::Config && !it.external);
     for config in configs {
         let Some(name) = config.name_in(stack.name.as_deref()) else { continue };
-        let Some(file) = config.file.as_ref().filter(|_| known.changed_configs.contains(&name)) else {
+        let Some(file) = config.file.as_ref() else {
             continue;
         };
+        if !known.changed_configs.contains(&name) {
+            continue;
+        }
         let summary =
             format!("{} differs from the deployed config {name}, and a config cannot be changed", file.value);
         let next = format!("{}_v2", config.key.value);

@@ -25,7 +25,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let port = service.ports.iter().find(|port| port.value.ingress);
-        let Some(port) = port.filter(|_| service.dnsrr) else { continue };
+        if !service.dnsrr {
+            continue;
+        }
+        let Some(port) = port else { continue };
         let name = &service.name.value;
         let target = port.value.target;
         let summary = format!(

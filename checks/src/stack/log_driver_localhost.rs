@@ -29,7 +29,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let compose = compose(stack)?;
     for service in &compose.services {
         let Some(server) = &service.log_server else { continue };
-        let Some(port) = server.value.port.filter(|_| server.value.host == "localhost") else { continue };
+        if server.value.host != "localhost" {
+            continue;
+        }
+        let Some(port) = server.value.port else { continue };
         let hosts = host.hosts_file.get()?;
         let Some(entry) = hosts.lines_for("localhost").find(|entry| entry.addr.is_ipv6()) else { continue };
         if !is_ingress_port(port, compose, ctx)? {

@@ -97,14 +97,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     // What is wrong because a variable is not set is reported with the variable.
     let refused = compose.faults.iter().filter(|refused| !unset.contains(&refused.line));
-    let refused = refused.map(|refused| match may_need_base(refused, stack, compose) {
-        true => Problem {
+    let refused = refused.map(|refused| if may_need_base(refused, stack, compose) {
+Problem {
             line: refused.line,
             what: format!("{}; an override file needs its base file", refused.what),
             advice: Some("if this file overrides another one, name that one first with another --stack; otherwise add the image"),
-        },
-        false => Problem { line: refused.line, what: refused.what.clone(), advice: advice(refused, compose) },
-    });
+        }} else {
+Problem { line: refused.line, what: refused.what.clone(), advice: advice(refused, compose) }});
     let (elsewhere, missing): (Vec<_>, Vec<_>) =
         missing_files(stack, compose).into_iter().partition(|file| offline && file.may_be_elsewhere);
     not_in_checkout(stack, &elsewhere, out);
@@ -135,8 +134,9 @@ pub fn refusals(text: &str) -> Vec<String> {
 
 /// What docker refuses from or before some version.
 fn by_version(compose: &Compose, major: u32) -> Vec<Problem> {
-    let repeated = compose.repeated.iter().filter(|_| major >= REFUSES_REPEATED);
-    let repeated = repeated.map(|key| problem(key.line, format!("the key {:?} appears twice", key.value)));
+    let repeated = if major >= REFUSES_REPEATED { &compose.repeated[..] } else { &[] };
+    let repeated =
+        repeated.iter().map(|key| problem(key.line, format!("the key {:?} appears twice", key.value)));
     let refused = compose.refused_from.iter().filter(|it| major >= it.value.0);
     let before = compose.refused_before.iter().filter(|it| major < it.value.0);
     let refused = refused.chain(before).map(|it| problem(it.line, it.value.1.clone()));

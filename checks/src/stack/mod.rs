@@ -47,6 +47,7 @@ mod volume_unmountable;
 pub use malformed::refusals;
 
 use std::collections::BTreeSet;
+use swarm_facts::only;
 use swarm_facts::service::Service;
 use swarm_facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
 use swarm_facts::{Gap, GapReason, Sourced};
@@ -193,7 +194,7 @@ fn deployed<'a>(
     };
     let namespace = stack.name.as_deref().or_else(|| {
         let candidates: BTreeSet<&str> = services.iter().filter_map(Service::stack).filter(has_all).collect();
-        candidates.first().copied().filter(|_| candidates.len() == 1)
+        only(candidates)
     });
     compose.services.iter().filter_map(move |service| Some((service, find(namespace?, &service.name.value)?)))
 }

@@ -122,9 +122,10 @@ fn report<'f>(
 
 fn removal(stack: &Sourced<Stack>, title: String, options: &[&WithLine<Ignored>]) -> Remedy {
     let instead = once(options.iter().filter_map(|option| instead_of(&option.value)));
-    let text = match instead.is_empty() {
-        true => "remove them; swarm has no replacement".to_owned(),
-        false => format!("remove them; instead {}", instead.join("; ")),
+    let text = if instead.is_empty() {
+        "remove them; swarm has no replacement".to_owned()
+    } else {
+        format!("remove them; instead {}", instead.join("; "))
     };
     edit!("stack/correct-flaw", &files(stack), title, edit = text)
 }

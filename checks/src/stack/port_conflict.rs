@@ -160,9 +160,10 @@ fn report(
                 Owner::Process { pid, name } => format!("{name} (pid {pid})"),
                 _ => "a program".to_owned(),
             };
-            let effect = match port.ingress {
-                true => format!("; the routing mesh takes its connections from outside on {}", host.name),
-                false => String::new(),
+            let effect = if port.ingress {
+                format!("; the routing mesh takes its connections from outside on {}", host.name)
+            } else {
+                String::new()
             };
             let summary =
                 format!("{holder} on {} listens on {what}, which {name} publishes{effect}", host.name);

@@ -34,7 +34,10 @@ fn without_udp(stack: &Sourced<Stack>, service: &StackService, out: &mut Finding
     let Some((_, udp)) = PROGRAMS.udp_ports.iter().find(|(part, _)| image.contains(*part)) else { return };
     let of_program = || service.ports.iter().filter(|port| port.value.target == *udp);
     let is_udp = |port: &WithLine<StackPort>| port.value.protocol == Some(Protocol::Udp);
-    let (Some(port), false) = (of_program().next(), of_program().any(is_udp)) else { return };
+    if of_program().any(is_udp) {
+        return;
+    }
+    let Some(port) = of_program().next() else { return };
     let name = &service.name.value;
     let published = port.value.published.unwrap_or(*udp);
     let both = if *udp == 53 { "; a DNS server needs both protocols" } else { "" };

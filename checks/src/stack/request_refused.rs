@@ -35,9 +35,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let (name, target) = (member.name(), port.value.target);
         let outside = port.value.published.unwrap_or(target);
         let by_port = outside != target && !matches!(member.config.host_check, Some(HostCheck::Names(_)));
-        let why = match by_port {
-            true => format!("but NiFi accepts requests only for port {target}"),
-            false => "but NiFi accepts requests only for its own hostname".to_owned(),
+        let why = if by_port {
+            format!("but NiFi accepts requests only for port {target}")
+        } else {
+            "but NiFi accepts requests only for its own hostname".to_owned()
         };
         let summary = format!("{name} publishes its port {target} as {outside}, {why}");
         let finding = out.report(subject(member.service), summary, line(stack, port.line));

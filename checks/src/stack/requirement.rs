@@ -165,7 +165,10 @@ fn listener(
 /// A list of servers in which a member does not find its own address.
 fn own_entry(member: &Member<'_>, setting: &Setting, hosts: &[String], out: &mut Findings<'_>) {
     let (service, name) = (member.service, member.name());
-    let Some(own) = hosts.iter().find(|host| service.is_called(host)).filter(|_| !service.dnsrr) else {
+    if service.dnsrr {
+        return;
+    }
+    let Some(own) = hosts.iter().find(|host| service.is_called(host)) else {
         return;
     };
     if service.hostname.as_ref().is_some_and(|hostname| hosts.contains(&hostname.value)) {
@@ -215,7 +218,10 @@ fn multicast(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Findin
 fn stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
     let (service, name) = (member.service, member.name());
     let mount = service.mounts.iter().find(|mount| mount.value.target.starts_with(data));
-    let Some(mount) = mount.filter(|_| service.hostname.is_none()) else { return };
+    if service.hostname.is_some() {
+        return;
+    }
+    let Some(mount) = mount else { return };
     let summary = format!(
         "{name} stores its data in {} under its hostname, which changes with every new container",
         mount.value.target

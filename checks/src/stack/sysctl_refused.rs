@@ -30,9 +30,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let compose = compose(stack)?;
     for service in &compose.services {
         let on_host = is_on_host(service, compose);
-        let is_refused = |key: &str| match key.starts_with("net.") {
-            true => on_host,
-            false => !key.starts_with("fs.mqueue.") && !has(&PROGRAMS.container_sysctls, key),
+        let is_refused = |key: &str| {
+            if key.starts_with("net.") {
+                on_host
+            } else {
+                !key.starts_with("fs.mqueue.") && !has(&PROGRAMS.container_sysctls, key)
+            }
         };
         let refused: Vec<_> = service.sysctls.iter().filter(|key| is_refused(&key.value)).collect();
         let Some(first) = refused.first() else { continue };

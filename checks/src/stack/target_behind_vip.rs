@@ -52,7 +52,8 @@ fn target<'a>(line: &'a str, compose: &'a Compose) -> Option<(&'a str, &'a str, 
     let line = line.strip_prefix("- ").unwrap_or(line).trim_start();
     // Other keys name single servers, such as the address of an exporter that probes others.
     let value = match line.split_once(": ") {
-        Some((key, value)) => Some(value).filter(|_| key == "targets")?,
+        Some(("targets", value)) => value,
+        Some(_) => return None,
         None => line,
     };
     let is_separator = |char: char| char.is_whitespace() || "[],'\"".contains(char);
@@ -61,6 +62,9 @@ fn target<'a>(line: &'a str, compose: &'a Compose) -> Option<(&'a str, &'a str, 
         let is_port = !port.is_empty() && port.chars().all(|char| char.is_ascii_digit());
         let behind =
             compose.services.iter().find(|it| it.is_called(host) && !it.dnsrr && it.has_several_tasks());
-        Some((host, port, behind.filter(|_| is_port)?))
+        if !is_port {
+            return None;
+        }
+        Some((host, port, behind?))
     })
 }

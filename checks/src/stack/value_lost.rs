@@ -170,9 +170,10 @@ fn dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
             values.any(|value| value.line == variable.line)
         };
         let subject = compose.services.iter().find(has_it).map_or(Subject::Cluster, subject);
-        let (what, advice) = match variable.name == SINGLE_DOLLAR_HASH {
-            true => ("password hash", "such as $$apr1$$ or $$2y$$"),
-            false => ("secret", "or ${NAME} where a variable is meant"),
+        let (what, advice) = if variable.name == SINGLE_DOLLAR_HASH {
+            ("password hash", "such as $$apr1$$ or $$2y$$")
+        } else {
+            ("secret", "or ${NAME} where a variable is meant")
         };
         let place = place(stack, variable.line);
         let summary =

@@ -30,7 +30,10 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
-    let Some(advertised) = info.swarm.node_addr.filter(|_| info.swarm.state == LocalState::Active) else {
+    if info.swarm.state != LocalState::Active {
+        return Ok(());
+    }
+    let Some(advertised) = info.swarm.node_addr else {
         return Ok(());
     };
     let state = host.swarm_state.get()?;

@@ -117,10 +117,12 @@ fn judge(
     {
         finding.with(Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)));
     }
-    finding.remedy(match is_root {
-        _ if certificate.not_before > now => set_clock(host),
-        true => remedy!("swarm/rotate-expired-root-ca", host),
-        false => renew(host, ctx),
+    finding.remedy(if certificate.not_before > now {
+        set_clock(host)
+    } else if is_root {
+        remedy!("swarm/rotate-expired-root-ca", host)
+    } else {
+        renew(host, ctx)
     });
     true
 }

@@ -93,7 +93,10 @@ fn peer(message: &str) -> Option<IpAddr> {
     let (_, rest) = split_at_part(message, "failed to complete security handshake from ")?;
     let (addr, error) = rest.trim_start_matches(['\\', '"']).split_once(['\\', '"'])?;
     let rejected = error.contains("remote error") && error.contains("certificate");
-    Some(addr.parse::<SocketAddr>().ok().filter(|_| rejected)?.ip())
+    if !rejected {
+        return None;
+    }
+    Some(addr.parse::<SocketAddr>().ok()?.ip())
 }
 
 #[cfg(test)]

@@ -108,7 +108,10 @@ fn first_step(host: &Host, cause: Option<ErrorMatch>) -> Step {
 fn ended_by_command(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -> CheckResult {
     let (state, certificate) = (host.swarm_state.get()?, host.certificate.get()?);
     let joined = state.value.as_ref().is_some_and(|state| !state.join_in_progress);
-    let Some(holds) = certificate.value.as_ref().filter(|_| joined) else { return Ok(()) };
+    let Some(holds) = certificate.value.as_ref() else { return Ok(()) };
+    if !joined {
+        return Ok(());
+    }
     let node = host.name.clone();
     let summary = format!(
         "the swarm component does not run, although the state of node {} is complete: a failed command such as --force-new-cluster stopped it",

@@ -67,7 +67,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let times = count(true);
     // One of the two is rate limited, and the other loses one session after another.
-    let throttled = recent.iter().rev().find(|(_, error)| !invalid(error)).filter(|_| times > 0);
+    let throttled = if times > 0 { recent.iter().rev().find(|(_, error)| !invalid(error)) } else { None };
     if times < ENOUGH && throttled.is_none() && count(false) < ENOUGH {
         return Ok(());
     }

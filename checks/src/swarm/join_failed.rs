@@ -78,7 +78,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         request_and_reason(line).is_some_and(|(to, why)| to == "POST /swarm/join" && why == reason)
     };
     let was_asked = host.log.get().is_ok_and(|log| log.lines.iter().any(is_refusal));
-    let unknown = || unknown_failure(reason, ctx.errors).filter(|_| was_asked && !is_about_raft(reason));
+    let unknown =
+        || if was_asked && !is_about_raft(reason) { unknown_failure(reason, ctx.errors) } else { None };
     let Some(failure) = join_failure(reason, manager.as_deref(), ctx.errors).or_else(unknown) else {
         return Ok(());
     };
@@ -114,11 +115,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let is_over = !failure.as_manager
         && failure.error.is(Kind::BlockedPort)
         && host.probes.get().is_ok_and(|all| by_peer(all).iter().any(is_open));
-    let summary = match is_over && *state == LocalState::Error {
-        true => format!(
+    let summary = if is_over && *state == LocalState::Error {
+        format!(
             "the join{through} failed while the port was closed; it is open now, and the engine does not try again"
-        ),
-        false => summary,
+        )
+    } else {
+        summary
     };
     let finding = out.report(host, summary, evidence);
     finding.with(Evidence::value(info, format!("LocalNodeState: {}", state.as_str())));
@@ -136,10 +138,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let beside =
         known.and_then(|known| addresses.iter().find(|own| own.covers(known.ip()))).map(|own| own.addr);
     let better = beside.filter(|addr| failure.unreached.is_some_and(|unreached| unreached.ip() != *addr));
-    let manager = match is_about_raft(reason) {
+    let manager = if is_about_raft(reason) {
         // The manager of the failed join may be none any more.
-        true => again.filter(|addr| failure.addr.as_ref() != Some(addr)),
-        false => manager,
+        again.filter(|addr| failure.addr.as_ref() != Some(addr))
+    } else {
+        manager
     };
     finding.remedy(match (state, better.zip(known)) {
         (_, Some((addr, manager))) => remedy!("swarm/join-with-near-address", host, addr, manager),
@@ -193,10 +196,11 @@ fn error_of_join(line: &Line, in_progress: bool) -> Option<&str> {
     {
         return reason.contains("dial udp: lookup ").then_some(reason);
     }
-    line.fields
-        .get("error")
-        .map(String::as_str)
-        .filter(|_| in_progress && shows(Kind::JoinTry, &line.message))
+    if in_progress && shows(Kind::JoinTry, &line.message) {
+        line.fields.get("error").map(String::as_str)
+    } else {
+        None
+    }
 }
 
 fn promotion_remedy(host: &Host, failure: &JoinFailure) -> Remedy {

@@ -108,7 +108,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     finding.known_error(failure.as_ref().map(|failure| &failure.error));
     finding.confidence(Confidence::Medium).remedy(match failure {
         Some(failure) => {
-            let manager = failure.addr.clone().filter(|_| !is_about_raft(&last.message));
+            let manager = if is_about_raft(&last.message) { None } else { failure.addr.clone() };
             retry_join(host, None, manager.as_deref(), &failure)
         }
         None => remedy(host, &join, ctx),

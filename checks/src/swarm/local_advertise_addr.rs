@@ -61,7 +61,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// The address that this node advertises.
 fn own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
-    let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.state == LocalState::Active) else {
+    if info.swarm.state != LocalState::Active {
+        return Ok(());
+    }
+    let Some(addr) = info.swarm.node_addr else {
         return Ok(());
     };
     let interfaces = host.interfaces.get()?;
@@ -89,7 +92,10 @@ fn own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
 /// An address in a network without any manager, while gossip receives no answers.
 fn separate_network(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
-    let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.state == LocalState::Active) else {
+    if info.swarm.state != LocalState::Active {
+        return Ok(());
+    }
+    let Some(addr) = info.swarm.node_addr else {
         return Ok(());
     };
     let interfaces = host.interfaces.get()?;

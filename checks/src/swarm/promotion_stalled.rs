@@ -31,13 +31,14 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     // A promoted node has no session until it is in raft.
     let down = node.state == NodeState::Down;
-    let summary = match down {
-        true => format!(
+    let summary = if down {
+        format!(
             "{} has the manager role but is down and not listed in raft: it left the swarm, or its promotion did not \
              complete",
             node.name
-        ),
-        false => format!("{} was promoted, but raft has not added it as a manager", node.name),
+        )
+    } else {
+        format!("{} was promoted, but raft has not added it as a manager", node.name)
     };
     let manager = Target::manager(ctx.manager());
     let shown = format!("{} {}: Spec.Role: manager; no ManagerStatus", node.name, node.id);

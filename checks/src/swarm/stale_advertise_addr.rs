@@ -175,7 +175,7 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let is_manager = host.is_manager().unwrap_or(false);
     let role = if is_manager { "manager" } else { "node" };
-    let stopped = stopped_uplink(interfaces).filter(|_| !in_own_network);
+    let stopped = if in_own_network { None } else { stopped_uplink(interfaces) };
     let present = match (uplink_address(interfaces), uplink_without_address(interfaces)) {
         (Some((device, address)), _) => match stopped {
             Some(stopped) => format!("{} is down, and {device} has {}", stopped.name, address.addr),

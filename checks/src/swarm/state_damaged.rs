@@ -105,7 +105,10 @@ fn no_known_manager(
 ) -> CheckResult {
     let (managers, certificate) = (host.remembered_managers.get()?, host.certificate.get()?);
     let joins = host.swarm_state.get()?.value.as_ref().is_none_or(|state| state.join_in_progress);
-    let (true, false, Some(holds)) = (managers.is_empty(), joins, &certificate.value) else { return Ok(()) };
+    if !managers.is_empty() || joins {
+        return Ok(());
+    }
+    let Some(holds) = &certificate.value else { return Ok(()) };
     let summary = format!(
         "{} lists no manager, so node {} cannot connect to one and waits indefinitely",
         StateFile::Managers.path(),

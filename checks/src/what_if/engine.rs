@@ -59,9 +59,12 @@ fn quorum(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Finding
     let managers = || nodes.iter().filter(|node| node.manager.is_some());
     let (all, up) = (managers().count(), managers().filter(answers).count());
     let needed = all / 2 + 1;
-    let Some(node) = prediction.change.nodes(ctx)?.into_iter().find(answers).filter(|_| up <= needed) else {
+    let Some(node) = prediction.change.nodes(ctx)?.into_iter().find(answers) else {
         return Ok(());
     };
+    if up > needed {
+        return Ok(());
+    }
     let down: Vec<_> = managers().filter(|node| !answers(node)).map(|node| &node.name).collect();
     let (summary, text) = match (all, down.as_slice()) {
         (1, _) => (

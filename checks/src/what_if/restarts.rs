@@ -14,7 +14,7 @@ pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) ->
     }
     // The first restart after any change of the service, such as scaling it, begins a new count.
     let changed = service.update.as_ref().map_or(service.updated, |update| update.started);
-    let count_began = changed.filter(|_| changed < current.created);
+    let count_began = if changed < current.created { changed } else { None };
     let mut restarts = 0;
     let mut task = current;
     for replaced in slot.before(current) {

@@ -62,7 +62,10 @@ fn one<E>(read: impl FnOnce(&mut dyn FnMut(Bundle)) -> Result<(), E>) -> Result<
         first.get_or_insert(bundle);
     })
     .map_err(Single::Broken)?;
-    first.filter(|_| number == 1).ok_or(Single::Number(number))
+    match first {
+        Some(first) if number == 1 => Ok(first),
+        _ => Err(Single::Number(number)),
+    }
 }
 
 /// Reads a bundle, one machine after the other.

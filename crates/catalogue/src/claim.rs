@@ -83,9 +83,10 @@ impl<'s> Mounted<'s> {
 
     /// The same file where the mount is at `root`.
     pub fn under(&self, root: &str) -> String {
-        match self.below().as_os_str().is_empty() {
-            true => root.to_owned(),
-            false => Path::new(root).join(self.below()).display().to_string(),
+        if self.below().as_os_str().is_empty() {
+            root.to_owned()
+        } else {
+            Path::new(root).join(self.below()).display().to_string()
         }
     }
 }
@@ -107,7 +108,10 @@ impl<'a> Claim<'a> {
         let mut words =
             texts.flat_map(|text| text.split([' ', '\n', '=', ',', ';', '@', '"', '\'', '(', ')']));
         let is_named = service.env.contains_key(self.0) || words.any(|word| word == self.0);
-        Logged::new(self.0, ValueOrigin::Settings).filter(|_| is_named)
+        if !is_named {
+            return None;
+        }
+        Logged::new(self.0, ValueOrigin::Settings)
     }
 
     /// The path, if it lies inside a mount of the service. A relative one is taken from the root of the container.
@@ -119,12 +123,18 @@ impl<'a> Claim<'a> {
     /// The path, if it is in the folder of a file that the service mounts.
     pub fn beside(self, mounted_file: &str) -> Option<Logged> {
         let is_beside = Path::new(self.0).parent() == Path::new(mounted_file).parent();
-        Logged::new(self.0, ValueOrigin::Mount).filter(|_| is_beside)
+        if !is_beside {
+            return None;
+        }
+        Logged::new(self.0, ValueOrigin::Mount)
     }
 
     /// The name of a variable or a version, if the program exited after it wrote it.
     pub fn at_exit(self, writer: Writer) -> Option<Logged> {
         let is_word = self.0.chars().all(|char| char.is_ascii_alphanumeric() || ['_', '.'].contains(&char));
-        Logged::new(self.0, ValueOrigin::Exit).filter(|_| is_word && writer == Writer::Exited)
+        if !is_word || writer != Writer::Exited {
+            return None;
+        }
+        Logged::new(self.0, ValueOrigin::Exit)
     }
 }

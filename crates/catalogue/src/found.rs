@@ -45,14 +45,15 @@ impl ErrorMatch {
     pub(crate) fn new(row: &'static Row, text: &str, is_of_program: bool) -> Self {
         let prepared = Text::of(text);
         let patterns = row.patterns.iter().chain(&row.also).chain(&row.values).rev();
-        let origin = match is_of_program {
-            false => Some(ValueOrigin::EngineMessage),
-            true => row.is_own.then_some(ValueOrigin::OwnRule),
+        let origin = if is_of_program {
+            row.is_own.then_some(ValueOrigin::OwnRule)
+        } else {
+            Some(ValueOrigin::EngineMessage)
         };
         let mut values = BTreeMap::new();
         for (name, value) in patterns.flat_map(|pattern| pattern.values(&prepared)) {
             let logged =
-                origin.filter(|_| !is_cut(value, text)).and_then(|origin| Logged::new(value, origin));
+                if is_cut(value, text) { None } else { origin.and_then(|origin| Logged::new(value, origin)) };
             values.insert(
                 name.to_owned(),
                 logged.map_or_else(|| Value::Claim(value.to_owned()), Value::Logged),
@@ -68,7 +69,11 @@ impl ErrorMatch {
                 && (row.instead_of.is_empty() || row.instead_of.contains(&self.row.id))
                 && row.matches(&Text::of(&self.text))
         };
-        let rows = self.row.place().filter(|_| holds).map(|place| place.rows()).unwrap_or_default();
+        let rows = if holds {
+            self.row.place().map(|place| place.rows()).unwrap_or_default()
+        } else {
+            Default::default()
+        };
         match rows.iter().find(replaces) {
             Some(row) => Self { row, ..self },
             None => self,
@@ -193,7 +198,10 @@ pub fn fill(template: &str, mut value: impl FnMut(&str, &str) -> Option<String>)
     for (at, _) in template.match_indices('{') {
         let (before, rest) = (&template[..at], &template[at + 1..]);
         let name = rest.split_once('}').map(|(name, _)| name).filter(is_name);
-        let Some(name) = name.filter(|_| !before.ends_with(['{', '$'])) else { continue };
+        if before.ends_with(['{', '$']) {
+            continue;
+        }
+        let Some(name) = name else { continue };
         filled += &template[done..at];
         filled += &value(name, before).unwrap_or_else(|| name.to_ascii_uppercase());
         done = at + name.len() + 2;

@@ -27,6 +27,7 @@ pub use swarm_rows::{Pattern, embedded};
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use swarm_facts::only;
 use swarm_rows::Text;
 
 // For programs that were written against earlier releases.
@@ -73,20 +74,20 @@ impl KnownErrors {
         // A few letters after words that many messages begin with decide nothing.
         let is_telling =
             text.len() >= 2 * SHORTEST && text.rsplit(": ").next().is_some_and(|end| end.len() > 5);
-        let mut rows = self.rows(place).filter(|row| {
+        let rows = self.rows(place).filter(|row| {
             let mut phrases = row.patterns.iter().flat_map(|pattern| &pattern.phrases);
             let has_all = |sample: &String| is_telling && sample.to_ascii_lowercase().contains(&lower);
             row.when.is_none()
                 && (phrases.any(|phrase| ends.iter().any(|end| phrase.starts_with(end)))
                     || row.samples.iter().any(has_all))
         });
-        rows.next().filter(|_| rows.next().is_none()).map(|row| ErrorMatch::of(row, ""))
+        only(rows).map(|row| ErrorMatch::of(row, ""))
     }
 
     /// The one row with a sample that has all of a text, and that needs those words to select the row.
     pub fn around(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
         let lower = text.to_ascii_lowercase();
-        let mut rows = self.rows(place).filter(|row| {
+        let rows = self.rows(place).filter(|row| {
             row.when.is_none()
                 && row.samples.iter().any(|sample| {
                     let sample = sample.to_ascii_lowercase();
@@ -96,7 +97,7 @@ impl KnownErrors {
                         && !is_selected(&sample.replace(&lower, ""))
                 })
         });
-        rows.next().filter(|_| rows.next().is_none()).map(|row| ErrorMatch::of(row, ""))
+        only(rows).map(|row| ErrorMatch::of(row, ""))
     }
 
     /// The first row that matches any of several texts.

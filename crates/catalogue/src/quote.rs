@@ -42,9 +42,10 @@ pub fn shell_line<'a>(words: impl IntoIterator<Item = &'a String>) -> String {
 
 /// One `key=value` of a comma list of docker, such as that of `--mount-add`. The list is a line of CSV.
 pub fn field(key: &str, value: &str) -> String {
-    match value.contains([',', '"', '\n']) {
-        true => format!("\"{key}={}\"", value.replace('"', "\"\"")),
-        false => format!("{key}={value}"),
+    if value.contains([',', '"', '\n']) {
+        format!("\"{key}={}\"", value.replace('"', "\"\""))
+    } else {
+        format!("{key}={value}")
     }
 }
 

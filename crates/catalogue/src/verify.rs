@@ -9,10 +9,13 @@ impl KnownErrors {
     pub fn verify(self, row: &'static Row) -> Result<(), String> {
         let is_id =
             row.id.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || "/-".contains(it));
-        let Some(place) = row.place().filter(|_| is_id && !row.id.ends_with('/')) else {
-            return Err(
-                "the id is a place, a slash and a name in lower case, such as task-start/my-error".into()
-            );
+        let place = match row.place() {
+            Some(place) if is_id && !row.id.ends_with('/') => place,
+            _ => {
+                return Err(
+                    "the id is a place, a slash and a name in lower case, such as task-start/my-error".into(),
+                );
+            }
         };
         if self.rows(place).filter(|other| other.id == row.id).count() > 1 {
             return Err("another row has this id".into());
@@ -78,9 +81,10 @@ impl KnownErrors {
         };
         let found = found.ok_or_else(|| format!("the sample {text:?} matches no pattern"))?;
         let found = row.when.into_iter().fold(found, |found, when| found.when(when, true));
-        match found.row.id == row.id {
-            true => Ok(found),
-            false => Err(format!("the sample {text:?} selects {}", found.row.id)),
+        if found.row.id == row.id {
+            Ok(found)
+        } else {
+            Err(format!("the sample {text:?} selects {}", found.row.id))
         }
     }
 }

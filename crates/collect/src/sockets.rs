@@ -87,9 +87,10 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
     let all_seen = search.examine_all(&sought, engine);
     // A socket of no process belongs to the kernel. This needs a search in all processes of the host, which is
     // complete if the engine was found, and a second list, because sockets change.
-    let still_there = match engine_seen && all_seen {
-        true => self::bound()?.into_iter().map(|socket| socket.inode).collect::<BTreeSet<_>>(),
-        false => BTreeSet::new(),
+    let still_there = if engine_seen && all_seen {
+        self::bound()?.into_iter().map(|socket| socket.inode).collect::<BTreeSet<_>>()
+    } else {
+        BTreeSet::new()
     };
     Ok(search.listeners(bound, &still_there))
 }

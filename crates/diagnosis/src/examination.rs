@@ -33,8 +33,11 @@ impl Examination {
     /// If there is no node.
     pub fn with_policy(members: Vec<Member>, policy: &Policy) -> Result<Self, ExpectedError> {
         let manifest = members.first().map(|member| member.manifest.clone());
-        let several =
-            members.iter().filter(|_| members.len() > 1).map(|member| member.snapshot.clone()).collect();
+        let several = if members.len() > 1 {
+            members.iter().map(|member| member.snapshot.clone()).collect()
+        } else {
+            Vec::new()
+        };
         let judged = manifest.zip(crate::together(members, policy));
         let (manifest, (snapshot, diagnosis)) =
             judged.ok_or_else(|| ExpectedError::usage("no node could be examined"))?;

@@ -43,7 +43,7 @@ pub fn edited(text: &str, editor: &mut impl Editor) -> String {
             (b'}' | b']', Some(inner)) => {
                 path.truncate(inner.depth);
                 open.truncate((open.len() - 1).max(1));
-                editor.end(&path).filter(|_| first == b'}').map(|more| more + token)
+                if first == b'}' { editor.end(&path).map(|more| more + token) } else { None }
             }
             (b'"', Some(inner)) => match unquoted(token) {
                 Some(key) if after.trim_start().starts_with(':') => {
@@ -94,9 +94,10 @@ fn is_literal(token: &str) -> bool {
 }
 
 fn unquoted(token: &str) -> Option<String> {
-    match token.contains('\\') {
-        true => serde_json::from_str(token).ok(),
-        false => Some(token.strip_prefix('"')?.strip_suffix('"')?.to_owned()),
+    if token.contains('\\') {
+        serde_json::from_str(token).ok()
+    } else {
+        Some(token.strip_prefix('"')?.strip_suffix('"')?.to_owned())
     }
 }
 

@@ -28,6 +28,7 @@ pub mod log;
 pub mod loss;
 pub mod messages;
 pub mod network;
+mod only;
 pub mod overlay;
 pub mod own_service;
 pub mod panel;
@@ -52,6 +53,7 @@ pub use fact::{FACT_KEYWORD, Fact, FactGroup, GAP_KEY, Gap, GapReason, Source, S
 pub use ids::{ContainerId, NetworkId, NodeId, NodeName, ServiceId, TaskId};
 pub use jiff::{SignedDuration, Timestamp};
 pub use json_repair::{JsonRepair, JsonRepairKind, repair_json};
+pub use only::only;
 pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
 pub use schema::schema;
 pub use snapshot::declared as artifact;

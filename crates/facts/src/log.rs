@@ -48,7 +48,7 @@ impl Log {
 
     /// The time of one of its lines, if that is certain enough to be printed.
     pub fn date_of(&self, line: &Line) -> Option<Timestamp> {
-        line.at.filter(|_| self.extent == Extent::Whole)
+        if self.extent == Extent::Whole { line.at } else { None }
     }
 
     /// The time up to which the log is known: its end if it is a copy, else the time at which the facts were taken.

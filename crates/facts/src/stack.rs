@@ -429,10 +429,7 @@ impl StackResource {
 impl StackService {
     /// Whether it may have more than one task.
     pub fn has_several_tasks(&self) -> bool {
-        match self.global {
-            true => !self.is_pinned(),
-            false => self.replicas.value > 1,
-        }
+        if self.global { !self.is_pinned() } else { self.replicas.value > 1 }
     }
 
     /// Whether a constraint names the one node on which it may run.

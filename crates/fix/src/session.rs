@@ -218,7 +218,10 @@ impl Session<'_> {
         diagnosis: &'d Diagnosis,
         here: &NodeName,
     ) -> Option<(&'d str, &'d Relocation)> {
-        let addr = self.fixing.advertise_addr.as_ref().filter(|_| self.fixing.emit_script.is_none())?;
+        if self.fixing.emit_script.is_some() {
+            return None;
+        }
+        let addr = self.fixing.advertise_addr.as_ref()?;
         diagnosis.all_findings().find_map(|finding| {
             let offer = finding.remedy.as_ref()?.relocation.as_ref()?;
             let is_wanted = self.only.is_none_or(|only| finding.check == only);

@@ -120,10 +120,11 @@ impl JournalFile {
     pub fn fields(&self, entry: u64) -> io::Result<Vec<u64>> {
         let object = self.object(entry, ENTRY)?;
         let items = object.get(64..).unwrap_or_default();
-        Ok(match self.is(COMPACT) {
-            true => items.chunks_exact(4).map(|item| number(item, 0)).collect(),
+        Ok(if self.is(COMPACT) {
+            items.chunks_exact(4).map(|item| number(item, 0)).collect()
+        } else {
             // Behind each stands its hash.
-            false => items.chunks_exact(16).map(|item| number(item, 0)).collect(),
+            items.chunks_exact(16).map(|item| number(item, 0)).collect()
         })
     }
 

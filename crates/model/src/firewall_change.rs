@@ -213,9 +213,10 @@ impl FirewallChange {
                 if table != "filter" {
                     put(&["-t", table]);
                 }
-                match revert {
-                    true => put(&["-I", chain, &number.to_string()]),
-                    false => put(&["-D", chain]),
+                if revert {
+                    put(&["-I", chain, &number.to_string()])
+                } else {
+                    put(&["-D", chain])
                 }
                 argv.extend(rule.iter().cloned());
             }

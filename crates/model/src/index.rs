@@ -12,6 +12,7 @@ use std::hash::Hash;
 use std::sync::OnceLock;
 use swarm_facts::app::Program;
 use swarm_facts::connection::Dependency;
+use swarm_facts::only;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeId, ServiceId, TaskId};
 
@@ -102,13 +103,10 @@ impl<'a> CheckContext<'a> {
     /// The service with this name, or else the only one that has it in its stack file.
     pub fn service_meant(&self, typed: &str) -> Option<&'a Service> {
         let services = listed(&self.snapshot.services);
-        let mut short = services.iter().filter(|service| {
+        let short = services.iter().filter(|service| {
             service.stack().is_some_and(|stack| service.name == format!("{stack}_{typed}"))
         });
-        services
-            .iter()
-            .find(|service| service.name == typed)
-            .or_else(|| short.next().filter(|_| short.next().is_none()))
+        services.iter().find(|service| service.name == typed).or_else(|| only(short))
     }
 
     /// The services with this name or alias on any network, in any letter case.

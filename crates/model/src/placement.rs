@@ -106,7 +106,10 @@ pub fn satisfies(constraints: &[String], node: &Node) -> bool {
 /// The changes that give a service this constraint, and remove those that keep it from all of the nodes.
 pub fn constrain(service: &Service, wanted: String, nodes: &[&Node]) -> Vec<ServiceChange> {
     let excludes = |text: &&String| !nodes.iter().any(|node| satisfies(std::slice::from_ref(text), node));
-    let obstacles = service.placement.constraints.iter().filter(|_| !nodes.is_empty()).filter(excludes);
+    if nodes.is_empty() {
+        return vec![ServiceChange::Constraint(wanted)];
+    }
+    let obstacles = service.placement.constraints.iter().filter(excludes);
     obstacles.cloned().map(ServiceChange::ConstraintGone).chain([ServiceChange::Constraint(wanted)]).collect()
 }
 

@@ -10,9 +10,10 @@ use swarm_facts::service::{ConfigFile, Service};
 ///
 /// A command with a secret is not printed: the option then takes it from the service.
 pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<String> {
-    let (option, field, words) = match service.args.is_empty() {
-        true => ("--entrypoint", "Command", &service.command),
-        false => ("--args", "Args", &service.args),
+    let (option, field, words) = if service.args.is_empty() {
+        ("--entrypoint", "Command", &service.command)
+    } else {
+        ("--args", "Args", &service.args)
     };
     let is_public = service.hidden.withheld.places(&shell_line(words)).is_empty();
     let mut words = words.clone();
@@ -40,11 +41,12 @@ pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [String;
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
     let options = format!("--config-rm {old} --config-add {}", mounted(&name, config));
     // The old config may be a template, which no service shows. An empty driver is none.
-    let driver = match script.contains("{{.") {
-        true => "golang".to_owned(),
-        false => format!(
+    let driver = if script.contains("{{.") {
+        "golang".to_owned()
+    } else {
+        format!(
             "\"$(docker config inspect -f '{{{{with .Spec.Templating}}}}{{{{.Name}}}}{{{{end}}}}' {old})\""
-        ),
+        )
     };
     [
         format!("{} --template-driver {driver}", create_config(&read, script, &name)),

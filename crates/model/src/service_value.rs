@@ -110,9 +110,10 @@ impl ServiceValue<'_> {
 
 /// The option that lets docker split the first word of a command with a secret in it; `None` if the command can be printed.
 pub fn split_unprinted(service: &Service) -> Option<String> {
-    let (flag, field, words) = match service.command.is_empty() {
-        true => ("--args", "Args", &service.args),
-        false => ("--entrypoint", "Command", &service.command),
+    let (flag, field, words) = if service.command.is_empty() {
+        ("--args", "Args", &service.args)
+    } else {
+        ("--entrypoint", "Command", &service.command)
     };
     let word = ["{{if $at}}", QUOTED_WORD, "{{else}}{{.}} {{end}}"].concat();
     let template = format!("{{{{range $at, $_ := {SPEC}.{field}}}}}{word}{{{{end}}}}");

@@ -183,7 +183,10 @@ fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     // A manager opens its API only once it has a session.
     let runs =
         host.ping.peek().is_some() || host.engine.peek().is_some_and(|engine| engine.running().is_some());
-    let (Fact::Seen(log), true) = (&host.log, runs) else { return Vec::new() };
+    if !runs {
+        return Vec::new();
+    }
+    let Fact::Seen(log) = &host.log else { return Vec::new() };
     if host
         .info
         .peek()

@@ -152,7 +152,7 @@ impl Packet {
             source_port: self.destination_port,
             destination_port: self.source_port,
             link: if self.direction == Direction::Forward { self.onward.clone() } else { self.link.clone() },
-            onward: self.link.clone().filter(|_| self.direction == Direction::Forward),
+            onward: if self.direction == Direction::Forward { self.link.clone() } else { None },
             source_mac: None,
             vni: self.vni,
             owner: self.owner,
@@ -253,9 +253,9 @@ impl Packet {
             Load::Network { offset, length } => self.network().part(offset as usize, length as usize),
             Load::Transport { offset, length } => self.transport().part(offset as usize, length as usize),
             // Only packets that arrive have a header of the link.
-            Load::SourceMac => match self.source_mac.filter(|_| self.direction != Direction::Out) {
-                Some(mac) => Bits::known(mac),
-                None => Bits::unknown(6),
+            Load::SourceMac => match self.source_mac {
+                Some(mac) if self.direction != Direction::Out => Bits::known(mac),
+                _ => Bits::unknown(6),
             },
             Load::LinkType if self.source_mac.is_some() => Bits::known([1, 0]),
             Load::LinkType => Bits::unknown(2),
@@ -276,9 +276,10 @@ impl Packet {
                 let (value, mask) = if self.flow == Flow::New { (0, 0x37_u32) } else { (2, 0x33) };
                 // A forwarded packet may leave with an address of this host.
                 let mask = if self.direction == Direction::Forward { mask & !OTHER_SOURCE } else { mask };
-                let (value, mask) = match self.redirected {
-                    true => (value | OTHER_DESTINATION, mask | OTHER_DESTINATION),
-                    false => (value, mask),
+                let (value, mask) = if self.redirected {
+                    (value | OTHER_DESTINATION, mask | OTHER_DESTINATION)
+                } else {
+                    (value, mask)
                 };
                 Bits::partly(u32::to_le_bytes(value), mask.to_le_bytes())
             }
@@ -289,9 +290,9 @@ impl Packet {
             // The interface of the packet is the one that the route to the other host uses.
             Load::ComesBack if self.direction != Direction::Out && self.link.is_some() => Bits::known([1]),
             Load::WayBack if self.direction != Direction::Out => self.index(Direction::In),
-            Load::SocketUser => match self.owner.filter(|_| self.direction == Direction::Out) {
-                Some(user) => four(user),
-                None => Bits::unknown(4),
+            Load::SocketUser => match self.owner {
+                Some(user) if self.direction == Direction::Out => four(user),
+                _ => Bits::unknown(4),
             },
             Load::ComesBack => Bits::unknown(1),
             Load::WayBack => Bits::unknown(4),
@@ -312,7 +313,13 @@ impl Packet {
     pub(super) fn link(&self, direction: Direction) -> Option<&Link> {
         match (self.direction, direction) {
             (Direction::Forward, Direction::Out) => self.onward.as_ref(),
-            _ => self.link.as_ref().filter(|_| self.goes(direction)),
+            _ => {
+                if self.goes(direction) {
+                    self.link.as_ref()
+                } else {
+                    None
+                }
+            }
         }
     }
 

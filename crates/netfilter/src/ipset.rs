@@ -86,7 +86,7 @@ impl IpSet {
             });
             let any = of.try_fold(Tristate::No, |any, set| Some(any.or(set.holds(sets, sources, packet))));
             let whole = !self.cut && !self.members.iter().any(|member| member.except);
-            return any.filter(|_| whole).unwrap_or(Tristate::Unknown);
+            return if whole { any.unwrap_or(Tristate::Unknown) } else { Tristate::Unknown };
         }
         if self.v6.is_some_and(|v6| v6 == packet.source.is_ipv4()) || sources.len() < self.parts.len() {
             return Tristate::No;

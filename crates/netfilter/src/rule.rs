@@ -149,7 +149,11 @@ impl<'a> PacketState<'a> {
                 Expr::Masquerade { .. } => return act(Act::Verdict(&Verdict::Accept), doubt),
                 Expr::Redirect { name } => return act(Act::Redirect(name), doubt),
                 Expr::SetMark { from } => {
-                    let known = from.map(|from| get(&registers, from, 4)).filter(|_| sure && doubt.is_none());
+                    let known = if sure && doubt.is_none() {
+                        from.map(|from| get(&registers, from, 4))
+                    } else {
+                        None
+                    };
                     self.mark = known.unwrap_or_else(|| Bits::unknown(4));
                     Tristate::Yes
                 }

@@ -136,9 +136,12 @@ impl Condition {
             Field::Other(words) => words.clone(),
         };
         let named = matches!(self.field, Field::InInterface | Field::OutInterface);
-        let value = |value: &String| match named && !value.starts_with('@') {
-            true => format!("\"{}\"", value.replace('+', "*")),
-            false => value.clone(),
+        let value = |value: &String| {
+            if named && !value.starts_with('@') {
+                format!("\"{}\"", value.replace('+', "*"))
+            } else {
+                value.clone()
+            }
         };
         let not = if self.negated { "!= " } else { "" };
         match self.values.as_slice() {

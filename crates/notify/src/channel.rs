@@ -164,9 +164,10 @@ impl fmt::Display for Channel {
 fn paragraph(event: &Event) -> String {
     let [subject, summary, next] =
         [&event.subject, &event.summary, &event.next].map(|text| Printable::line(text));
-    match event.resolved {
-        true => format!("Resolved at {} ({subject}): {summary}\n\n", utc(event.at)),
-        false => format!("Broken since {} ({subject}): {summary}\nNext: {next}\n\n", utc(event.at)),
+    if event.resolved {
+        format!("Resolved at {} ({subject}): {summary}\n\n", utc(event.at))
+    } else {
+        format!("Broken since {} ({subject}): {summary}\nNext: {next}\n\n", utc(event.at))
     }
 }
 

@@ -149,13 +149,17 @@ fn event(finding: &Finding, diagnosis: &Diagnosis) -> Event {
     let host = diagnosis.header.host.to_string();
     let may_have_secret = diagnosis.secrets.may_be_quoted_in(finding);
     // A message may be cut or read late, so the commands are left to a new run.
-    let remedy = finding.remedy.as_ref().filter(|_| !may_have_secret).map(|remedy| {
-        format!(
-            "{}{}. ",
-            remedy.title,
-            if remedy.risk() == Risk::Destructive { " (destructive)" } else { "" }
-        )
-    });
+    let remedy = if may_have_secret {
+        None
+    } else {
+        finding.remedy.as_ref().map(|remedy| {
+            format!(
+                "{}{}. ",
+                remedy.title,
+                if remedy.risk() == Risk::Destructive { " (destructive)" } else { "" }
+            )
+        })
+    };
     let nodes = if diagnosis.header.members.is_empty() { "" } else { " --all-nodes" };
     let next = format!(
         "{}For the commands, run on {}: sudo swarm-doctor run{nodes}",
@@ -186,17 +190,21 @@ mod tests {
         for (number, run) in (0..).zip(runs.chars()) {
             let mut diagnosis = broken.clone();
             diagnosis.header.taken += swarm_facts::SignedDuration::from_secs(30 * number);
-            diagnosis.findings.retain(|_| run == 'x');
-            for verdict in diagnosis.verdicts.iter_mut().filter(|_| run == '?') {
-                let source = swarm_facts::Source {
-                    need: swarm_facts::FactGroup::Firewall,
-                    artifact: String::new(),
-                    origin: String::new(),
-                };
-                verdict.unknown.push((
-                    swarm_model::Subject::Cluster,
-                    swarm_facts::Gap { source, why: swarm_facts::GapReason::TimedOut { after_ms: 1 } },
-                ));
+            if run != 'x' {
+                diagnosis.findings.clear();
+            }
+            if run == '?' {
+                for verdict in diagnosis.verdicts.iter_mut() {
+                    let source = swarm_facts::Source {
+                        need: swarm_facts::FactGroup::Firewall,
+                        artifact: String::new(),
+                        origin: String::new(),
+                    };
+                    verdict.unknown.push((
+                        swarm_model::Subject::Cluster,
+                        swarm_facts::Gap { source, why: swarm_facts::GapReason::TimedOut { after_ms: 1 } },
+                    ));
+                }
             }
             let events = tracker.observe(&diagnosis, Rules { lowest: Severity::Error, seconds: 60 });
             sent.extend(events.iter().map(|event| if event.resolved { '-' } else { '+' }));

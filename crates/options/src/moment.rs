@@ -127,8 +127,11 @@ impl Moment {
             }
             (Day::Before(days), _) => near(now, -days),
             (Day::Last, Some(since)) => {
-                let next_day =
-                    near(since, 1).filter(|_| zone.to_datetime(since).date() < zone.to_datetime(now).date());
+                let next_day = if zone.to_datetime(since).date() < zone.to_datetime(now).date() {
+                    near(since, 1)
+                } else {
+                    None
+                };
                 // An end that would be tomorrow stays before the start, and is refused: the two were probably swapped.
                 near(since, 0).filter(|at| *at > since || next_day.is_none()).or(next_day)
             }

@@ -58,8 +58,10 @@ pub(super) fn login(here: &Cursor<'_>) -> Option<Range<usize>> {
         let found = || password_of(text, behind(here, end)?);
         return if is_login {
             found()
+        } else if name == "user" {
+            found().filter(|it| is_password(text, at, it))
         } else {
-            found().filter(|_| name == "user").filter(|it| is_password(text, at, it))
+            None
         };
     }
     let flag = FLAGS.iter().find(|(program, flag, form)| {
@@ -119,7 +121,7 @@ pub(super) fn argument(here: &Cursor<'_>) -> Option<Range<usize>> {
             .filter(|value| is_read && !text[value.clone()].starts_with('$'));
     }
     let command = command.trim_end();
-    command.rfind(' ').filter(|_| has_flag()).map(|space| at + space + 1..at + command.len())
+    if has_flag() { command.rfind(' ').map(|space| at + space + 1..at + command.len()) } else { None }
 }
 
 /// `-p value` of an unknown program: no port, protocol, path or project of its own says what else it may be.

@@ -99,18 +99,20 @@ fn page_of(check: &str) -> String {
     if check == NOT_EXAMINED {
         return format!("{MANUAL}/fleet.md");
     }
-    match is_built_in(check) {
-        true => format!("{MANUAL}/checks/{check}.md"),
-        false => format!("{MANUAL}/rules/README.md"),
+    if is_built_in(check) {
+        format!("{MANUAL}/checks/{check}.md")
+    } else {
+        format!("{MANUAL}/rules/README.md")
     }
 }
 
 /// The id of a check, which leads to its page if that is installed.
 fn linked(style: Style, check: &str) -> Span<'_> {
     let page = page_of(check);
-    match std::path::Path::new(&page).exists() {
-        true => Span::link(style, check, &format!("file://{page}")),
-        false => Span::new(style, check),
+    if std::path::Path::new(&page).exists() {
+        Span::link(style, check, &format!("file://{page}"))
+    } else {
+        Span::new(style, check)
     }
 }
 

@@ -52,7 +52,10 @@ impl Format for Short {
 
 /// Where the first step runs, and its command. A step of several commands is named in words: one of them alone may do nothing.
 fn first_step(finding: &Finding) -> Option<(String, String)> {
-    let remedy = finding.remedy.as_ref().filter(|_| finding.severity > Severity::Info)?;
+    if finding.severity <= Severity::Info {
+        return None;
+    }
+    let remedy = finding.remedy.as_ref()?;
     let step = remedy.steps.first()?;
     let number = super::remedy::first_of(remedy).map(|number| format!("{number}, ")).unwrap_or_default();
     let place = format!(" | {number}on {}: ", step.target());

@@ -72,9 +72,12 @@ pub fn text(
                 &[Span::new(Style::Faint, label), Span::plain(cut(text, 300, true))],
             )?;
         }
-        for proof in episode.evidence.iter().filter(|_| verbose) {
-            let text = format!("{} {}: {}", shown(proof.at, "%T"), proof.source, cut(&proof.text, 200, true));
-            writer.flow(Indent(TIMES, TIMES + 2), &[Span::new(Style::Faint, text)])?;
+        if verbose {
+            for proof in episode.evidence.iter() {
+                let text =
+                    format!("{} {}: {}", shown(proof.at, "%T"), proof.source, cut(&proof.text, 200, true));
+                writer.flow(Indent(TIMES, TIMES + 2), &[Span::new(Style::Faint, text)])?;
+            }
         }
     }
     if timeline.episodes.is_empty() {

@@ -44,7 +44,9 @@ pub(super) fn count(node: &mut IdedExpr, reads_values: bool) {
         Expr::Call(it) if it.func_name == operators::ADD => {
             // What `map` and `filter` have so far was counted before.
             let is_counted = matches!(it.args.first().map(|it| &it.expr), Some(Expr::Ident(name)) if name.starts_with('@'));
-            it.args.iter_mut().filter(|_| !is_counted).for_each(|operand| wrap(BUILT, operand));
+            if !is_counted {
+                it.args.iter_mut().for_each(|operand| wrap(BUILT, operand));
+            }
         }
         Expr::Call(it) if looks_inside(&it.func_name) => {
             if it.func_name == "matches" {
@@ -93,11 +95,10 @@ impl Counter {
     }
 
     fn add(&self, amount: u64) -> Result<(), ExecutionError> {
-        match self.used.fetch_add(amount, Ordering::Relaxed) + amount <= self.most {
-            true => Ok(()),
-            false => {
-                Err(ExecutionError::function_error(STEP, format!("more than {} {}", self.most, self.unit)))
-            }
+        if self.used.fetch_add(amount, Ordering::Relaxed) + amount <= self.most {
+            Ok(())
+        } else {
+            Err(ExecutionError::function_error(STEP, format!("more than {} {}", self.most, self.unit)))
         }
     }
 

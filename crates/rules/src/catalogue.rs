@@ -146,8 +146,9 @@ pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
         }
     }
     files.sort();
-    match files.len() > MAX_FILES {
-        true => Err(std::io::Error::other(format!("more than {MAX_FILES} rules"))),
-        false => Ok(files),
+    if files.len() > MAX_FILES {
+        Err(std::io::Error::other(format!("more than {MAX_FILES} rules")))
+    } else {
+        Ok(files)
     }
 }

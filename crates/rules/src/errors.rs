@@ -101,8 +101,9 @@ fn allowed(row: &Row, taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
         return Err(format!("`{field}` has no effect in this row"));
     }
     let is_of_place = |kind: Kind| place.rows().iter().any(|row| row.kind == Some(kind));
-    match row.kind.is_none_or(is_of_place) {
-        true => Ok(()),
-        false => Err(format!("rows of {} do not have this `kind`", place.name())),
+    if row.kind.is_none_or(is_of_place) {
+        Ok(())
+    } else {
+        Err(format!("rows of {} do not have this `kind`", place.name()))
     }
 }

@@ -303,10 +303,7 @@ impl Reader<'_> {
                 let range = self.read(&it.iter_range);
                 // The elements of a map are its keys in a loop over one variable.
                 let is_map = matches!(range.shape, Shape::Of(_)) && !range.shape.is_list();
-                let element = match is_map {
-                    true => Typed::ANY,
-                    false => range.step(range.shape.element(), Step::Each),
-                };
+                let element = if is_map { Typed::ANY } else { range.step(range.shape.element(), Step::Each) };
                 self.note(&element);
                 self.not_as_a_whole(&element);
                 if matches!(it.iter_range.expr, Expr::Ident(_) | Expr::Select(_)) {

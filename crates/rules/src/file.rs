@@ -125,10 +125,10 @@ pub fn read(path: &Path, taken: &dyn Fn(&str) -> bool) -> Result<Declared, Vec<R
     if super::errors::has_errors(&text) {
         return super::errors::read(&text, &file, taken).map(Declared::Errors);
     }
-    match names_program(&text) {
-        true => checked(&text, &file, |reading, written| reading.program(written, path, taken))
-            .map(Declared::Program),
-        false => parse(&text, &file, taken).map(Declared::Rule),
+    if names_program(&text) {
+        checked(&text, &file, |reading, written| reading.program(written, path, taken)).map(Declared::Program)
+    } else {
+        parse(&text, &file, taken).map(Declared::Rule)
     }
 }
 

@@ -380,7 +380,10 @@ impl Rule {
             Some(Evidence::Value { source, shown: format!("{} = {}", it.text, shown(&value)) })
         });
         let mut evidence: Vec<Evidence> = named.collect();
-        let Some(when) = self.when.as_ref().filter(|_| evidence.is_empty()) else { return evidence };
+        if !evidence.is_empty() {
+            return evidence;
+        }
+        let Some(when) = self.when.as_ref() else { return evidence };
         let Ok(source) = self.source(when, facts, host).map(|source| self.or_own(source)) else {
             return evidence;
         };

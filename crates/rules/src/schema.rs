@@ -6,6 +6,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 use swarm_facts::FACT_KEYWORD;
+use swarm_facts::only;
 
 static SCHEMA: LazyLock<Value> = LazyLock::new(swarm_facts::schema);
 
@@ -110,8 +111,8 @@ pub(super) fn resolved(schema: &'static Value) -> &'static Value {
 /// The only other alternative than null.
 fn optional(schema: &'static Value) -> Option<&'static Value> {
     let alternatives = schema.get("anyOf")?.as_array()?;
-    let mut values = alternatives.iter().filter(|it| it.get("type").and_then(Value::as_str) != Some("null"));
-    values.next().filter(|_| values.next().is_none())
+    let values = alternatives.iter().filter(|it| it.get("type").and_then(Value::as_str) != Some("null"));
+    only(values)
 }
 
 fn fields(schema: &'static Value) -> Fields {

@@ -166,7 +166,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
     }
 
     fn serialize_map(self, length: Option<usize>) -> Result<Map<'a>, Unwritable> {
-        let fields = self.fields.filter(|_| self.is_element);
+        let fields = if self.is_element { self.fields } else { None };
         let size = fields.map_or(length.unwrap_or_default(), BTreeSet::len);
         Ok(Map { form: self.form, fields, entries: HashMap::with_capacity(size), key: None })
     }
@@ -272,7 +272,8 @@ impl SerializeMap for Map<'_> {
 
     fn end(mut self) -> Written {
         // A gap is no value with fields.
-        let form = self.form.filter(|_| !self.entries.contains_key(&values::key(swarm_facts::GAP_KEY)));
+        let form =
+            if self.entries.contains_key(&values::key(swarm_facts::GAP_KEY)) { None } else { self.form };
         for (name, form) in form.into_iter().flat_map(Form::fields) {
             if self.wants(name) {
                 self.entries.entry(values::key(name)).or_insert_with(|| form.absent());

@@ -25,7 +25,8 @@ pub fn wrong(text: &str, error: &toml::de::Error) -> (usize, String) {
     }
     // "unknown field `chekcs`, expected one of `checks`, ..."
     let mut names = what.split('`').skip(1).step_by(2);
-    let hint = match names.next().filter(|_| what.starts_with("unknown field")) {
+    let unknown = if what.starts_with("unknown field") { names.next() } else { None };
+    let hint = match unknown {
         Some(unknown) => hint(unknown, names),
         None => String::new(),
     };

@@ -215,7 +215,7 @@ impl<'a> ReportWriter<'a> {
     }
 
     fn stretch(&self, span: &Span<'_>, text: &str) -> Stretch {
-        let link = span.link.clone().filter(|_| self.links);
+        let link = if self.links { span.link.clone() } else { None };
         Stretch { style: span.style, link, text: text.to_owned() }
     }
 

@@ -70,9 +70,7 @@ pub(crate) fn heal(lab: &Lab, from: &Node, members: &[&Node]) -> Result<()> {
                 first.is_some_and(|it| typed.iter().all(|step| step.finding != it))
             };
             let is_due = more > 0 && began.elapsed() > swarm_lab::slowed(SECOND);
-            if let Some(node) =
-                std::iter::once(from).chain(members.iter().copied()).filter(|_| is_due).find(is_new)
-            {
+            if is_due && let Some(node) = std::iter::once(from).chain(members.iter().copied()).find(is_new) {
                 more -= 1;
                 type_remedy(lab, node, &[], &mut typed, true)?;
                 began = Instant::now();

@@ -197,7 +197,7 @@ impl Bench {
             Err(error) => return broken(&error),
         }
         let is_typed = self.as_printed && !(self.fix && fault.expect[0].fix.is_some());
-        if let Some(reason) = fault.person.clone().filter(|_| is_typed) {
+        if is_typed && let Some(reason) = fault.person.clone() {
             return vec![outcome(&fault.expect[0], Match::default(), Verdict::Person(reason))];
         }
         if fault.new_lab || scene.as_ref().is_none_or(|scene| !scene.fits(fault)) {
@@ -254,7 +254,7 @@ impl Bench {
         let last = fault.expect.iter().filter_map(|expect| expect.fix.as_ref()).any(|fix| fix.last);
         // A lab starts slowly in the guest. The first step of each fault there removes what another one has left.
         if fault.ipvs && outcomes.iter().all(|outcome| outcome.verdict == Verdict::Healed) {
-            *scene = Some(stage).filter(|_| !fault.fresh);
+            *scene = (!fault.fresh).then_some(stage);
             return outcomes;
         }
         if fault.fresh || is_typed || (self.fix && last) {

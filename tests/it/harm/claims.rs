@@ -157,11 +157,13 @@ fn no_value_of_any_message_becomes_an_option_a_field_or_a_way_out() {
         let of_meanings = row.meanings.iter().flat_map(|meaning| &meaning.commands);
         let of_harmless = row.harmless.iter().flat_map(|harmless| &harmless.commands);
         let templates: Vec<_> = row.commands.iter().chain(of_meanings).chain(of_harmless).collect();
-        for line in forged(row, &TRICKS, &mut random).iter().filter(|_| !templates.is_empty()) {
-            let found = ErrorMatch::of(row, line);
-            for command in templates.iter().map(|template| found.command(template).line()) {
-                assert!(!trick.is_match(&command), "{}: {line:?} gives {command}", row.id);
-                tried += 1;
+        if !templates.is_empty() {
+            for line in forged(row, &TRICKS, &mut random).iter() {
+                let found = ErrorMatch::of(row, line);
+                for command in templates.iter().map(|template| found.command(template).line()) {
+                    assert!(!trick.is_match(&command), "{}: {line:?} gives {command}", row.id);
+                    tried += 1;
+                }
             }
         }
     }
@@ -181,8 +183,13 @@ fn no_line_of_a_program_leaves_its_mount_or_grants_access() {
         for line in forged(row, &[TRICKS, FOREIGN].concat(), &mut random).iter().chain(&row.samples) {
             let (running, exited) = (victims.while_running(line, Vec::new()), victims.at_exit(line));
             // The one line that such a row adds to a config is its own.
-            for command in commands(&running).iter().filter(|_| row.config_line.is_none()) {
-                assert!(!changes_files.is_match(command), "{line:?} of a running program gives {command}");
+            if row.config_line.is_none() {
+                for command in commands(&running).iter() {
+                    assert!(
+                        !changes_files.is_match(command),
+                        "{line:?} of a running program gives {command}"
+                    );
+                }
             }
             let found = [running, exited].concat();
             for command in commands(&found) {

@@ -116,12 +116,11 @@ impl Table {
 
     fn question(&self, dice: &mut Dice, about: usize, base: Option<&str>, protocol: Option<&str>) -> String {
         let not = if dice.percent(25) { "! " } else { "" };
-        let net = |dice: &mut Dice| match self.v6 {
-            true => {
+        let net = |dice: &mut Dice| {
+            if self.v6 {
                 dice.one(&["2001:db8::2", "2001:db8::/64", "2001:db8::1/128", "2001:db8:9::/48"]).to_owned()
-            }
-            false => dice
-                .one(&[
+            } else {
+                dice.one(&[
                     "192.0.2.2",
                     "192.0.2.66",
                     "192.0.2.0/24",
@@ -131,7 +130,8 @@ impl Table {
                     "192.0.2.1",
                     "10.0.0.0/8",
                 ])
-                .to_owned(),
+                .to_owned()
+            }
         };
         match about {
             0..=3 => format!("{not}-s {}", net(dice)),

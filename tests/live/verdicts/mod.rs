@@ -135,16 +135,16 @@ fn the_kernel_does_what_the_doctor_says() {
         swarm_lab::skip(&format!("firewalld and ufw: {}", missing.join(", ")));
     }
     std::thread::scope(|scope| {
-        let of_daemons =
-            daemons.iter().filter(|_| missing.is_empty() && count != Some(1)).map(|(tool, run, few)| {
-                let seeds: Vec<u64> =
-                    (first..).take((count.unwrap_or(RULESETS) as usize / 32).max(*few)).collect();
-                scope.spawn(move || {
-                    let mut tally = Tally::default();
-                    run(&seeds, &mut tally);
-                    (*tool, tally)
-                })
-            });
+        let daemons = if missing.is_empty() && count != Some(1) { &daemons[..] } else { &[] };
+        let of_daemons = daemons.iter().map(|(tool, run, few)| {
+            let seeds: Vec<u64> =
+                (first..).take((count.unwrap_or(RULESETS) as usize / 32).max(*few)).collect();
+            scope.spawn(move || {
+                let mut tally = Tally::default();
+                run(&seeds, &mut tally);
+                (*tool, tally)
+            })
+        });
         let of_daemons: Vec<_> = of_daemons.collect();
         tallies.extend(made_by_chance(&of_tool));
         tallies.extend(of_daemons.into_iter().map(|one| one.join().unwrap()));
@@ -240,9 +240,10 @@ fn load(machine: &Machine, tool: Tool, seed: u64) -> Result<String, (String, Str
         // Flush tables that the ruleset does not contain.
         let whole = |given: String| {
             ["raw", "mangle", "nat", "filter"].iter().fold(given.clone(), |text, table| {
-                match given.contains(&format!("*{table}\n")) {
-                    true => text,
-                    false => format!("{text}*{table}\n{}COMMIT\n", accepting(table)),
+                if given.contains(&format!("*{table}\n")) {
+                    text
+                } else {
+                    format!("{text}*{table}\n{}COMMIT\n", accepting(table))
                 }
             })
         };
@@ -400,7 +401,7 @@ fn said(rules: &Ruleset, wire: &Wire, asked: &Question) -> Said {
     };
     match evaluate(rules, &wire.packet(asked, Flow::New)) {
         Outcome::Blocked { location: place, rejected, maybe_dropped_earlier } => {
-            let rule = place.rule.filter(|_| !maybe_dropped_earlier && !place.table.legacy);
+            let rule = if !maybe_dropped_earlier && !place.table.legacy { place.rule } else { None };
             let rule =
                 rule.map(|(_, rule)| (place.table.family.to_string(), place.table.name.clone(), rule.handle));
             Said::Ends {

@@ -350,10 +350,14 @@ impl Wire {
         drop(answering);
         let stray: Vec<_> = came.intersection(&self.lost).collect();
         assert!(stray.is_empty(), "datagrams that were taken for lost came late: {stray:?}");
-        let seen = calls.iter().map(|call| match call.notified {
-            _ if came.contains(&call.id) => Seen::Came,
-            true => Seen::Notified,
-            false => Seen::Lost,
+        let seen = calls.iter().map(|call| {
+            if came.contains(&call.id) {
+                Seen::Came
+            } else if call.notified {
+                Seen::Notified
+            } else {
+                Seen::Lost
+            }
         });
         let seen: Vec<_> = seen.collect();
         self.lost.extend((first..).zip(&seen).filter(|(_, seen)| **seen != Seen::Came).map(|(id, _)| id));

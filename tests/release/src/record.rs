@@ -62,7 +62,8 @@ pub fn record(binary: &Path, rules: &Path, folder: &Path) -> Result<()> {
     let mut interface = help::interface(&doctor)?;
     if interface.contains("command rules") {
         for path in fs::read_dir(rules)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()? {
-            if let Some(name) = path.file_name().filter(|_| path.extension().is_some_and(|end| end == "toml"))
+            if path.extension().is_some_and(|end| end == "toml")
+                && let Some(name) = path.file_name()
             {
                 node.write_file(&format!("{SET}/rules/{}", name.display()), fs::read(&path)?)?;
             }

@@ -18,8 +18,8 @@ type Finding<'a> = (&'a str, &'a [&'a str]);
 
 /// The scenarios of the guest's script, in order.
 pub(super) fn scenarios(ipvs: bool) -> &'static [&'static str] {
-    match ipvs {
-        true => &[
+    if ipvs {
+        &[
             "before-swarm",
             "asleep",
             "idle",
@@ -31,8 +31,9 @@ pub(super) fn scenarios(ipvs: bool) -> &'static [&'static str] {
             "mistakes",
             "emptied",
             "resolved",
-        ],
-        false => &["before-swarm", "idle", "used"],
+        ]
+    } else {
+        &["before-swarm", "idle", "used"]
     }
 }
 
@@ -117,9 +118,8 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let one = |(finding, under): (String, Vec<String>)| match under.is_empty() {
-            true => finding,
-            false => format!("{finding} ({})", under.join(", ")),
+        let one = |(finding, under): (String, Vec<String>)| {
+            if under.is_empty() { finding } else { format!("{finding} ({})", under.join(", ")) }
         };
         let findings: Vec<String> = self.findings().into_iter().map(one).collect();
         let said = if findings.is_empty() { "no finding".to_owned() } else { findings.join("; ") };

@@ -45,9 +45,10 @@ pub(super) fn certificate_rejected(
     let args = engine.and_then(|engine| engine.running()).map(|process| process.args.as_slice());
     let file = args.unwrap_or_default().iter().find_map(|arg| arg.strip_prefix("--tlscert="));
     let file = file.unwrap_or("/etc/docker/server-cert.pem");
-    let remedy = match reason.contains("expired") {
-        true => remedy!("engine/renew-api-certificate", host, file),
-        false => remedy!("engine/use-api-ca", host, file),
+    let remedy = if reason.contains("expired") {
+        remedy!("engine/renew-api-certificate", host, file)
+    } else {
+        remedy!("engine/use-api-ca", host, file)
     };
     let summary = format!("the engine answers, but the TLS certificate of its API is rejected: {reason}");
     out.report(host, summary, Evidence::gap(gap)).remedy(remedy);

@@ -58,7 +58,11 @@ pub(super) fn failed(
         .and_then(|crash| containerd_cause(&log.lines, crash, host, ctx))
         .or_else(|| exit_cause(line.program, &messages, host, ctx))
         .or_else(|| {
-            containerd_cause(&log.lines, line, host, ctx).filter(|_| line.program == Program::Containerd)
+            if line.program == Program::Containerd {
+                containerd_cause(&log.lines, line, host, ctx)
+            } else {
+                None
+            }
         });
     let (reporter, message) = (reported_by(line.program), &line.message);
     let summary = match &known {

@@ -50,7 +50,7 @@ pub(super) fn not_running(
     let log = host.log.get().ok();
     let no_containerd =
         engine.and_then(|engine| engine.containerd.as_ref()).is_some_and(|found| found.is_empty());
-    let of_containerd = log.filter(|_| no_containerd).and_then(|log| containerd_exit(log));
+    let of_containerd = if no_containerd { log.and_then(|log| containerd_exit(log)) } else { None };
     let reason = of_containerd.map(ExitReason::Failed).or_else(|| log.and_then(|log| exit_reason(log)));
     let subject = Subject::Node(host.name.clone());
     let masked =

@@ -64,9 +64,9 @@ pub(in crate::host) fn report_blocked(
                 let part = lost_echo(host, flow, ctx);
                 let effect = if part.is_some() { Effect::BlockPart } else { Effect::BlockSilent };
                 lost = blocked_at.as_ref().and_then(|_| part.or_else(|| silent_peer(host, flow)));
-                match blocked_at.filter(|_| lost.is_some()) {
-                    Some(location) => (location, false, effect),
-                    None => {
+                match blocked_at {
+                    Some(location) if lost.is_some() => (location, false, effect),
+                    _ => {
                         undetermined.get_or_insert_with(|| unclear(firewall, flow, &location, &depends_on));
                         continue;
                     }
@@ -270,13 +270,15 @@ fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Opti
 fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
     let Location { table, chain, rule, .. } = &blocking.location;
     let (name, chain) = (shell_quote(&table.name), shell_quote(&chain.name));
-    let list = match table.legacy {
-        true => format!("iptables-legacy -t {name} -S {chain}"),
-        false => format!("nft -a list chain {} {name} {chain}", table.family),
+    let list = if table.legacy {
+        format!("iptables-legacy -t {name} -S {chain}")
+    } else {
+        format!("nft -a list chain {} {name} {chain}", table.family)
     };
-    let delete = rule.map(|(number, rule)| match table.legacy {
-        true => format!("iptables-legacy -t {name} -D {chain} {number}"),
-        false => {
+    let delete = rule.map(|(number, rule)| {
+        if table.legacy {
+            format!("iptables-legacy -t {name} -D {chain} {number}")
+        } else {
             FirewallChange::NftDelete { chain: nft_chain(&blocking.location), handle: rule.handle }.command()
         }
     });

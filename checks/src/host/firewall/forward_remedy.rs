@@ -43,7 +43,8 @@ impl Obstacle<'_> {
             if only_replies { ("replies", &rules[1..]) } else { ("packets of the bridge", &rules[..]) };
         let text = format!("accept {what} now, and in the file that the rules are loaded from at boot");
         let accept = self.change(text, rules.iter().map(|rule| chain.insert(arguments(rule))).collect());
-        accept.then(self.deletion().filter(|_| !only_replies).map(Step::instead))
+        let deletion = if only_replies { None } else { self.deletion().map(Step::instead) };
+        accept.then(deletion)
     }
 
     /// Ends the block of one task.

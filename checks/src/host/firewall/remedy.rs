@@ -152,8 +152,11 @@ fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemed
     for one in blocking {
         // Rich rules that drop or reject come before those that accept, unless these have a priority.
         let is_denied = ["_deny", "_pre"].iter().any(|end| one.location.chain.name.ends_with(end));
-        let removed = rich_rule(&one.location)
-            .filter(|_| one.location.chain.name.ends_with("_deny") && is_specific(one));
+        let removed = if one.location.chain.name.ends_with("_deny") && is_specific(one) {
+            rich_rule(&one.location)
+        } else {
+            None
+        };
         for permanent in [true, false] {
             if let Some(rule) = removed.clone() {
                 text = "remove the rich rule that blocks the port, and open the port to the nodes".to_owned();
@@ -214,7 +217,7 @@ fn ufw(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     for one in blocking {
         let location = &one.location;
         // ufw appends a new rule behind the one that denies, and ignores it if both match the same packets.
-        let deny = location.rule.filter(|_| location.chain.name.contains("user"));
+        let deny = if location.chain.name.contains("user") { location.rule } else { None };
         let (matches, actions) = deny.map(|(_, rule)| conditions(location.table, rule)).unwrap_or_default();
         let denied =
             |field: Field| matches.iter().find(|condition| condition.field == field).and_then(one_value);

@@ -268,7 +268,8 @@ impl<'a> LocalEnd<'a> {
     fn required_flow(&self, kind: FlowKind, flow: Flow, port: Port, peer: &Peer) -> Option<RequiredFlow> {
         let (addr, link) = self.towards(peer.addr)?;
         let mut packet = packet(kind, flow, port, addr, link, peer);
-        packet.source_mac = self.mac_towards(peer.addr).filter(|_| packet.direction == Direction::In);
+        packet.source_mac =
+            if packet.direction == Direction::In { self.mac_towards(peer.addr) } else { None };
         Some(RequiredFlow {
             kind,
             port,

@@ -130,9 +130,9 @@ pub(crate) fn render(location: &Location<'_>) -> String {
     match location.rule {
         None if iptables => format!("-P {} DROP", chain.name),
         None => format!("{} {} {}: policy drop", table.family, table.name, chain.name),
-        Some((number, rule)) => match rule.as_iptables(table).filter(|_| iptables) {
-            Some(written) => format!("-A {} {written} (rule {number})", chain.name),
-            None => {
+        Some((number, rule)) => match rule.as_iptables(table) {
+            Some(written) if iptables => format!("-A {} {written} (rule {number})", chain.name),
+            _ => {
                 let written = rule.as_nft(table);
                 format!("{} {} {}: {written} # handle {}", table.family, table.name, chain.name, rule.handle)
             }

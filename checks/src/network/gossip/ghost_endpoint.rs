@@ -171,9 +171,10 @@ fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mu
     let restart = holders.iter().map(|node| step!("network/restart-if-record-stays", node.clone(), network));
     let exists = expected.services.iter().any(|it| it.name == service);
     let replace = exists.then(|| step!("network/exchange-records-again", Target::AnyManager, service));
-    let remedy = match exists {
-        true => remedy!("network/replace-ghost-tasks", Target::AnyManager, service),
-        false => remedy!("network/restart-record-holders", Target::AnyManager, restarted),
+    let remedy = if exists {
+        remedy!("network/replace-ghost-tasks", Target::AnyManager, service)
+    } else {
+        remedy!("network/restart-record-holders", Target::AnyManager, restarted)
     };
     finding.remedy(remedy.then(replace).then(restart));
 }

@@ -42,9 +42,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let for_all = of_answers(sandbox, network, rules);
         let ports = if network.ingress { published(host, ctx)? } else { Vec::new() };
         for server in network.servers.iter().filter(|it| sandbox.backends_of(it).next().is_some()) {
-            let own = match network.ingress {
-                true => of_ports(server, &ports, rules),
-                false => of_vip(server, sandbox, rules),
+            let own = if network.ingress {
+                of_ports(server, &ports, rules)
+            } else {
+                of_vip(server, sandbox, rules)
             };
             if !own.is_empty() || !for_all.is_empty() {
                 outages.extend(outages_of(&server.service, network, host, ctx));
@@ -113,16 +114,20 @@ fn of_ports(server: &VirtualServer, ports: &[PortInMesh<'_>], rules: &Rules) -> 
 fn of_answers(sandbox: &Sandbox, network: &Network, rules: &Rules) -> Vec<Lack> {
     let mut addresses = sandbox.interfaces.iter().flat_map(|it| &it.addresses).filter(|it| it.prefix < 32);
     let own = addresses.find_map(|it| Some((it.addr, network.subnet_of(it.addr)?)));
-    let snat = own.filter(|_| !rules.snat).map(|(addr, subnet)| Lack {
-        what: "the SNAT rule for replies".to_owned(),
-        command: format!(
-            "iptables -t nat -A POSTROUTING -d {}/{} -m ipvs --ipvs -j SNAT --to-source {addr}",
-            subnet.addr, subnet.prefix
-        ),
-    });
+    let snat = if rules.snat {
+        None
+    } else {
+        own.map(|(addr, subnet)| Lack {
+            what: "the SNAT rule for replies".to_owned(),
+            command: format!(
+                "iptables -t nat -A POSTROUTING -d {}/{} -m ipvs --ipvs -j SNAT --to-source {addr}",
+                subnet.addr, subnet.prefix
+            ),
+        })
+    };
     let conntrack = (!rules.conntrack).then(|| Lack {
         what: "net.ipv4.vs.conntrack=1, which replies depend on".to_owned(),
         command: "sysctl -w net.ipv4.vs.conntrack=1".to_owned(),
     });
-    snat.into_iter().chain(conntrack).filter(|_| !network.dsr).collect()
+    if network.dsr { Vec::new() } else { snat.into_iter().chain(conntrack).collect() }
 }

@@ -166,7 +166,10 @@ fn refused_entries(
         else {
             continue;
         };
-        let Some(node) = record.host.filter(|_| reported.insert(endpoint)) else { continue };
+        let Some(node) = record.host else { continue };
+        if !reported.insert(endpoint) {
+            continue;
+        }
         if needs_probe && !(was_probed_in_vain(host, endpoint) && answers_on_overlay(host, node)) {
             continue;
         }

@@ -55,13 +55,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         let name = &network.name;
         let summary =
             format!("{effect} because {part} of the overlay network {name} {state} on {}", host.name);
-        let remedy = match commands.is_empty() {
-            false => remedy!("network/repair-overlay-bridge", host, part, name).running(
+        let remedy = if commands.is_empty() {
+            remedy!("network/rebuild-overlay-bridge", host, part, name)
+        } else {
+            remedy!("network/repair-overlay-bridge", host, part, name).running(
                 commands
                     .iter()
                     .map(|command| format!("nsenter --net=/run/docker/netns/{namespace} {command}")),
-            ),
-            true => remedy!("network/rebuild-overlay-bridge", host, part, name),
+            )
         };
         out.report(host, summary, Evidence::value(namespaces, shown))
             .also_affects(Subject::Network(name.clone()))
@@ -88,10 +89,14 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
             }
         )
     };
-    let repair = |one: &&IdleInterface| match one.up {
-        true if one.blocked => format!("bridge link set dev {} state 3", one.name),
-        true => format!("ip link set {} master {BRIDGE}", one.name),
-        false => format!("ip link set {} up", one.name),
+    let repair = |one: &&IdleInterface| {
+        if !one.up {
+            format!("ip link set {} up", one.name)
+        } else if one.blocked {
+            format!("bridge link set dev {} state 3", one.name)
+        } else {
+            format!("ip link set {} master {BRIDGE}", one.name)
+        }
     };
     Some(Damage {
         namespace: &worst.namespace,

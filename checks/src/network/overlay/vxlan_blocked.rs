@@ -165,7 +165,7 @@ fn report<'f>(
             };
             let summary = format!("{between} every other node, although the hosts answer other probes{why}");
             let is_vmware = is_vmware(host);
-            let reserved = reserved_port(echo, is_vmware).filter(|_| lost_on_the_way);
+            let reserved = if lost_on_the_way { reserved_port(echo, is_vmware) } else { None };
             let on_vmware = is_vmware && reserved.is_some();
             if lost_on_the_way {
                 remedy = open_on_the_way(&here, port);
@@ -250,8 +250,11 @@ fn is_vmware(host: &Host) -> bool {
 
 /// What to do where the hypervisor uses the port itself. VMware NSX drops the packets of its guests to 4789/udp.
 fn reserved_port(echo: &OverlayEcho<'_>, is_vmware: bool) -> Option<Step> {
-    (echo.plane.port == DATA_PATH_PORT).then(|| match is_vmware {
-        true => step!("network/change-data-path-port", Target::AnyManager),
-        false => step!("network/suspect-data-path-port", Target::AnyManager),
+    (echo.plane.port == DATA_PATH_PORT).then(|| {
+        if is_vmware {
+            step!("network/change-data-path-port", Target::AnyManager)
+        } else {
+            step!("network/suspect-data-path-port", Target::AnyManager)
+        }
     })
 }

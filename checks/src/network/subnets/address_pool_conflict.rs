@@ -68,7 +68,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         overlap(host, networks, proof, ctx, out)
     };
     let services = ctx.snapshot.services.get();
-    let service = last.fields.get("service.id").filter(|_| services.is_ok());
+    let service = if services.is_ok() { last.fields.get("service.id") } else { None };
     let rejected = services.iter().flat_map(|all| all.iter()).find(|it| Some(&it.id.0) == service);
     if let Some(service) = rejected {
         finding.also_affects(service);

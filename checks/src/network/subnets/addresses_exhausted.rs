@@ -61,7 +61,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let of_short = |task: &&Task| short.iter().any(|service| service.id == task.service);
         let shares = |other: &Demand<'_>| short.iter().any(|service| uses(service, other.network));
         let is_tightest = !demands.iter().any(|other| other.free() < demand.free() && shares(other));
-        let rejected = tasks.iter().filter(of_short).find(failed).filter(|_| is_tightest);
+        let rejected = if is_tightest { tasks.iter().filter(of_short).find(failed) } else { None };
         let Some(task) = rejected.or(tasks.iter().filter(of_short).find(waits)) else { continue };
         let names = joined(short.iter().map(|service| &service.name));
         let summary = format!(

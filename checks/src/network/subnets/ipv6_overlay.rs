@@ -31,9 +31,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let networks = host.networks.get()?;
         let several = !info.swarm.control_available || info.swarm.node_count > 1;
         for network in networks.iter().filter(|it| it.driver == "overlay" && it.scope == "swarm" && several) {
-            let Some(subnet) = ipv6_subnet(network).filter(|_| reported.insert(&network.id)) else {
+            let Some(subnet) = ipv6_subnet(network) else {
                 continue;
             };
+            if !reported.insert(&network.id) {
+                continue;
+            }
             let summary = format!(
                 "the overlay network {} has the IPv6 subnet {subnet}, and each node assigns its addresses by itself",
                 network.name

@@ -69,10 +69,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 network.name,
                 names.join(", ")
             );
-            let summary = match has_settings {
-                true => summary,
-                false => format!("{summary}; it lacks --config-from"),
-            };
+            let summary = if has_settings { summary } else { format!("{summary}; it lacks --config-from") };
             let shown = format!("{}: driver {}, scope {}", network.name, network.driver, network.scope);
             let finding = out.report(network, summary, Evidence::value(networks, shown));
             for (name, range) in &ranges {

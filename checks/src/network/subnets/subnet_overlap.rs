@@ -87,7 +87,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 }
             }
             let is_hidden = is_asked_inside || network.driver != "overlay";
-            let covered = known.iter().chain(servers.iter().filter(|_| is_hidden));
+            let hidden_servers = if is_hidden { &servers[..] } else { &[] };
+            let covered = known.iter().chain(hidden_servers);
             let covered = covered.filter(|(addr, _)| subnet.covers(*addr) && !addr.is_loopback());
             hits.extend(covered.map(|(_, what)| Hit { what: what.clone(), in_use: true }));
             hits.extend(gateway_bridge(networks, network, &subnet));

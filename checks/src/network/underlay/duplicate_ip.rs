@@ -68,19 +68,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let owner = ctx.known_name(addr).map_or_else(|| "another node".to_owned(), |name| name.0);
         let name = &interface.name;
         let beside = is_beside_own(host, addr)?;
-        let summary = match beside {
-            true => format!("{name} of {} has {addr}, the address of {owner}", host.name),
-            false => format!("{owner} advertises {addr}, but {name} of {} has the same address", host.name),
+        let summary = if beside {
+            format!("{name} of {} has {addr}, the address of {owner}", host.name)
+        } else {
+            format!("{owner} advertises {addr}, but {name} of {} has the same address", host.name)
         };
         let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
         let finding = out.report(host, summary, proof);
         finding.also_affects(Subject::Node(ctx.name_of(addr))).with(proof_of_owner);
-        finding.remedy(match beside {
-            true => remedy!("network/remove-duplicate-address", host, addr, prefix = address.prefix, name),
-            false => Remedy {
+        finding.remedy(if beside {
+            remedy!("network/remove-duplicate-address", host, addr, prefix = address.prefix, name)
+        } else {
+            Remedy {
                 title: format!("Rejoin {owner} with an address that no other machine has").into(),
                 ..rejoin(&ctx.name_of(addr), "ADDRESS", ctx)
-            },
+            }
         });
     }
     Ok(())

@@ -133,7 +133,7 @@ fn remedy(
     let other = steps.split_off(steps.len().min(1));
     steps.extend(other.into_iter().map(Step::instead));
     // A path that drops large packets in silence also stops the sessions, without which no node gets its tasks back.
-    let silent = underlay.zip(limit.passes).filter(|_| narrow.is_none() && !limit.reported);
+    let silent = if narrow.is_none() && !limit.reported { underlay.zip(limit.passes) } else { None };
     let first = silent.map(|(it, passes)| {
         step!("network/lower-interface-mtu", Target::EachNode, interface = it.name, mtu = passes + OVERHEAD)
     });

@@ -59,10 +59,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         let to = ctx.name_of_peer(reach.peer);
         let known = |it: &&Neighbour| it.addr == reach.peer.addr && it.state != NeighbourState::Stale;
-        let entry = neighbours.as_ref().ok().filter(|_| !refused).and_then(|all| all.iter().find(known));
-        let through = Some(&reach)
-            .filter(|_| entry.is_none() && !refused)
-            .and_then(|reach| joined_through(host, reach));
+        let entry =
+            if refused { None } else { neighbours.as_ref().ok().and_then(|all| all.iter().find(known)) };
+        let through = if entry.is_none() && !refused { joined_through(host, &reach) } else { None };
         let (summary, mut remedy) = if refused
             && knows_no_manager
             && reach.peer.manager_port.is_some()

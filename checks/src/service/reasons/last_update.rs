@@ -30,6 +30,9 @@ pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {
 
 /// The update that gave the program a user which is denied something.
 pub(super) fn other_user(service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
-    SuspectUpdate::of(service, ctx).filter(|_| service.changed.contains(&Changed::User))?;
+    if !service.changed.contains(&Changed::User) {
+        return None;
+    }
+    SuspectUpdate::of(service, ctx)?;
     Some(Reason { clause: "its last update changed the user".to_owned(), remedy: roll_back(service) })
 }

@@ -60,7 +60,8 @@ fn bring_together(missing: Claim<'_>, file: &Given, given: &[Given], service: &S
     };
     let mut options = Vec::new();
     for Given { path, moved: (option, fields) } in together {
-        let target = match Path::new(path).file_name().filter(|_| *path != file.path) {
+        let file_name = if *path != file.path { Path::new(path).file_name() } else { None };
+        let target = match file_name {
             Some(name) => Path::new(wanted.as_str()).with_file_name(name).display().to_string(),
             None => wanted.as_str().to_owned(),
         };
@@ -89,7 +90,10 @@ fn meant<'a>(path: &str, given: &'a [Given]) -> Option<&'a Given> {
             || wanted.starts_with(&format!("{own}_"))
     };
     let found = given.iter().find(|it| plain(&it.path) == wanted).or_else(|| given.iter().find(is_alike));
-    found.filter(|_| given.iter().all(|it| it.path != path))
+    if !given.iter().all(|it| it.path != path) {
+        return None;
+    }
+    found
 }
 
 fn given(service: &Service) -> Vec<Given> {

@@ -3,6 +3,7 @@
 use super::Reason;
 use swarm_facts::connection::Origin;
 use swarm_facts::hidden::is_password;
+use swarm_facts::only;
 use swarm_facts::service::Service;
 use swarm_model::apps::workload::{base_name, is_stateful};
 use swarm_model::paths::{ClientService, Server};
@@ -30,16 +31,19 @@ pub(super) fn server<'a>(
     let found = databases
         .min_by_key(|it| !it.service.is_some_and(is_named))
         .or_else(|| sharing_a_secret(caller, ctx));
-    found.filter(|_| !cause.error.row.ambiguous)
+    if cause.error.row.ambiguous {
+        return None;
+    }
+    found
 }
 
 /// The only database that has a secret of the client, whose image may have the address.
 fn sharing_a_secret<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Server<'a>> {
     let client = caller.service?;
-    let mut databases = ctx.known_services().iter().filter(|other| {
+    let databases = ctx.known_services().iter().filter(|other| {
         other.id != client.id && is_stateful(&other.image) && shared_secret(client, other).is_some()
     });
-    let only = databases.next().filter(|_| databases.next().is_none())?;
+    let only = only(databases)?;
     Some(Server::of(only, &caller.networks(), ctx))
 }
 
@@ -95,13 +99,15 @@ pub(super) fn reason<'a>(
         return None;
     }
     let is_same = |(_, own): &(String, usize)| database.hidden.logins.iter().any(|(_, other)| own == other);
-    match client.secrets.iter().any(|(secret, _)| is_shared(secret))
-        || client.hidden.logins.iter().any(is_same)
+    if !client.secrets.iter().any(|(secret, _)| is_shared(secret))
+        && !client.hidden.logins.iter().any(is_same)
     {
+        different(client, database)
+    } else if lacks_user(database, ctx) {
         // PostgreSQL answers an unknown user in the same words, and only its own log has the difference.
-        true if lacks_user(database, ctx) => None,
-        true => unused_secret(client, database, ctx).or_else(|| older_in_data(&server, database)),
-        false => different(client, database),
+        None
+    } else {
+        unused_secret(client, database, ctx).or_else(|| older_in_data(&server, database))
     }
 }
 

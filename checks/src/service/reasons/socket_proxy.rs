@@ -2,6 +2,7 @@
 
 use super::Reason;
 use swarm_facts::TaskState;
+use swarm_facts::only;
 use swarm_facts::service::{Service, Task};
 use swarm_model::{CheckContext, Target};
 
@@ -12,8 +13,8 @@ pub(super) fn reason(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason>
     if has_socket(client) {
         return None;
     }
-    let mut proxies = services.iter().filter(|other| has_socket(other) && is_near(other));
-    let proxy = proxies.next().filter(|_| proxies.next().is_none())?;
+    let proxies = services.iter().filter(|other| has_socket(other) && is_near(other));
+    let proxy = only(proxies)?;
     let is_on_worker = |task: &Task| {
         let node = task.node.as_ref().and_then(|id| ctx.node(id).ok().flatten());
         task.state == TaskState::Running && node.is_some_and(|node| !node.wants_manager)

@@ -59,7 +59,10 @@ fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'
     }
     // A database also logs the errors of its clients.
     let is_database = server.service.is_some_and(|service| is_stateful(&service.image));
-    let Some((client, _)) = server.read.filter(|_| !is_database) else { return false };
+    if is_database {
+        return false;
+    }
+    let Some((client, _)) = server.read else { return false };
     let failed_requests =
         client.requests.iter().filter(|requests| requests.streak >= 2).map(|requests| requests.at);
     let failed_connections = server.dependencies.iter().filter_map(|known| Some(known.failure.as_ref()?.at));

@@ -120,7 +120,7 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
     };
     let Some(error) = error else {
         lead.clause = timing_out(caller, ctx)
-            .or_else(|| waiting(caller, ctx).filter(|_| symptom == Symptom::Delay))
+            .or_else(|| if symptom == Symptom::Delay { waiting(caller, ctx) } else { None })
             .unwrap_or_default();
         return lead.with_update(updated_last(caller, ctx), false, ctx);
     };
@@ -144,7 +144,7 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
         lead.clause = format!("{}{}", because(&cause.error.cause()), lead.clause);
         lead.remedy = remedy_for(&cause, caller, ctx);
     }
-    let of_server = Relayed::find(error, caller, ctx).filter(|_| !lead.is_reason);
+    let of_server = if lead.is_reason { None } else { Relayed::find(error, caller, ctx) };
     // Of two updates, the later one is the suspect.
     let is_server_newer = of_server.as_ref().is_some_and(|relayed| {
         relayed.is_newer_than(caller) && relayed.lead(lead.remedy.clone(), ctx).is_reason
@@ -154,7 +154,10 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
     if !is_server_newer {
         lead = lead.with_update(caller.service, is_tied, ctx);
     }
-    let Some(relayed) = of_server.filter(|_| !lead.is_reason) else { return lead };
+    if lead.is_reason {
+        return lead;
+    }
+    let Some(relayed) = of_server else { return lead };
     let behind = relayed.lead(lead.remedy, ctx);
     Hypothesis { clause: lead.clause + &behind.clause, ..behind }
 }

@@ -18,7 +18,8 @@ pub fn overload(name: &str, client: Option<&str>, ctx: &CheckContext<'_>) -> Opt
     // A VIP spreads connections. Without one, a client that has resolved the name once stays with the tasks that it got then.
     let has_no_vip = ctx.service_meant(name).is_some_and(|service| service.dnsrr);
     let is_uneven = has_no_vip && usage_of(name, ctx).any(|(_, other)| !other.is_overloaded);
-    let remedy = match (client.filter(|_| is_uneven), limit) {
+    let uneven_client = if is_uneven { client } else { None };
+    let remedy = match (uneven_client, limit) {
         (Some(client), _) => {
             clause += ", while other tasks keep up";
             remedy!("paths/spread-requests", Target::AnyManager, service = client, server = name)

@@ -57,7 +57,7 @@ impl<'a> Relayed<'a> {
             }
         }
         let database =
-            only_database(caller, ctx).filter(|_| lacks_data || kind == Some(Kind::DatabaseRefusal));
+            if lacks_data || kind == Some(Kind::DatabaseRefusal) { only_database(caller, ctx) } else { None };
         let server = database.or_else(|| answering(error, caller, ctx))?;
         Some(Self { server, echo: None, fails_since_start: false, lacks_data })
     }

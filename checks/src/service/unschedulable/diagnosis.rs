@@ -185,11 +185,10 @@ impl Scheduling<'_> {
             .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?)))
             .collect();
         let constrained = !self.service.placement.constraints.is_empty();
-        let reason = match constrained {
-            true => {
-                format!("the nodes that satisfy its constraints accept no tasks ({})", join_names(&standing))
-            }
-            false => join_names(&standing),
+        let reason = if constrained {
+            format!("the nodes that satisfy its constraints accept no tasks ({})", join_names(&standing))
+        } else {
+            join_names(&standing)
         };
         let closed = fit.iter().filter(|node| node.availability != Availability::Active);
         let open = |node: &&Node| Step::ActivateNode {
@@ -212,25 +211,23 @@ impl Scheduling<'_> {
         let standing =
             fit.iter().filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?)));
         let standing: Vec<String> = standing.collect();
-        let closed = match standing.is_empty() {
-            true => String::new(),
-            false => format!("; {}", join_names(&standing)),
-        };
-        let (reason, count, other) = match wanted <= room && self.service.update_config.start_first {
-            true => (
+        let closed = if standing.is_empty() { String::new() } else { format!("; {}", join_names(&standing)) };
+        let (reason, count, other) = if wanted <= room && self.service.update_config.start_first {
+            (
                 format!(
                     "an update starts the new task first, and all {open} available nodes already run their maximum of {most}{closed}"
                 ),
                 most.saturating_add(1),
                 step!("scheduling/stop-old-task-first", Target::AnyManager, name),
-            ),
-            false => (
+            )
+        } else {
+            (
                 format!("it needs {wanted} tasks, but {open} nodes may run only {most} each{closed}"),
                 wanted.div_ceil(open.max(1) as u64),
                 step!("scheduling/run-fewer-tasks", Target::AnyManager, name, room).offering([
                     Repair::Update { service: name.clone(), changes: vec![ServiceChange::Replicas(room)] },
                 ]),
-            ),
+            )
         };
         let allow = step!("scheduling/allow-more-tasks", Target::AnyManager, name, count);
         Diagnosis::new(reason, standing, [allow, other.instead()])

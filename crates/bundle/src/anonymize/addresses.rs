@@ -71,7 +71,8 @@ impl Addresses {
     fn four(&self, addr: Ipv4Addr, prefix: Option<u8>) -> Ipv4Addr {
         let network = prefix.is_some_and(|prefix| addr.to_bits() & !mask(prefix) == 0);
         let changed = self.address(addr).to_bits();
-        Ipv4Addr::from_bits(match prefix.filter(|_| network) {
+        let network_prefix = if network { prefix } else { None };
+        Ipv4Addr::from_bits(match network_prefix {
             Some(prefix) => changed & mask(prefix),
             None => changed,
         })

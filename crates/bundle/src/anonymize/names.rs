@@ -409,7 +409,7 @@ impl Names {
         let (mut copied, mut at) = (0, 0);
         while at < bytes.len() {
             let begins = at == 0 || !bytes[at - 1].is_ascii_alphanumeric() || escaped(bytes, at);
-            let candidates = self.pseudonyms.get(&bytes[at]).filter(|_| begins);
+            let candidates = if begins { self.pseudonyms.get(&bytes[at]) } else { None };
             let found = candidates.and_then(|names| {
                 names.iter().find(|(name, _)| {
                     let ends = at + name.len();

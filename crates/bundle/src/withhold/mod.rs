@@ -72,11 +72,12 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
         } else if name.starts_with(MOUNTED_FILES) {
             let mut entries = bundle.manifest.entries.iter();
             let is_env = entries.any(|entry| entry.artifact == name && env_files.contains(&entry.origin));
-            edit_text(content, |text| match is_env {
-                true => {
+            edit_text(content, |text| {
+                if is_env {
                     text.split('\n').map(|line| values.harmless.entry(line)).collect::<Vec<_>>().join("\n")
+                } else {
+                    values.harmless.file(text)
                 }
-                false => values.harmless.file(text),
             });
         } else if values.everywhere
             || of_programs

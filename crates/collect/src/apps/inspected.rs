@@ -250,7 +250,9 @@ impl Inspected {
         let given = args.clone().filter(is_settings).map(str::to_owned).collect::<Vec<_>>();
         let mut paths: Vec<String> = targets.chain(args).filter(is_of).map(str::to_owned).collect();
         paths.extend(given);
-        paths.extend(home.filter(|_| program.name == "nifi"));
+        if program.name == "nifi" {
+            paths.extend(home);
+        }
         paths.extend(program.files.iter().map(|path| (*path).to_owned()));
         let mut seen = BTreeSet::new();
         paths.retain(|path| seen.insert(path.clone()));

@@ -95,7 +95,10 @@ async fn examine(
         Err(why) if !app.running || is_removed(&why) => {}
         Err(why) => app.unseen = Some(why.for_log_of(&app.service_name)),
     }
-    let Some(container) = container.filter(|_| app.running) else { return app };
+    if !app.running {
+        return app;
+    }
+    let Some(container) = container else { return app };
     if let Ok(netns) = container.netns.get() {
         app.addresses = netns.interfaces.iter().flat_map(|it| it.addresses.iter().copied()).collect();
     }

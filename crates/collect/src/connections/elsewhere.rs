@@ -267,7 +267,7 @@ async fn client(
         client.routing = Some(table);
     }
     connection::access::note_log_filter(&mut client.requests, |path| proxy.text(path));
-    client.loopback = loopback_line(&texts, &local).filter(|_| !local.is_empty());
+    client.loopback = if local.is_empty() { None } else { loopback_line(&texts, &local) };
     files::add_sources(&mut client, &binds, |path| Some(path.into()));
     add_failures(&mut client.dependencies, failures(&output, session.taken), |host| {
         let called = directory.services().iter().filter(|it| it.is_called(host.trim_start_matches("tasks.")));

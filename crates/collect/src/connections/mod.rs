@@ -170,7 +170,8 @@ async fn examine(
     let env = inspected.config.env.iter().flatten().filter_map(|variable| variable.split_once('='));
     client.dependencies = asked(session, &client).collect();
     client.dependencies.extend(of_settings(env, inspected.args.iter().flatten()));
-    let panel = Panel::in_image(&inspected.config.image).filter(|_| session.is_in_focus(client.label()));
+    let panel =
+        if session.is_in_focus(client.label()) { Panel::in_image(&inspected.config.image) } else { None };
     for (host, port) in panel.iter().flat_map(|panel| panel.servers) {
         if directory.service(host).is_some()
             && client.dependencies.iter().all(|named| named.port != Some(*port))
@@ -247,7 +248,7 @@ async fn examine(
         }
         let is_closed = listeners.as_ref().is_ok_and(|all| sockets(all).next().is_none());
         client.listeners = listeners.unwrap_or_default();
-        client.silent_since = output::ended(&output, taken).filter(|_| is_closed);
+        client.silent_since = if is_closed { output::ended(&output, taken) } else { None };
         // For a program that has come to a halt, time has stood still since its last line.
         let now = client.silent_since.unwrap_or(taken);
         let failed =

@@ -31,11 +31,11 @@ pub(super) async fn output(
     let last =
         engine.timed_log(client.container.as_str(), LAST_LINES, session.options.request_deadline).await?;
     let (repeated, _) = errors(Line::all(&last), session.taken);
-    let end = inspected
-        .state
-        .started_at
-        .filter(|_| !repeated.is_empty())
-        .map(|at| at.as_second() + START_GRACE.as_secs());
+    let end = if repeated.is_empty() {
+        None
+    } else {
+        inspected.state.started_at.map(|at| at.as_second() + START_GRACE.as_secs())
+    };
     let Some(end) =
         end.map(|end| Line::all(&last).find_map(|line| line.at).map_or(end, |at| at.as_second().min(end)))
     else {

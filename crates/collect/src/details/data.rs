@@ -92,7 +92,10 @@ fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<U
 
 /// The engine fills a volume from the image only once, so the files of a later image stay hidden below it.
 pub(super) async fn covered(session: &Session, running: &[&Container]) -> Option<Vec<String>> {
-    let container = (*running.first().filter(|_| session.elsewhere().is_none())?).clone();
+    if session.elsewhere().is_some() {
+        return None;
+    }
+    let container = (*running.first()?).clone();
     let mut volumes = mounts(session, container.id.as_str()).await;
     spawn_detached(move || {
         let process = Process::open(&container)?;

@@ -360,10 +360,7 @@ fn only_file(archive: &[u8]) -> Result<Vec<u8>, String> {
     }
     let mut content = Vec::new();
     file.by_ref().take(MAX_FILE as u64 + 1).read_to_end(&mut content).map_err(|error| error.to_string())?;
-    match content.len() > MAX_FILE {
-        true => Err("it is larger than 1 MiB".into()),
-        false => Ok(content),
-    }
+    if content.len() > MAX_FILE { Err("it is larger than 1 MiB".into()) } else { Ok(content) }
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ fn kept(body: &[u8]) -> Events {
         serde_json::Deserializer::from_slice(body).into_iter().map_while(Result::ok).collect();
     let time = |message: &Message| Timestamp::from_nanosecond(message.nanoseconds.into()).ok();
     // The doctor's own requests may have pushed some out.
-    let from = messages.first().filter(|_| messages.len() >= KEPT - 16).and_then(time);
+    let from = if messages.len() >= KEPT - 16 { messages.first().and_then(time) } else { None };
     let event = |message: Message| {
         let at = time(&message)?;
         let mut changes = message.actor.attributes.unwrap_or_default();

@@ -204,7 +204,10 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
 pub(super) async fn is_container_gone(session: &Session, task: &Task) -> bool {
     let info = session.fact::<artifact::Info>().await;
     let is_here = info.get().is_ok_and(|info| task.node.as_ref() == Some(&info.swarm.node_id));
-    let Some(container) = task.container.as_ref().filter(|_| is_here) else { return false };
+    if !is_here {
+        return false;
+    }
+    let Some(container) = task.container.as_ref() else { return false };
     matches!(session.inspect(container.as_str()).await, Err(GapReason::Refused { status: 404, .. }))
 }
 

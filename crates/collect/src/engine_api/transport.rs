@@ -199,9 +199,10 @@ fn configuration(tls: &Tls) -> Result<ClientConfig, GapReason> {
     let wrong = |error: rustls::Error| GapReason::Unreachable { what: format!("set up TLS: {error}") };
     let builder = ClientConfig::builder_with_provider(provider.clone());
     let builder = builder.with_safe_default_protocol_versions().map_err(wrong)?;
-    let builder = match tls.unverified {
-        true => builder.dangerous().with_custom_certificate_verifier(Unverified::with(provider)),
-        false => builder.with_root_certificates(roots(tls.authority.as_deref())?),
+    let builder = if tls.unverified {
+        builder.dangerous().with_custom_certificate_verifier(Unverified::with(provider))
+    } else {
+        builder.with_root_certificates(roots(tls.authority.as_deref())?)
     };
     match &tls.identity {
         None => Ok(builder.with_no_client_auth()),
@@ -219,12 +220,11 @@ fn roots(authority: Option<&Path>) -> Result<RootCertStore, GapReason> {
         None => rustls_native_certs::load_native_certs().certs,
     };
     roots.add_parsable_certificates(certificates);
-    match roots.is_empty() {
-        true => {
-            let file = authority.map_or_else(|| PathBuf::from("the system's store"), Path::to_owned);
-            Err(GapReason::Unreachable { what: format!("set up TLS: no authority in {}", file.display()) })
-        }
-        false => Ok(roots),
+    if roots.is_empty() {
+        let file = authority.map_or_else(|| PathBuf::from("the system's store"), Path::to_owned);
+        Err(GapReason::Unreachable { what: format!("set up TLS: no authority in {}", file.display()) })
+    } else {
+        Ok(roots)
     }
 }
 

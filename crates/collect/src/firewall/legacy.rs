@@ -208,7 +208,10 @@ impl Reading<'_> {
         let (addr, names) = (self.version.addr, 4 * self.version.addr);
         let whole = self.entries.get(at..)?;
         let (target, length) = (u16_at(whole, head + 4)?, u16_at(whole, head + 6)?);
-        let whole = whole.get(..length).filter(|_| length > head)?;
+        if length <= head {
+            return None;
+        }
+        let whole = whole.get(..length)?;
         let v6 = addr == 16;
         let net = |from: usize, mask: usize| {
             Some(Net { addr: ip(whole.get(from..from + addr)?)?, mask: ip(whole.get(mask..mask + addr)?)? })
@@ -243,12 +246,18 @@ impl Reading<'_> {
         let mut at_match = self.version.matches;
         while at_match < target {
             let size = u16_at(whole, at_match)?;
-            let one = whole.get(at_match..at_match + size).filter(|_| size >= NAME)?;
+            if size < NAME {
+                return None;
+            }
+            let one = whole.get(at_match..at_match + size)?;
             asked.extend(xt::matched(&text(&one[2..31]), one[31].into(), &one[NAME..], v6));
             at_match += size;
         }
         let size = u16_at(whole, target)?;
-        let target = whole.get(target..target + size).filter(|_| size >= NAME)?;
+        if size < NAME {
+            return None;
+        }
+        let target = whole.get(target..target + size)?;
         let goes = flags & if v6 { 4 } else { 2 } != 0;
         Some((
             Entry {

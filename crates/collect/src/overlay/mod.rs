@@ -23,6 +23,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use swarm_facts::container::Container;
 use swarm_facts::network::Network;
+use swarm_facts::only;
 use swarm_facts::overlay::{DataPlane, Overlay};
 use swarm_facts::{Fact, GapReason, artifact};
 use tables::{Endpoint, Tables};
@@ -174,8 +175,8 @@ impl IngressEndpoints {
         if !self.balancers.is_empty() {
             return addrs().find(|addr| self.balancers.contains(addr));
         }
-        let mut others = addrs().filter(|addr| !self.tasks.contains(addr));
-        others.next().filter(|_| others.next().is_none())
+        let others = addrs().filter(|addr| !self.tasks.contains(addr));
+        only(others)
     }
 }
 

@@ -31,7 +31,10 @@ pub(super) fn find(
 ) -> io::Result<Option<Namespace>> {
     enter(origin)?;
     let is_unresolved = neighbour::neighbour(target)?.is_some_and(|entry| entry.failed);
-    let (IpAddr::V4(wanted), true) = (target, is_unresolved) else { return Ok(None) };
+    if !is_unresolved {
+        return Ok(None);
+    }
+    let IpAddr::V4(wanted) = target else { return Ok(None) };
     let Some((link, from)) = interface(|own| own.covers(target)) else { return Ok(None) };
     let sender = Socket::new(Domain::PACKET, Type::RAW, None)?;
     for task in watched.iter().filter(|namespace| matches!(namespace, Namespace::Task { .. })) {

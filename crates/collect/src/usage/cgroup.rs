@@ -110,7 +110,7 @@ impl Cgroup {
             None => number(&text(folder, &["memory.max_usage_in_bytes"]))
                 .is_none_or(|peak| peak >= limit - limit / 20),
         };
-        let hits = field(&events, "oom_kill").filter(|_| was_at_limit).unwrap_or(0);
+        let hits = if was_at_limit { field(&events, "oom_kill").unwrap_or(0) } else { 0 };
         Some(Gauge { resource: Resource::Memory, used, limit, hits })
     }
 

@@ -64,7 +64,11 @@ impl Watched {
             connections: if is_listed { processes::connections(&process) } else { Vec::new() },
             container: self.container.id.clone(),
             service: self.container.service_name.clone(),
-            unread: process.failure().or_else(|| self.cgroup.denial()).filter(|_| !process.has_ended()),
+            unread: if process.has_ended() {
+                None
+            } else {
+                process.failure().or_else(|| self.cgroup.denial())
+            },
         })
     }
 }

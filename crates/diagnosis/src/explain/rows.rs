@@ -67,9 +67,10 @@ pub(super) fn of_cut(entry: &Entry, errors: KnownErrors) -> Option<ExplainedErro
     let summary = format!("if the cut message goes on as usual: {}", found.filled(cause));
     let mut answer = answer(found, entry);
     let service = entry.service.as_deref().unwrap_or("SERVICE");
-    let whole = match is_logged {
-        true => "journalctl -u docker --no-pager -n 200".to_owned(),
-        false => format!("docker service ps --no-trunc {service}"),
+    let whole = if is_logged {
+        "journalctl -u docker --no-pager -n 200".to_owned()
+    } else {
+        format!("docker service ps --no-trunc {service}")
     };
     let whole = vec![format!("{whole} | swarm-doctor explain")];
     answer.advice.insert(
@@ -156,10 +157,10 @@ pub(super) fn of_known_step(entry: &Entry, errors: KnownErrors) -> Option<Explai
             )
         )
     };
-    let context = errors
-        .matching(ErrorSource::Context, &entry.context)
-        .find(is_step)
-        .filter(|_| entry.is_answer() || entry.is_of_task)?;
+    if !entry.is_answer() && !entry.is_of_task {
+        return None;
+    }
+    let context = errors.matching(ErrorSource::Context, &entry.context).find(is_step)?;
     let error = entry.error();
     let reason = error.split_once(" desc = ").map_or(error, |(_, reason)| reason);
     let summary = ErrorMatch::of(context, "").with("cause", reason).filled(&context.cause);

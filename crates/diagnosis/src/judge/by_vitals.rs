@@ -71,7 +71,10 @@ fn stands(finding: &mut Finding, check: &Meta, vitals: &Vitals, ctx: &CheckConte
 
 /// What the log of a worker says about a service may be over. The worker cannot know, but a manager does.
 fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_>) -> bool {
-    let Some(id) = finding.logged_service.as_ref().filter(|_| ctx.snapshot.services.peek().is_some()) else {
+    if ctx.snapshot.services.peek().is_none() {
+        return false;
+    }
+    let Some(id) = finding.logged_service.as_ref() else {
         return false;
     };
     ctx.service(id).is_none_or(|service| {
@@ -102,7 +105,9 @@ fn make_errors_of_explanations(results: &mut [&mut Findings<'_>], vitals: &Vital
         });
         if has_error || own_warning.is_some() {
             explained.insert(part);
-            raised.extend(own_warning.filter(|_| !has_error).copied());
+            if !has_error {
+                raised.extend(own_warning.copied());
+            }
         }
     }
     for (position, finding) in results.iter_mut().flat_map(|out| &mut out.found).enumerate() {

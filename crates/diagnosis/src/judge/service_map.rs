@@ -148,11 +148,10 @@ impl ServiceMap {
 
     fn branch(&self, at: usize, hop: Option<State>, shown: &mut BTreeSet<usize>) -> Branch<'_> {
         let (service, is_new) = (&self.services[at], shown.insert(at));
-        let below = service
-            .calls
-            .iter()
-            .filter(|_| is_new)
-            .map(|(server, state)| self.branch(*server, Some(*state), shown));
+        if !is_new {
+            return Branch { service, hop, below: Vec::new() };
+        }
+        let below = service.calls.iter().map(|(server, state)| self.branch(*server, Some(*state), shown));
         Branch { service, hop, below: below.collect() }
     }
 }

@@ -11,9 +11,10 @@ pub(super) const TEMPLATE: &str = include_str!("swarm-doctor.toml");
 /// Writes the file. An existing one is only overwritten with `force`.
 pub fn init(path: &Path, force: bool) -> Result<(), ExpectedError> {
     let mut options = File::options();
-    match force {
-        true => options.write(true).create(true).truncate(true),
-        false => options.write(true).create_new(true),
+    if force {
+        options.write(true).create(true).truncate(true)
+    } else {
+        options.write(true).create_new(true)
     };
     let written = options.open(path).and_then(|mut file| file.write_all(TEMPLATE.as_bytes()));
     written.map_err(|error| match error.kind() {

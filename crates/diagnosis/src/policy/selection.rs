@@ -72,7 +72,11 @@ impl Selection {
             let causes =
                 catalogue.metas().filter(|other| id(other) == check).flat_map(swarm_checks::possible_causes);
             // What remains unexplained depends on all other checks.
-            let others = catalogue.metas().filter(|_| remaining).map(id).filter(|other| *other != check);
+            let others: Vec<_> = if remaining {
+                catalogue.metas().map(id).filter(|other| *other != check).collect()
+            } else {
+                Vec::new()
+            };
             // A request or a route fails with any error of a workload on its way.
             let is_on_route = catalogue
                 .metas()

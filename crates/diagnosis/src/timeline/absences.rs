@@ -231,7 +231,7 @@ fn lost_members(witness: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absenc
                 let joined =
                     joins.rfind(|it| it.value.split_once('/').is_some_and(|(_, other)| other == addr));
                 let successor = joined.filter(|it| it.value != sign.value);
-                let since = joined.filter(|_| successor.is_none()).map(|it| it.at);
+                let since = if successor.is_none() { joined.map(|it| it.at) } else { None };
                 let is_silent =
                     |it: &&Sign<'_>| it.kind == Kind::MemberSilent && [id, addr].contains(&it.value);
                 let first = near.iter().filter(is_silent).find(|it| Some(it.at) > since).unwrap_or(sign);

@@ -81,10 +81,7 @@ fn updates(records: &Records<'_>) -> Vec<Episode> {
         let evidence = before.map(|it| it.evidence).unwrap_or_default();
         let episode = Episode { evidence, ..update(&records.service(&event.id), state, period) }
             .with(records.proof(event));
-        match lasts(state) {
-            true => drop(open.insert(&event.id, episode)),
-            false => episodes.push(episode),
-        }
+        if lasts(state) { drop(open.insert(&event.id, episode)) } else { episodes.push(episode) }
     }
     // The service of an update that never ended may be gone.
     let exists =
@@ -101,9 +98,10 @@ fn remembered_updates(service: &Service, tasks: &[&Task], records: &Records<'_>)
     let mut steps = Vec::new();
     for task in tasks {
         // A global service has a slot on each node.
-        let before = slots.insert((task.slot, task.node.as_ref().filter(|_| task.slot == 0)), task.template);
+        let before =
+            slots.insert((task.slot, if task.slot == 0 { task.node.as_ref() } else { None }), task.template);
         let created =
-            records.of_leader(task.created).filter(|_| before.is_some_and(|it| it != task.template));
+            if before.is_some_and(|it| it != task.template) { records.of_leader(task.created) } else { None };
         steps.extend(created.map(|at| (Period::at(at), task.image.clone())));
     }
     steps.extend(status.map(|(_, started)| (Period::at(started), service.image.clone())));
@@ -114,7 +112,7 @@ fn remembered_updates(service: &Service, tasks: &[&Task], records: &Records<'_>)
         let text =
             status.map_or_else(|| format!("new tasks with the image {image}"), |it| it.message.clone());
         let proof = Proof { at: period.start, source: format!("docker service ps {}", service.name), text };
-        update(&service.name, state, Period { end: period.end.filter(|_| !lasts(state)), ..period })
+        update(&service.name, state, Period { end: if lasts(state) { None } else { period.end }, ..period })
             .with(proof)
     };
     grouped(steps, MAX_GAP_WITHIN_UPDATE.as_secs(), |(period, _)| *period).into_iter().map(episode).collect()

@@ -53,7 +53,9 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
             }));
         }
         // A manager that was demoted sees no further election.
-        vacancies.extend(open.filter(|_| records.nodes.is_empty() && witness.host.is_manager() != Ok(false)));
+        if records.nodes.is_empty() && witness.host.is_manager() != Ok(false) {
+            vacancies.extend(open);
+        }
     }
     // A manager that is cut off has no leader, while the others may have one.
     vacancies.retain(|it| {

@@ -73,7 +73,7 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
         let rebooted = endings.iter().any(|(_, it)| it.rebooted);
         let mut is_dated = period.start < own.start;
         // The host was also down before its boot, and only its last line says since when.
-        let went_silent = ending.last_line.filter(|_| ending.rebooted && !is_dated);
+        let went_silent = if ending.rebooted && !is_dated { ending.last_line } else { None };
         if let Some(last_line) = went_silent {
             (period.start, is_dated) = (last_line, true);
         }
@@ -158,10 +158,14 @@ fn ended(ending: &Ending, own: Period, is_dated: bool) -> String {
         (None, false) if ending.last_line.is_none() => "it did not start".to_owned(),
         (None, false) => "it ended without a log line, as after SIGKILL or a power loss".to_owned(),
     };
-    let before = ending.last_line.filter(|_| !is_dated).map(|last| {
-        let millis = u64::try_from(own.start.duration_since(last).as_millis()).unwrap_or(0);
-        format!("; that was up to {} earlier", duration(millis))
-    });
+    let before = if is_dated {
+        None
+    } else {
+        ending.last_line.map(|last| {
+            let millis = u64::try_from(own.start.duration_since(last).as_millis()).unwrap_or(0);
+            format!("; that was up to {} earlier", duration(millis))
+        })
+    };
     let start = ending.start_error.as_ref().map(|error| format!("; a start failed: {error}"));
     [Some(how), before, start].into_iter().flatten().collect()
 }

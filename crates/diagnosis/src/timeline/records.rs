@@ -185,9 +185,12 @@ fn address(host: &Host) -> Option<IpAddr> {
 /// By how much each clock is ahead of the median one, as the host that measured the most has it.
 fn clocks(hosts: &[&Host]) -> Vec<Option<i64>> {
     let measured_by = |by: &&Host| -> Vec<Option<i64>> {
-        let of = |host: &&Host| match std::ptr::eq(*host, *by) {
-            true => Some(0),
-            false => by.clocks.get().ok()?.iter().find(|clock| Some(clock.addr) == address(host))?.ahead_ms,
+        let of = |host: &&Host| {
+            if std::ptr::eq(*host, *by) {
+                Some(0)
+            } else {
+                by.clocks.get().ok()?.iter().find(|clock| Some(clock.addr) == address(host))?.ahead_ms
+            }
         };
         hosts.iter().map(of).collect()
     };

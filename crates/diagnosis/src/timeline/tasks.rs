@@ -95,7 +95,8 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
 /// Each task with the one that replaced it in its slot.
 fn successors<'a>(records: &Records<'a>) -> Vec<(&'a Task, &'a Task)> {
     // A global service has a slot on each node.
-    let slot = |task: &'a Task| (&task.service, task.slot, task.node.as_ref().filter(|_| task.slot == 0));
+    let slot =
+        |task: &'a Task| (&task.service, task.slot, if task.slot == 0 { task.node.as_ref() } else { None });
     let mut tasks: Vec<&Task> = records.tasks.iter().collect();
     tasks.sort_by_cached_key(|task| (slot(task), task.created));
     tasks
@@ -177,7 +178,7 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
 fn reason(failure: &Failure, records: &Records<'_>) -> String {
     let error = failure.error.trim_start_matches("task: ");
     let is_killed = error.contains("(137)");
-    let witness = failure.node.as_ref().and_then(|node| records.witness(node)).filter(|_| is_killed);
+    let witness = if is_killed { failure.node.as_ref().and_then(|node| records.witness(node)) } else { None };
     let near = witness.map(|it| it.within(Period::at(failure.proof.at).widened(3, 1))).unwrap_or_default();
     if shows(Error::Unhealthy, error) {
         "its health check failed".to_owned()

@@ -54,7 +54,9 @@ impl Deployment {
             ExpectedError::usage(format!("--wait needs a manager's list of services: {}", gap.why))
         })?;
         let mut own: Vec<&Service> = all.iter().filter(|service| service.stack() == Some(name)).collect();
-        own.extend(CheckContext::new(&seen.snapshot).service_meant(name).filter(|_| own.is_empty()));
+        if own.is_empty() {
+            own.extend(CheckContext::new(&seen.snapshot).service_meant(name));
+        }
         let Some(newest) = own.iter().map(|service| changed_at(service)).max() else {
             let hint = hint(
                 name,

@@ -49,10 +49,9 @@ impl<'v> AnswerBuilder<'_, 'v> {
             // Whoever asks about a port expects an answer there, even if its service is stopped on purpose.
             let without_task =
                 vital.hops().find(|hop| hop.condition == Condition::Published && hop.object.is_none());
-            without_task
-                .filter(|_| !self.has_broken_hop())
-                .into_iter()
-                .for_each(|hop| self.show_hop(vital, hop));
+            if !self.has_broken_hop() {
+                without_task.into_iter().for_each(|hop| self.show_hop(vital, hop));
+            }
         } else if !self.has_broken_hop() {
             self.show_vital(vital);
         }

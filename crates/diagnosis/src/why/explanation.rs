@@ -117,8 +117,8 @@ pub fn explain(
     };
     let question = words.iter().map(|word| swarm_model::shell_quote(word)).collect::<Vec<_>>().join(" ");
     let warning = diagnosis.secrets.warning_for(causes.iter().flat_map(Cause::findings));
-    let warning =
-        warning.or_else(|| diagnosis.secrets.warning(suspect.as_deref().filter(|_| !leads.is_empty())));
+    let quoted = if leads.is_empty() { None } else { suspect.as_deref() };
+    let warning = warning.or_else(|| diagnosis.secrets.warning(quoted));
     let sentences = note.into_iter().chain(warning.map(|warning| format!("The {warning}.")));
     let note = sentences.reduce(|first, second| format!("{first} {second}"));
     let elsewhere = elsewhere.into_iter().collect();

@@ -124,8 +124,11 @@ impl<'v> AnswerBuilder<'_, 'v> {
     /// Shows one hop of a vital. A finding about that load balancer says more than its table does.
     fn show_hop(&mut self, vital: &Vital, hop: Observation) {
         let (what, node) = (words::of_hop(&vital.part, &hop), Subject::Node(hop.vantage.clone()));
-        let network =
-            hop.object.clone().filter(|_| hop.condition == Condition::Backends).map(Subject::Network);
+        let network = if hop.condition == Condition::Backends {
+            hop.object.clone().map(Subject::Network)
+        } else {
+            None
+        };
         let finding = network.and_then(|network| {
             self.relate(|finding| {
                 let mut networks =

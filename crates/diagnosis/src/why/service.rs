@@ -22,11 +22,10 @@ impl<'a> AnswerBuilder<'a, '_> {
         }
         let mut containers = self.ctx.snapshot.hosts.iter().flat_map(|host| host.containers.items());
         let running = &self.ctx.state_of(service).running;
-        let inside = containers.find_map(|task| task.netns.peek().filter(|_| running.contains(&task.task)));
-        self.workload(
-            name,
-            inside.filter(|_| service.ports.is_empty()).map_or(&[], |netns| &netns.listeners),
-        );
+        let inside =
+            containers.find_map(|task| if running.contains(&task.task) { task.netns.peek() } else { None });
+        let unpublished = if service.ports.is_empty() { inside } else { None };
+        self.workload(name, unpublished.map_or(&[], |netns| &netns.listeners));
         if let Some(known) = Panel::in_image(&service.image) {
             self.show_all(
                 statement!("{name} has its database", "{name} cannot write its database"),

@@ -134,9 +134,10 @@ pub async fn gather(
         if let Some(why) = another_node(&target, &member) {
             failed.push((target, origin, why));
         } else {
-            let reach = match local.as_ref() == Some(&target) {
-                true => first.login().cloned().map_or(Reach::Here, Reach::Ssh),
-                false => Reach::Ssh(Login { template: template.clone(), target }),
+            let reach = if local.as_ref() == Some(&target) {
+                first.login().cloned().map_or(Reach::Here, Reach::Ssh)
+            } else {
+                Reach::Ssh(Login { template: template.clone(), target })
             };
             gathered.reach.push((member.manifest.host.clone(), reach));
         }

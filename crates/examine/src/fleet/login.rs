@@ -32,7 +32,8 @@ pub async fn collect(source: &Source, policy: &Policy, asked: ExtraFacts) -> Res
     let source = &crate::masking_listed(source, policy);
     // A preflight has a token or files of this host.
     let is_preflight = asked.join.is_some() || asked.stack.is_some();
-    match Login::of(source)?.filter(|_| !is_preflight) {
+    let login = if is_preflight { None } else { Login::of(source)? };
+    match login {
         Some(login) => login.bundle(source, arguments(source, &asked, None), false).await,
         None => request::collect(source, policy, asked).await,
     }

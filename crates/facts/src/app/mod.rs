@@ -139,9 +139,10 @@ impl Resolved {
     /// The VIPs among the addresses that peers get: those that are no task's.
     pub fn vips(&self) -> Vec<IpAddr> {
         let addrs = self.dns.as_deref().unwrap_or_default();
-        match self.tasks.is_empty() {
-            true => Vec::new(),
-            false => addrs.iter().filter(|addr| !self.tasks.contains(addr)).copied().collect(),
+        if self.tasks.is_empty() {
+            Vec::new()
+        } else {
+            addrs.iter().filter(|addr| !self.tasks.contains(addr)).copied().collect()
         }
     }
 }

@@ -101,12 +101,15 @@ fn read(settings: &Settings, version: Version) -> Config {
         endpoints.extend(load_balance(settings, address.as_ref(), version));
     }
     let remote = settings.value(&["nifi.remote.input.host", "NIFI_REMOTE_INPUT_HOST"]);
-    endpoints.extend(remote.filter(|_| clustered).map(|setting| Endpoint {
-        what: "site-to-site input".into(),
-        advertise: Some(HostSetting::of(setting)),
-        ..Endpoint::default()
-    }));
+    if clustered {
+        endpoints.extend(remote.map(|setting| Endpoint {
+            what: "site-to-site input".into(),
+            advertise: Some(HostSetting::of(setting)),
+            ..Endpoint::default()
+        }));
+    }
     let peers = settings.value(&["nifi.zookeeper.connect.string", "NIFI_ZK_CONNECT_STRING"]);
+    let host_check = if plain { None } else { host_check(settings, version) };
     Config {
         clustered,
         endpoints,
@@ -115,7 +118,7 @@ fn read(settings: &Settings, version: Version) -> Config {
             .map(|setting| setting.value.split(',').map(|it| host_of(it).to_owned()).collect())
             .unwrap_or_default(),
         tls: !plain,
-        host_check: host_check(settings, version).filter(|_| !plain),
+        host_check: host_check,
         malformed: settings.entries.iter().filter(|setting| is_malformed(setting)).map(malformed).collect(),
         ..Config::default()
     }
@@ -136,20 +139,21 @@ fn host_check(settings: &Settings, version: Version) -> Option<HostCheck> {
 
 /// Whether it serves HTTP. The image of 2.0 and later knows no variables for that.
 fn is_plain(settings: &Settings, in_file: bool, version: Version) -> bool {
-    match in_file {
-        true => settings.value(&["nifi.web.http.port"]).is_some(),
-        false if version >= Some((2, 0)) => false,
-        false => {
-            settings.value(&["NIFI_WEB_HTTP_PORT"]).is_some() || version.is_some_and(|it| it < HTTPS_FIRST)
-        }
+    if in_file {
+        settings.value(&["nifi.web.http.port"]).is_some()
+    } else if version >= Some((2, 0)) {
+        false
+    } else {
+        settings.value(&["NIFI_WEB_HTTP_PORT"]).is_some() || version.is_some_and(|it| it < HTTPS_FIRST)
     }
 }
 
 /// The web server binds the host that it advertises, unless interfaces are named for it.
 fn web(settings: &Settings, in_file: bool, plain: bool, version: Version) -> Endpoint {
-    let (scheme, variable, interfaces) = match plain {
-        true => ("nifi.web.http", "NIFI_WEB_HTTP", "nifi.web.http.network.interface."),
-        false => ("nifi.web.https", "NIFI_WEB_HTTPS", "nifi.web.https.network.interface."),
+    let (scheme, variable, interfaces) = if plain {
+        ("nifi.web.http", "NIFI_WEB_HTTP", "nifi.web.http.network.interface.")
+    } else {
+        ("nifi.web.https", "NIFI_WEB_HTTPS", "nifi.web.https.network.interface.")
     };
     let port = settings.port(&[&format!("{scheme}.port"), &format!("{variable}_PORT")]);
     let default = (!in_file && version.is_some()).then_some(if plain { 8080 } else { 8443 });
@@ -157,7 +161,7 @@ fn web(settings: &Settings, in_file: bool, plain: bool, version: Version) -> End
     let by_interface = settings.beginning(interfaces).any(|(_, setting)| !setting.value.is_empty());
     Endpoint {
         what: super::WEB_SERVER.into(),
-        bind: host.as_ref().filter(|_| !by_interface).map(HostSetting::of),
+        bind: if by_interface { None } else { host.as_ref().map(HostSetting::of) },
         advertise: host.as_ref().map(advertised),
         port: port.or(default),
     }
@@ -169,21 +173,26 @@ fn load_balance(settings: &Settings, address: Option<&Setting>, version: Version
         settings.first(&["nifi.cluster.load.balance.port"]).is_some() || version >= Some(LOAD_BALANCE);
     let own = settings.value(&["nifi.cluster.load.balance.host", "NIFI_CLUSTER_LOAD_BALANCE_HOST"]);
     let setting = own.or(address).filter(|setting| !setting.value.is_empty());
-    setting.filter(|_| known).map(|setting| Endpoint {
-        what: "load balancing listener".into(),
-        bind: Some(HostSetting::of(setting)),
-        // The cluster's address is an endpoint of its own.
-        advertise: own.map(HostSetting::of),
-        port: settings.port(&["nifi.cluster.load.balance.port"]).or(Some(6342)),
-    })
+    if known {
+        setting.map(|setting| Endpoint {
+            what: "load balancing listener".into(),
+            bind: Some(HostSetting::of(setting)),
+            // The cluster's address is an endpoint of its own.
+            advertise: own.map(HostSetting::of),
+            port: settings.port(&["nifi.cluster.load.balance.port"]).or(Some(6342)),
+        })
+    } else {
+        None
+    }
 }
 
 /// A host, from the file where there is one; a file that does not name it leaves it blank.
 fn host(settings: &Settings, in_file: bool, line: &str, variable: &str) -> Option<Setting> {
     let unsaid = || Setting::unset(line);
-    match in_file {
-        true => Some(settings.first(&[line, variable]).cloned().unwrap_or_else(unsaid)),
-        false => settings.value(&[variable]).cloned(),
+    if in_file {
+        Some(settings.first(&[line, variable]).cloned().unwrap_or_else(unsaid))
+    } else {
+        settings.value(&[variable]).cloned()
     }
 }
 

@@ -117,7 +117,10 @@ impl Settings {
         for config_files::Line { line, path: names, value } in found {
             // The whole path where it is wanted, as for Elasticsearch, else its last name.
             let whole = names.join(".");
-            let name = names.last().filter(|_| !wanted(&whole)).cloned().unwrap_or(whole);
+            let name = match names.last() {
+                Some(last) if !wanted(&whole) => last.clone(),
+                _ => whole,
+            };
             if wanted(&name) {
                 let origin = Origin::File { path: path.to_owned(), line };
                 self.entries.push(Setting { name, value, origin });

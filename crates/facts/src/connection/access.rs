@@ -193,7 +193,8 @@ fn logged(line: &str) -> Option<Logged> {
         && let Some(Ok(millis)) = time.strip_suffix("ms").map(str::parse::<f64>)
     {
         let site = if router.contains('@') { router.to_owned() } else { String::new() };
-        let number = number.parse().ok().filter(|_| router.starts_with('"') && server.starts_with('"'));
+        let number =
+            if router.starts_with('"') && server.starts_with('"') { number.parse().ok() } else { None };
         return Some(Logged {
             site,
             seconds: Some(millis / 1000.0),

@@ -3,6 +3,7 @@
 use super::address::Address;
 use super::settings::{is_inbound, names_host, stem};
 use super::{Dependency, Origin};
+use crate::only;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -89,8 +90,11 @@ pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
                 let Some(address) = Address::parse(word).filter(|it| it.is_evident || is_value) else {
                     continue;
                 };
-                let apart =
-                    key.filter(|_| address.port.is_none()).and_then(|key| port_near(&lines, *number, key));
+                let apart = if address.port.is_none() {
+                    key.and_then(|key| port_near(&lines, *number, key))
+                } else {
+                    None
+                };
                 let origin = Origin::File {
                     proxy: None,
                     at: FileLine::new(path, *number, address.written),
@@ -145,7 +149,7 @@ pub fn loopback_line(files: &[(String, String)], ports: &[u16]) -> Option<FileLi
     }
     let best = found.iter().map(|(fit, _)| *fit).max()?;
     found.retain(|(fit, _)| *fit == best);
-    found.pop().filter(|_| found.is_empty()).map(|(_, line)| line)
+    only(found).map(|(_, line)| line)
 }
 
 #[cfg(test)]

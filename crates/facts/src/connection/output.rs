@@ -59,7 +59,8 @@ impl<'a> Line<'a> {
 
     /// How the connection failed that it reports.
     pub fn failure(self) -> Option<Error> {
-        error_in(&self.text.to_ascii_lowercase()).filter(|_| !self.is_quotation())
+        let error = error_in(&self.text.to_ascii_lowercase())?;
+        (!self.is_quotation()).then_some(error)
     }
 
     /// Whether its words are not the program's own: it logs a request, or a line of source code in a Python traceback.
@@ -67,7 +68,7 @@ impl<'a> Line<'a> {
         const CODE: [&str; 8] = ["File \"", "for ", "raise ", "return ", "self.", "with ", "await ", "if "];
         let is_code =
             CODE.iter().any(|start| self.text.trim_start().starts_with(start)) && self.text.starts_with("  ");
-        is_code || super::access::status(self.text).is_some_and(|_| !self.text.starts_with('{'))
+        is_code || super::access::status(self.text).is_some() && !self.text.starts_with('{')
     }
 
     /// Whether it also says how. Otherwise the server may have answered, and refused a login.
@@ -105,7 +106,10 @@ pub fn add_failures<'a>(
     let mut without_host = None;
     for line in newest_first {
         let lower = line.text.to_ascii_lowercase();
-        let Some(error) = error_in(&lower).filter(|_| !line.is_quotation()) else { continue };
+        let Some(error) = error_in(&lower) else { continue };
+        if line.is_quotation() {
+            continue;
+        }
         let failure = Failure { at: line.at, ..Failure::new(error, line.kept()) };
         let named = named_in(&lower, error);
         let is_mentioned =
@@ -184,11 +188,20 @@ pub(super) fn words(line: &str) -> impl Iterator<Item = &str> {
 fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
     let after =
         |words_before: &str| Some(words(line.split_once(words_before)?.1).next()?.trim_end_matches(']'));
-    let unresolved = WORDS.before_name.words().filter(|_| error == Error::Unresolved).filter_map(after);
-    let mut named: Vec<_> = unresolved.filter_map(Address::parse).map(|it| (it.host, it.port)).collect();
+    let unresolved = if error == Error::Unresolved {
+        WORDS.before_name.words().filter_map(after).collect()
+    } else {
+        Vec::new()
+    };
+    let mut named: Vec<_> =
+        unresolved.into_iter().filter_map(Address::parse).map(|it| (it.host, it.port)).collect();
     // What follows these in a line of nginx is about its own client.
     let of_nginx = line.contains(", request: ");
-    let end = [", host: ", ", referrer: "].iter().filter_map(|it| line.find(it)).min().filter(|_| of_nginx);
+    let end = if of_nginx {
+        [", host: ", ", referrer: "].iter().filter_map(|it| line.find(it)).min()
+    } else {
+        None
+    };
     let all: Vec<&str> = words(&line[..end.unwrap_or(line.len())]).collect();
     // `server at "db" (10.0.1.2), port 5432`, `connect to db port 80`, `host='db', port=80`.
     let port_at = all.iter().position(|word| *word == "port");

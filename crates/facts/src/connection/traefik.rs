@@ -64,9 +64,10 @@ pub fn traefik_files(args: &[String], variable: impl Fn(&str) -> Option<String>)
 /// The providers and entry points of a file. All other settings, which may be secrets, are left out.
 pub fn traefik_options(path: &str, text: &str) -> Vec<String> {
     let mut settings = Vec::new();
-    match path.ends_with(".toml") {
-        true => toml_paths("", &toml::Value::Table(text.parse().unwrap_or_default()), &mut settings),
-        false => settings = yaml_paths(text),
+    if path.ends_with(".toml") {
+        toml_paths("", &toml::Value::Table(text.parse().unwrap_or_default()), &mut settings)
+    } else {
+        settings = yaml_paths(text)
     }
     settings.iter().filter_map(|(name, value)| harmless_option(name, value)).collect()
 }

@@ -55,7 +55,7 @@ pub(crate) fn engine_log(log: RawArtifact<'_>) -> Fact<Log> {
 fn unread(entry: &Entry, first_of: &dyn Fn(&str) -> Option<Timestamp>) -> Option<LostLines> {
     let ArtifactStatus::Failed { why } = &entry.status else { return None };
     // Damage may be anywhere in a file.
-    let at = first_of(&entry.origin).filter(|_| !matches!(why, GapReason::Malformed { .. }));
+    let at = if matches!(why, GapReason::Malformed { .. }) { None } else { first_of(&entry.origin) };
     let text = why.to_string();
     Some(LostLines { file: entry.origin.clone(), number: 0, at, program: None, count: None, text })
 }

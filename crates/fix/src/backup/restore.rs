@@ -33,9 +33,12 @@ pub fn restore<'a>(restore: &'a Restore, console: &'a Console) -> LocalBoxFuture
             (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
             let scratch = &restore.receipts.state_dir;
             let state = State::lock(scratch)?;
-            let unreadable = |error: io::Error| match is_unwritable(&error) {
-                true => ExpectedError::file("unpack the backup in", scratch, &error),
-                false => ExpectedError::file("read the backup", &restore.file, &error),
+            let unreadable = |error: io::Error| {
+                if is_unwritable(&error) {
+                    ExpectedError::file("unpack the backup in", scratch, &error)
+                } else {
+                    ExpectedError::file("read the backup", &restore.file, &error)
+                }
             };
             let backup = File::open(&restore.file)
                 .and_then(|file| Unpacked::read(file, scratch))
@@ -124,12 +127,12 @@ async fn unlock(
     if node_key::is_fips(&key_file) {
         return Err(refused("a backup with autolock from a swarm in FIPS mode cannot be restored"));
     }
-    let key = match restore.key_stdin {
-        true => io::stdin().lines().next().and_then(Result::ok),
-        false if io::stdin().is_terminal() => {
-            context.interrupts.unless_caught(console.secret("Unlock key:")).await?
-        }
-        false => None,
+    let key = if restore.key_stdin {
+        io::stdin().lines().next().and_then(Result::ok)
+    } else if io::stdin().is_terminal() {
+        context.interrupts.unless_caught(console.secret("Unlock key:")).await?
+    } else {
+        None
     };
     let key = key.ok_or_else(|| {
         refused("the backup needs its unlock key; --key-stdin reads it from standard input")

@@ -134,9 +134,10 @@ async fn save_to(
         ),
     };
     console.say(kind, &format!("Saved {} and read it back. {verdict}", path.display()));
-    let advice = match is_locked {
-        true => "A restore needs today's unlock key, so store that key in another place.",
-        false => "Anyone who has the file can read them, so keep it safe on another host.",
+    let advice = if is_locked {
+        "A restore needs today's unlock key, so store that key in another place."
+    } else {
+        "Anyone who has the file can read them, so keep it safe on another host."
     };
     console.say(MessageKind::Plain, &format!("The backup holds the keys and secrets of the swarm. {advice}"));
     Ok(exit)

@@ -120,8 +120,10 @@ impl Conversation<'_> {
         for step in steps {
             let place = self.place_of(step);
             let mut repairs = Vec::new();
-            for repair in step.repairs().into_iter().filter(|_| place.is_some()) {
-                repairs.push(self.answered(repair).await?);
+            if place.is_some() {
+                for repair in step.repairs().into_iter() {
+                    repairs.push(self.answered(repair).await?);
+                }
             }
             match (place, proposal.parts.last_mut()) {
                 (Some(place), _) => {

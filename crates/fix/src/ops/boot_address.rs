@@ -72,7 +72,10 @@ fn profile(device: &str, context: &FixContext<'_>) -> Option<String> {
 /// The routes that make it the source of packets: both halves of its subnet, which win over the whole one in any order.
 fn source_routes(address: &AddressAdd) -> Vec<String> {
     let network = Address { addr: address.addr, prefix: address.prefix }.network();
-    let (IpAddr::V4(network), prefix @ 1..31, true) = (network, address.prefix, address.as_source) else {
+    if !address.as_source {
+        return Vec::new();
+    }
+    let (IpAddr::V4(network), prefix @ 1..31) = (network, address.prefix) else {
         return Vec::new();
     };
     let (network, half) = (network.to_bits(), 1 << (31 - prefix));

@@ -36,7 +36,7 @@ pub(super) fn plan_edit(
             .map_err(|reason| FixError::Protected { path: path.to_owned(), reason })
     })?;
     if let Some(edit) = begun(planned, path) {
-        let key = json::names(pointer).next().filter(|_| rejected);
+        let key = if rejected { json::names(pointer).next() } else { None };
         edit.validation.get_or_insert_default().rejected_keys.extend(key);
     }
     Ok(())

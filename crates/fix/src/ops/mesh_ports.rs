@@ -135,9 +135,10 @@ impl MeshPorts {
 impl Change for MeshPorts {
     fn describe(&self) -> String {
         let (name, ports) = (&self.name, self.shown().join(", "));
-        match self.publish {
-            true => format!("publish {ports} of the service {name} again"),
-            false => format!("stop publishing {ports} of the service {name}"),
+        if self.publish {
+            format!("publish {ports} of the service {name} again")
+        } else {
+            format!("stop publishing {ports} of the service {name}")
         }
     }
 

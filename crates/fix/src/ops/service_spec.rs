@@ -23,7 +23,7 @@ fn add(to: &mut Value, item: Value) {
 /// Removes items from a list of the specification. The engine leaves an empty list out.
 fn remove(from: &mut Value, key: &str, is_meant: impl Fn(&str) -> bool, what: &str) -> Result<()> {
     let (meant, kept): (Vec<_>, Vec<_>) = list(&from[key]).into_iter().partition(|item| is_meant(text(item)));
-    let object = from.as_object_mut().filter(|_| !meant.is_empty());
+    let object = if meant.is_empty() { None } else { from.as_object_mut() };
     let object = object.ok_or_else(|| FixError::Refused(format!("the service does not have {what}")))?;
     if kept.is_empty() {
         object.remove(key);

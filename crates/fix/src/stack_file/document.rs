@@ -120,7 +120,8 @@ impl Document {
     fn indent(&self, block: &Node) -> String {
         let first = block.children.first().unwrap_or(block).place.start;
         let before = &self.text[self.line_start(first)..first];
-        " ".repeat(before.rfind('-').filter(|_| block.value.is_array()).unwrap_or(before.len()))
+        let dash = if block.value.is_array() { before.rfind('-') } else { None };
+        " ".repeat(dash.unwrap_or(before.len()))
     }
 
     fn line_start(&self, at: usize) -> usize {

@@ -142,8 +142,9 @@ fn service_called<'a>(host: &str, member: &Member<'a>, ctx: &CheckContext<'a>) -
 fn vips(service: &Service) -> String {
     let mut vips: Vec<String> = service.vips.iter().map(|(_, vip)| vip.to_string()).collect();
     vips.sort();
-    match vips.is_empty() {
-        true => format!("the VIP of service {}", service.name),
-        false => format!("{}, the VIP of service {}", vips.join(", "), service.name),
+    if vips.is_empty() {
+        format!("the VIP of service {}", service.name)
+    } else {
+        format!("{}, the VIP of service {}", vips.join(", "), service.name)
     }
 }

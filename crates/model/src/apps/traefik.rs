@@ -92,7 +92,7 @@ pub fn provider<'a>(
             },
         ),
         network: network.map(|(_, value)| value.clone()),
-        version: version(image).map(|(major, _)| major).filter(|_| !has("core.defaultrulesyntax")),
+        version: if has("core.defaultrulesyntax") { None } else { version(image).map(|(major, _)| major) },
         reads_clients: settings
             .iter()
             .any(|(name, _)| name.contains("proxyprotocol") || name.contains("forwardedheaders")),
@@ -182,9 +182,10 @@ pub fn wrong_option<'a>(
     let (name, value) = endpoint?;
     Some(WrongOption {
         name: format!("{name}={value}"),
-        effect: match value.ends_with(":2377") {
-            true => "and port 2377 is the manager port, not the Docker API: it finds no service",
-            false => "the address of its own container, where no engine listens: it finds no service",
+        effect: if value.ends_with(":2377") {
+            "and port 2377 is the manager port, not the Docker API: it finds no service"
+        } else {
+            "the address of its own container, where no engine listens: it finds no service"
         },
         fix: format!("set --{name}=unix:///var/run/docker.sock, and mount the socket"),
         certain: true,
@@ -299,13 +300,14 @@ pub fn proxy_flaw<'a>(
         return Some(Flaw::BothProviders);
     }
     let keeps_syntax = labels.clone().any(|(name, _)| name.to_ascii_lowercase().ends_with(".rulesyntax"));
-    let rules = labels.clone().filter(|(name, _)| name.contains(".routers.") && name.ends_with(".rule"));
-    let old = rules.filter(|_| from(3) && !keeps_syntax);
-    let old = old.into_iter().find_map(|(name, rule)| Some((name, for_version_3(rule)?)));
-    if let Some((name, rule)) = old {
+    let mut rules = labels.clone().filter(|(name, _)| name.contains(".routers.") && name.ends_with(".rule"));
+    if from(3)
+        && !keeps_syntax
+        && let Some((name, rule)) = rules.find_map(|(name, rule)| Some((name, for_version_3(rule)?)))
+    {
         return Some(Flaw::OldRule(name.to_owned(), rule));
     }
-    let allowed = allow_list(labels).filter(|_| proxies.iter().all(|proxy| proxy.sees_no_clients));
+    let allowed = if proxies.iter().all(|proxy| proxy.sees_no_clients) { allow_list(labels) } else { None };
     allowed.map(|(name, value)| Flaw::AllowList(format!("{name}={value}")))
 }
 

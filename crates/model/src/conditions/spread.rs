@@ -104,8 +104,10 @@ impl<'a> Spread<'a> {
 
     /// The error of a server on which an application depends that fails a request.
     fn error_behind(&self, effect: &Finding) -> Option<usize> {
-        let (Some(Subject::Service(application)), true) = (&effect.needs, effect.shows(Condition::Response))
-        else {
+        if !effect.shows(Condition::Response) {
+            return None;
+        }
+        let Some(Subject::Service(application)) = &effect.needs else {
             return None;
         };
         let servers = self.dependencies.get_or_init(|| Dependencies::new(self.ctx)).behind(application);

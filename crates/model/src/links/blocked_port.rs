@@ -25,9 +25,10 @@ pub fn report(
         let to = ctx.name_of_peer(reach.peer);
         let (subject, peers) = ends(host, &to, all);
         let manager = if reach.peer.manager_port == Some(number) { "manager " } else { "" };
-        let summary = match all {
-            true => format!("{port} of {peers} is unreachable from {here}"),
-            false => format!("{port} from {here} to {manager}{to} is {}", describe_outcome(outcome)),
+        let summary = if all {
+            format!("{port} of {peers} is unreachable from {here}")
+        } else {
+            format!("{port} from {here} to {manager}{to} is {}", describe_outcome(outcome))
         };
         let evidence = group.iter().take(2).map(|(reach, _)| Evidence::value(probes, reach.describe()));
         let Some(finding) = out.report_all(subject, summary, evidence) else { continue };

@@ -20,7 +20,7 @@ impl Path<'_> {
             Some(overlay) => Some(Evidence::value(overlays?, format!("{addr} over {overlay}: {burst}"))),
             None => Some(Evidence::value(probes?, format!("{addr} on the underlay: {burst}"))),
         });
-        let silent = probes.filter(|_| self.reach.burst().is_none() && !self.reach.host_answers());
+        let silent = if self.reach.burst().is_none() && !self.reach.host_answers() { probes } else { None };
         shown.chain(silent.map(|probes| Evidence::value(probes, self.reach.describe()))).collect()
     }
 }

@@ -10,8 +10,9 @@ pub fn grouped<T>(paths: &[T], all: bool) -> impl Iterator<Item = (&T, &[T])> {
 
 /// The subject of such a finding, and its other end in words.
 pub fn ends(host: &Host, to: &NodeName, all: bool) -> (Subject, String) {
-    match all {
-        true => (host.into(), "every other node".to_owned()),
-        false => (Subject::link(host, to.clone()), to.to_string()),
+    if all {
+        (host.into(), "every other node".to_owned())
+    } else {
+        (Subject::link(host, to.clone()), to.to_string())
     }
 }

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use swarm_facts::host::{Address, Interface};
+use swarm_facts::only;
 use swarm_facts::{Gap, Host};
 
 /// The interface of this host that has `addr`; loopback addresses belong to every host.
@@ -93,14 +94,14 @@ pub fn is_public(addr: IpAddr) -> bool {
 
 /// The interface that is up and has no routable address, where there is exactly one: it lost the address it had.
 pub fn uplink_without_address(interfaces: &[Interface]) -> Option<&Interface> {
-    let mut bare = uplinks(interfaces).filter(|uplink| routable_address(uplink).is_none());
-    bare.next().filter(|_| bare.next().is_none())
+    let bare = uplinks(interfaces).filter(|uplink| routable_address(uplink).is_none());
+    only(bare)
 }
 
 /// The interface that is down, where there is exactly one: the network of the nodes may have been behind it.
 pub fn stopped_uplink(interfaces: &[Interface]) -> Option<&Interface> {
-    let mut stopped = interfaces.iter().filter(|one| !one.up && leads_out(one));
-    stopped.next().filter(|_| stopped.next().is_none())
+    let stopped = interfaces.iter().filter(|one| !one.up && leads_out(one));
+    only(stopped)
 }
 
 /// Interfaces that can lead to other nodes.

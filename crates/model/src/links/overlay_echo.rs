@@ -112,9 +112,12 @@ impl OverlayEcho<'_> {
         let Self { overlay, plane, peer } = self;
         // These two are sent a second time if the first is lost.
         let [small, full] = [&peer.small, &peer.full].map(|echo| describe_echo(echo, "lost twice"));
-        let captured = |Capture { sent, received, answers }| match overlay.encrypted {
-            true => format!("{sent} ESP packets sent, {received} received"),
-            false => format!("{sent} VXLAN packets sent, {received} received ({answers} echo replies)"),
+        let captured = |Capture { sent, received, answers }| {
+            if overlay.encrypted {
+                format!("{sent} ESP packets sent, {received} received")
+            } else {
+                format!("{sent} VXLAN packets sent, {received} received ({answers} echo replies)")
+            }
         };
         let (name, port, node) = (&overlay.name, self.port(), peer.node);
         let parts = [

@@ -58,7 +58,9 @@ pub(crate) fn row(host: &Host, path: &crate::Path<'_>, thresholds: Thresholds) -
             Layer::Clock => clock(host, peer),
         };
         let (state, says, mut why) = cell.unwrap_or_else(|Unseen(state, why)| (state, String::new(), why));
-        why.extend(captured_esp(host, peer).filter(|_| layer == Layer::Esp));
+        if layer == Layer::Esp {
+            why.extend(captured_esp(host, peer));
+        }
         Path { layer, state, says, refused: layer == Layer::GossipTcp && probes.iter().any(refuses), why }
     });
     Row { name: peer.label(), addr: peer.addr.to_string(), paths: paths.into() }
@@ -120,9 +122,10 @@ fn overlay_echo(host: &Host, path: &crate::Path<'_>, encrypted: bool) -> Cell {
     let shared = shared(host, path, encrypted)?;
     let OverlayEcho { overlay, plane, peer } =
         shared.iter().find(|it| it.peer.answers()).unwrap_or(&shared[0]);
-    let over = match encrypted {
-        true => format!("over {} (ESP)", overlay.name),
-        false => format!("over {}, port {}/udp", overlay.name, plane.port),
+    let over = if encrypted {
+        format!("over {} (ESP)", overlay.name)
+    } else {
+        format!("over {}, port {}/udp", overlay.name, plane.port)
     };
     if shared.iter().all(|echo| echo.peer.drops_tcp_only()) {
         return Ok((Refuted, "no tcp".into(), format!("echo answered {over}, TCP SYN lost")));

@@ -57,7 +57,8 @@ impl Sender {
         let sender = |node: IpAddr| is_routable(node).then(|| Self::of(node, interfaces));
         let mut senders: BTreeSet<Self> = nodes.into_iter().filter_map(sender).collect();
         let has_subnet = |senders: &BTreeSet<Self>| senders.iter().any(Self::is_subnet);
-        let uplink = uplink_address(interfaces).filter(|_| !has_subnet(&senders)).map(|(_, own)| own.addr);
+        let uplink =
+            if has_subnet(&senders) { None } else { uplink_address(interfaces).map(|(_, own)| own.addr) };
         senders.extend(host.info.peek().and_then(|info| info.swarm.node_addr).or(uplink).and_then(sender));
         // A single address is only one end of a connection.
         if senders.len() < 2 && !has_subnet(&senders) {

@@ -28,7 +28,7 @@ impl JoinFailure {
     pub fn when(self, when: When, holds: bool) -> Self {
         let error = self.error.clone().when(when, holds);
         if error.row.when == Some(when) {
-            Self::new(error, self.addr.filter(|_| when != When::Proxy))
+            Self::new(error, if when != When::Proxy { self.addr } else { None })
         } else {
             self
         }
@@ -44,7 +44,10 @@ pub fn is_about_raft(reason: &str) -> bool {
 /// Why a manager does not answer, if it has the address of Docker Desktop.
 pub fn desktop_manager(addr: SocketAddr) -> Option<JoinFailure> {
     let row = ErrorSource::Join.rows().iter().find(|row| row.when == Some(When::DockerDesktop));
-    Some(JoinFailure::new(ErrorMatch::of(row.filter(|_| addr.ip() == DESKTOP)?, ""), Some(addr.to_string())))
+    if addr.ip() != DESKTOP {
+        return None;
+    }
+    Some(JoinFailure::new(ErrorMatch::of(row?, ""), Some(addr.to_string())))
 }
 
 /// The failure of a request to join with an error that is not known.

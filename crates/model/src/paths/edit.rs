@@ -52,8 +52,9 @@ pub fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &CheckCont
 /// The step that replaces the container.
 pub(super) fn restart(owner: &ClientService<'_>, text: String) -> Step {
     let name = shell_quote(owner.name);
-    match owner.is_plain() {
-        true => Step::manual(owner.node(), Effect::RestartsTasks, text, [format!("docker restart {name}")]),
-        false => Step::update(owner.name, text, [ServiceChange::Force]),
+    if owner.is_plain() {
+        Step::manual(owner.node(), Effect::RestartsTasks, text, [format!("docker restart {name}")])
+    } else {
+        Step::update(owner.name, text, [ServiceChange::Force])
     }
 }

@@ -13,6 +13,7 @@ use std::net::{IpAddr, SocketAddr};
 use swarm_catalogue::programs::PROGRAMS;
 pub use swarm_facts::connection::sockets;
 use swarm_facts::host::{Listener, Owner};
+use swarm_facts::only;
 use swarm_facts::service::Service;
 
 /// Why a container refuses a connection.
@@ -163,8 +164,8 @@ fn unbound(service: &Service, port: u16) -> Option<ServiceChange> {
     let variables = service.env.iter().filter(|(name, _)| binds(name));
     let of_env =
         variables.filter_map(|(name, value)| ServiceValue::Variable(name).change(service, &opened(value)?));
-    let mut changes = of_words.chain(of_env);
-    changes.next().filter(|_| changes.next().is_none())
+    let changes = of_words.chain(of_env);
+    only(changes)
 }
 
 /// Whether a variable of this name may hold the address at which a program listens.

@@ -12,6 +12,7 @@ use crate::service_value::ServiceValue;
 use crate::{CheckContext, Remedy, ServiceChange, Step, Target};
 use swarm_facts::connection::{FileLine, Origin, Proxy};
 use swarm_facts::host::Address;
+use swarm_facts::only;
 use swarm_facts::service::Service;
 
 pub(super) fn is_scaled_down(trace: &Trace<'_, '_>) -> bool {
@@ -48,7 +49,7 @@ pub(super) fn copied_network<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) 
     for meant in
         networks(ctx).filter(|network| network.driver == "overlay" && own.contains(&network.id.as_str()))
     {
-        let of_proxy = meant.stack.as_ref().filter(|_| trace.caller.is_proxy());
+        let of_proxy = if trace.caller.is_proxy() { meant.stack.as_ref() } else { None };
         let short = of_proxy
             .and_then(|stack| meant.name.strip_prefix(&format!("{stack}_")))
             .filter(|key| *key != "default");
@@ -136,16 +137,15 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
             crate::remedies::host_entry::remove_entry(client, &to.host, *addr, ctx)
         }
         PathFailure::Gone(meant, _) => {
-            let again = match trace
+            let again = if trace
                 .caller
                 .dependencies
                 .iter()
                 .any(|it| matches!(it.origin, Origin::File { proxy: Some(Proxy::Nginx), .. }))
             {
-                true => {
-                    "; for the future set `resolver 127.0.0.11 valid=10s;` and put the address into a variable"
-                }
-                false => "; for the future let it resolve the name for each connection",
+                "; for the future set `resolver 127.0.0.11 valid=10s;` and put the address into a variable"
+            } else {
+                "; for the future let it resolve the name for each connection"
             };
             let text = format!("restart it, so that it resolves {} again{again}", meant.name);
             remedy!("paths/restart-client", Target::AnyManager, client).then([restart(trace.caller, text)])
@@ -220,7 +220,7 @@ fn attach(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
     let create = usable
         .is_none()
         .then(|| step!("paths/create-network", Target::AnyManager, client, server, network, attachment));
-    let plain = trace.caller.container.filter(|_| trace.caller.is_plain());
+    let plain = if trace.caller.is_plain() { trace.caller.container } else { None };
     let attach = match plain {
         Some((_, node)) => step!("paths/attach-container", node, client, network),
         None => Step::update(client, "attach the service", [ServiceChange::Network(network.clone())]),
@@ -240,7 +240,10 @@ fn own_proxy<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Se
     let is_routed = |it: &Service| it.labels.values().chain(it.env.get("VIRTUAL_HOST")).any(names_it);
     let mut proxies =
         services.iter().filter(|it| it.ports.iter().any(|it| (it.published, it.target) == (port, port)));
-    proxies.next().filter(|_| host.parse::<std::net::IpAddr>().is_err() && services.iter().any(is_routed))
+    if host.parse::<std::net::IpAddr>().is_ok() || !services.iter().any(is_routed) {
+        return None;
+    }
+    proxies.next()
 }
 
 /// Gives the server the name that the client uses, which works wherever that name is written.
@@ -327,10 +330,11 @@ fn replaced(text: &str, trace: &Trace<'_, '_>, host: &str, port: Option<u16>) ->
             && !is_path
     };
     let only = |written: &str| {
-        let mut places = text.match_indices(written).map(|(at, _)| at).filter(|at| stands_alone(at, written));
-        places.next().filter(|_| places.next().is_none()).map(|at| (at, written.len()))
+        let places = text.match_indices(written).map(|(at, _)| at).filter(|at| stands_alone(at, written));
+        only(places).map(|at| (at, written.len()))
     };
-    let (at, length, new) = match (only(&old.to_string()).filter(|_| old.port.is_some()), only(&old.host)) {
+    let whole_address = if old.port.is_some() { only(&old.to_string()) } else { None };
+    let (at, length, new) = match (whole_address, only(&old.host)) {
         (Some((at, length)), _) => (at, length, with_port(host)),
         (None, Some((at, length))) if port.is_none() || port == old.port => (at, length, host.to_owned()),
         (None, Some((at, length))) if text.contains("://") => (at, length, with_port(host)),

@@ -16,6 +16,7 @@ use swarm_facts::container::Connect;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
 use swarm_facts::network::{EndpointRecord, Network};
+use swarm_facts::only;
 use swarm_facts::service::{Service, Task};
 
 /// The time after which each node knows a new task.
@@ -376,8 +377,11 @@ impl<'a, 't> Trace<'a, 't> {
             .failure
             .as_ref()
             .filter(|it| it.error == Error::Unresolved && self.address().is_none());
-        let logged = logged
-            .filter(|_| self.caller.service.is_some() && (self.lasts(ctx) || self.similar(ctx).is_some()));
+        let logged = if self.caller.service.is_some() && (self.lasts(ctx) || self.similar(ctx).is_some()) {
+            logged
+        } else {
+            None
+        };
         // A manager cannot resolve names for a task on another node, but it knows those of all services.
         let is_mistyped = self.caller.container.is_none()
             && self.dependency.is_inner_database()
@@ -399,9 +403,10 @@ impl<'a, 't> Trace<'a, 't> {
                 // The members of a cluster go on trying one that has ended.
                 let is_inside = addr.is_some_and(|addr| self.is_vacant(addr, ctx));
                 let outside = || {
-                    Some(PathFailure::Outside(Some(
-                        self.connects().next().filter(|_| !is_inside)?.outcome.clone(),
-                    )))
+                    if is_inside {
+                        return None;
+                    }
+                    Some(PathFailure::Outside(Some(self.connects().next()?.outcome.clone())))
                 };
                 addr.and_then(|addr| Some(PathFailure::Gone(self.former_owner(addr, ctx)?, addr)))
                     .or_else(|| NodePort::find(self, ctx).map(PathFailure::OfNode))
@@ -431,7 +436,10 @@ impl<'a, 't> Trace<'a, 't> {
     fn only_in_hosts(&self) -> Option<PathFailure<'a>> {
         let failure = self.dependency.failure.as_ref().filter(|it| it.error == Error::Unresolved)?;
         let is_named = failure.line.contains(&self.dependency.host) && !self.dependency.is_loopback();
-        let addr = *self.resolved().filter(|_| is_named)?.first()?;
+        if !is_named {
+            return None;
+        }
+        let addr = *self.resolved()?.first()?;
         self.probe()?.from_hosts_file.then_some(PathFailure::OnlyInHosts(addr))
     }
 
@@ -529,13 +537,13 @@ impl<'a, 't> Trace<'a, 't> {
         // Without a port the name tells the kind of server: `mysql` for a MariaDB, `database` for any.
         let ports = self.dependency.port.map_or_else(|| implied_ports(host), |port| vec![port]);
         let has_port = |it: &&Service| usual_port(&it.image).is_some_and(|port| ports.contains(&port));
-        let mut by_port = self.neighbours(ctx).filter(has_port);
+        let by_port = self.neighbours(ctx).filter(has_port);
         // Swarm ignores `links`, whose aliases have no likeness to a name.
         let stack = self.caller.service.and_then(Service::stack);
         let may_be = |it: &&Service| stack.is_some() && it.stack() == stack && !is_stateful(&it.image);
-        let mut of_stack = self.neighbours(ctx).filter(may_be);
-        let only = |all: &mut dyn Iterator<Item = &'a Service>| all.next().filter(|_| all.next().is_none());
-        by_name.or_else(|| only(&mut by_port)).or_else(|| only(&mut of_stack).filter(|_| self.is_upstream()))
+        let of_stack = self.neighbours(ctx).filter(may_be);
+
+        by_name.or_else(|| only(by_port)).or_else(|| if self.is_upstream() { only(of_stack) } else { None })
     }
 }
 

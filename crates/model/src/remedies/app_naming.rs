@@ -182,7 +182,8 @@ fn own_address(
                 let new: Vec<_> =
                     host_settings.iter().map(|host| (&host.setting, with_wildcard(host))).collect();
                 let in_arguments = new.iter().all(|(setting, _)| setting.origin == Origin::Argument);
-                match with_arguments(member, &new).filter(|_| in_arguments) {
+                let option = if in_arguments { with_arguments(member, &new) } else { None };
+                match option {
                     Some(option) => Step::update_by_hand(service, text, option),
                     None => manual(text),
                 }

@@ -18,10 +18,12 @@ pub fn leave_first(host: &Host) -> Remedy {
         steps.push(step!("shared/demote-before-leaving", Target::OtherManager, name));
     }
     // The engine refuses until it has become a worker, and without `--force` if its swarm component does not run.
-    let leave = match swarm.is_some_and(|it| it.state != LocalState::Active) {
-        true => "docker swarm leave --force".to_owned(),
-        false if is_manager => super::retried("docker swarm leave"),
-        false => "docker swarm leave".to_owned(),
+    let leave = if swarm.is_some_and(|it| it.state != LocalState::Active) {
+        "docker swarm leave --force".to_owned()
+    } else if is_manager {
+        super::retried("docker swarm leave")
+    } else {
+        "docker swarm leave".to_owned()
     };
     steps.push(step!("shared/leave-and-repeat", name).running([leave]));
     remedy!("shared/leave-present-swarm", host, name).then(steps)

@@ -5,6 +5,7 @@ use crate::data_root::root;
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Remedy, Step, Target};
 use std::net::{IpAddr, SocketAddr};
+use swarm_facts::only;
 use swarm_facts::{Host, NodeId, NodeName};
 
 /// The role as `docker swarm join-token` takes it.
@@ -98,9 +99,9 @@ pub fn join_command(advertise: Option<&str>, through: Option<SocketAddr>) -> Str
 /// Demotes a manager from another one: from the manager that was examined, where it lists the nodes.
 pub(crate) fn demote(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
     let listed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
-        let mut managers = nodes.iter().filter(|other| other.name == *node && other.manager.is_some());
+        let managers = nodes.iter().filter(|other| other.name == *node && other.manager.is_some());
         // A hostname that two managers have identifies neither.
-        managers.next().filter(|_| managers.next().is_none())
+        only(managers)
     });
     let here = ctx.snapshot.hosts.first().map(|host: &Host| host.name.clone());
     let here = here.filter(|here| listed.is_some() && here != node);
@@ -137,9 +138,9 @@ fn quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<String> {
 /// Removes the entry that the node leaves behind in the node list.
 pub fn remove_old_entry(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
     let listed = ctx.snapshot.nodes.get().ok();
-    let mut ids = listed.iter().flat_map(|nodes| nodes.iter()).filter(|other| other.name == *node);
+    let ids = listed.iter().flat_map(|nodes| nodes.iter()).filter(|other| other.name == *node);
     let own = || ctx.snapshot.hosts.iter().find(|host| host.name == *node)?.own_id();
-    let id = own().or_else(|| Some(ids.next().filter(|_| ids.next().is_none())?.id.clone()));
+    let id = own().or_else(|| Some(only(ids)?.id.clone()));
     let id = old_entry(id.as_ref(), node);
     // The managers take some seconds to notice that it is down.
     let commands = vec![retried(&format!("docker node rm {id}"))];

@@ -30,9 +30,10 @@ fn save(network: &str) -> String {
 
 /// Saves and removes an overlay, and creates it with the settings of `wanted`, but for IPv6 subnets, which swarm does not assign.
 pub fn create_again(wanted: &Network) -> Vec<String> {
-    match wanted.ingress {
-        true => patiently(wanted).into(),
-        false => vec![save_and_remove(&wanted.name), create(wanted)],
+    if wanted.ingress {
+        patiently(wanted).into()
+    } else {
+        vec![save_and_remove(&wanted.name), create(wanted)]
     }
 }
 

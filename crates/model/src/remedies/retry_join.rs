@@ -36,7 +36,7 @@ pub fn retry_join(
     };
     let leaves = matches!(state, Some(LocalState::Pending | LocalState::Error));
     // With another error the address that was dialled may be the mistake.
-    let through = manager.filter(|_| is_blocked).and_then(|addr| addr.parse().ok());
+    let through = if is_blocked { manager.and_then(|addr| addr.parse().ok()) } else { None };
     let mut steps = vec![first];
     if is_blocked && failure.error.row.on == Node::Manager && Frontend::find(host).is_some() {
         steps.push(step!("join/open-node-ports", host).running(others()));

@@ -24,9 +24,10 @@ pub fn reverts(service: &Service) -> String {
         settings.push("a password".to_owned());
     }
     settings.extend(service.changed_parts.iter().map(ToString::to_string));
-    match service.job {
-        true => format!("The rollback reverts {}, and runs the job again", join_names(&settings)),
-        false => format!("The rollback reverts {}", join_names(&settings)),
+    if service.job {
+        format!("The rollback reverts {}, and runs the job again", join_names(&settings))
+    } else {
+        format!("The rollback reverts {}", join_names(&settings))
     }
 }
 
@@ -85,8 +86,10 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
         && finding
             .broken()
             .any(|broken| matches!(broken, Condition::Healthy | Condition::Running | Condition::Listening));
-    let (true, Subject::Service(name), Some(remedy)) = (fails_itself, &finding.subject, &mut finding.remedy)
-    else {
+    if !fails_itself {
+        return;
+    }
+    let (Subject::Service(name), Some(remedy)) = (&finding.subject, &mut finding.remedy) else {
         return;
     };
     let Some(service) = ctx.services_called(name).find(|service| service.name == *name) else { return };

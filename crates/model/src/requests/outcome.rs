@@ -118,10 +118,8 @@ impl Visit<'_> {
     /// The state of the worst certificate that clients get, and what to say after "it".
     pub fn certificate(&self) -> Option<(State, String)> {
         let request = self.sent.request;
-        let in_front = request
-            .public
-            .iter()
-            .find_map(|public| public.exchange.certificate.filter(|_| public.exchange.addr.is_ipv4()));
+        let mut over_ipv4 = request.public.iter().filter(|public| public.exchange.addr.is_ipv4());
+        let in_front = over_ipv4.find_map(|public| public.exchange.certificate);
         let own = request
             .redirects
             .followed

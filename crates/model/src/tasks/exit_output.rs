@@ -114,7 +114,10 @@ pub fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Optio
     let is_write = |it: &Explained<'_>| {
         [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount].into_iter().any(|kind| it.error.is(kind))
     };
-    let earlier = lines.iter().filter(|_| found.error.is(Kind::MissingFile)).filter(|line| !is_mild(line));
+    if !found.error.is(Kind::MissingFile) {
+        return Some(found);
+    }
+    let earlier = lines.iter().filter(|line| !is_mild(line));
     earlier.filter_map(|line| known((ErrorSource::Program, *line))).find(is_write).or(Some(found))
 }
 

@@ -78,7 +78,7 @@ pub(super) fn neighbours<'a>(
         }
         for its in &other.mounts {
             // A volume can be a folder of the node.
-            let device = its.options.get("device").filter(|_| mount.kind == "bind");
+            let device = if mount.kind == "bind" { its.options.get("device") } else { None };
             let source = Path::new(device.unwrap_or(&its.source));
             if source.starts_with(own) || own.starts_with(source) && is_own_data(its, &[]) {
                 found.push((other.name.as_str(), source));

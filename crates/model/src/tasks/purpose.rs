@@ -60,7 +60,8 @@ pub fn describe_rest(service: &Service, ctx: &CheckContext<'_>) -> Option<String
     match purpose(service, ctx) {
         Purpose::Finish if has_succeeded? && slots.is_empty() => Some("completed".to_owned()),
         Purpose::Repeat if has_succeeded != Some(false) && !slots.iter().any(is_held_up) => {
-            Some(match service.restart_delay.filter(|_| service.restart == RestartCondition::Any) {
+            let delay = if service.restart == RestartCondition::Any { service.restart_delay } else { None };
+            Some(match delay {
                 Some(delay) => format!("idle; it runs again {delay} s after each exit"),
                 None => "idle until its next run".to_owned(),
             })

@@ -38,7 +38,10 @@ impl<'a> Balancer<'a> {
 
     /// Where IPVS sends the connections for a service.
     pub(super) fn backends(&self, service: &str) -> Option<Observation> {
-        let server = self.servers.get(service).filter(|_| self.sandbox.backends.is_some())?;
+        if self.sandbox.backends.is_none() {
+            return None;
+        }
+        let server = self.servers.get(service)?;
         let entry = if self.network.ingress { "its ports".to_owned() } else { format!("VIP {}", server.vip) };
         let active = self.sandbox.backends_of(server).filter(|backend| backend.weight > 0);
         let reading = match Vec::from_iter(active.map(|backend| backend.addr)).as_slice() {

@@ -124,9 +124,11 @@ impl Publisher<'_, '_> {
 
         let own: Vec<&PortProbe> =
             self.probes.iter().copied().filter(|probe| probe.addr.port() == port.published).collect();
-        for balancer in self.mesh.iter().filter(|_| port.ingress) {
-            let hops = [balancer.backends(name), balancer.delivery(name, port.published)];
-            hops.into_iter().flatten().for_each(|hop| _ = vital.add(hop));
+        if port.ingress {
+            for balancer in self.mesh.iter() {
+                let hops = [balancer.backends(name), balancer.delivery(name, port.published)];
+                hops.into_iter().flatten().for_each(|hop| _ = vital.add(hop));
+            }
         }
         note_probes(&mut vital, &own);
         self.note_listener(&mut vital, port, &own);
@@ -156,8 +158,8 @@ impl Publisher<'_, '_> {
     /// A probe of the mesh reaches only one task, so a task that refuses the load balancer counts too.
     fn without_failed_probe(&self, vital: Vital, port: &PublishedPort, probes: &[&PortProbe]) -> Vital {
         let (name, number) = (&self.service.name, port.published);
-        let refusals =
-            self.mesh.iter().filter(|_| port.ingress).flat_map(|balancer| balancer.refusals(number));
+        let balancers = if port.ingress { &self.mesh[..] } else { &[] };
+        let refusals = balancers.iter().flat_map(|balancer| balancer.refusals(number));
         let mut refusing = refusals.filter_map(|refusal| {
             let mut running =
                 self.ctx.tasks_of(self.service).filter(|task| task.desired == TaskState::Running);

@@ -16,7 +16,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
 fn of_visit<'a>(visit: &Visit<'a>, ctx: &CheckContext<'a>) -> Vital {
     let (request, answer) = (visit.sent.request, visit.answer(ctx));
     let proxy = visit.workload.and_then(|name| ClientService::called(name, ctx));
-    let proxy = proxy.filter(|_| answer.state == State::Broken && visit.has_arrived());
+    let proxy = if answer.state == State::Broken && visit.has_arrived() { proxy } else { None };
     let failed = proxy.as_ref().and_then(|proxy| visit.failed_backend(proxy, ctx));
     let unreached = failed.as_ref().filter(|failed| {
         failed.answer.is_none_or(|answer| matches!(answer.reply, Reply::Refused | Reply::Unreachable))

@@ -30,9 +30,10 @@ fn flaw(service: &Workload<'_>) -> Option<Flaw> {
     };
     let (Setting { line, value: mount }, target) = targets().find(|(_, target)| meant(target))?;
     let name = service.name.value;
-    let effect = match target == old {
-        true => "its image expects the data in another folder and refuses to start",
-        false => "its image stores the data in another folder, so each new task starts empty",
+    let effect = if target == old {
+        "its image expects the data in another folder and refuses to start"
+    } else {
+        "its image stores the data in another folder, so each new task starts empty"
     };
     let kind = if mount.bind { "bind" } else { "volume" };
     // What was mounted above has the mount point of the data in it, and a database wants an empty folder.

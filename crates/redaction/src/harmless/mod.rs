@@ -222,8 +222,9 @@ impl Harmless {
             rest = next;
         }
         if has_value && !chunk.ends_with(',') && !chunk.ends_with('=') && !chunk.ends_with(':') {
-            context.named =
-                context.named.filter(|_| kept.split(is_delimiter).next_back().is_some_and(is_flag));
+            if context.named.is_some() && !kept.split(is_delimiter).next_back().is_some_and(is_flag) {
+                context.named = None;
+            }
         }
         // The marks and digits between withheld words are part of the same secret.
         let kept = if has_marks && !has_meaning { self.mark(inner) } else { kept };
@@ -310,7 +311,7 @@ impl Harmless {
             let inner = template.split_once("}}")?.0;
             let is_harmless =
                 !inner.contains('\n') && runs(inner).all(|run| is_identifier(run) && run.len() < 24);
-            return whole(inner.len() + 4).filter(|_| is_harmless);
+            return if is_harmless { whole(inner.len() + 4) } else { None };
         }
         let name = near.strip_prefix("$$").or_else(|| near.strip_prefix('$'))?;
         let length =
@@ -319,7 +320,7 @@ impl Harmless {
             let variable = &name[..length(name)];
             let is_harmless =
                 is_variable(variable) || !in_word && variable.len() > 2 && is_ordinary(variable);
-            return whole(near.len() - name.len() + variable.len()).filter(|_| is_harmless);
+            return if is_harmless { whole(near.len() - name.len() + variable.len()) } else { None };
         };
         let inner = braced.split_once('}')?.0;
         let (variable, default) = inner.split_at(length(inner));
@@ -348,7 +349,7 @@ impl Harmless {
 
 impl Context {
     fn kind(&self) -> ValueKind {
-        self.named.filter(|_| self.outer != ValueKind::Secret).unwrap_or(self.outer)
+        if self.outer != ValueKind::Secret { self.named.unwrap_or(self.outer) } else { self.outer }
     }
 }
 

@@ -197,10 +197,12 @@ impl<'a> Picture<'a> {
                 x: (a.x + b.x) / 2.0 + (b.y - a.y) * bend,
                 y: (a.y + b.y) / 2.0 - (b.x - a.x) * bend,
             };
-            let faint = match unhealthy {
-                false if self.links.len() > CROWDED => " faint",
-                true if many => " thin",
-                _ => "",
+            let faint = if !unhealthy && self.links.len() > CROWDED {
+                " faint"
+            } else if unhealthy && many {
+                " thin"
+            } else {
+                ""
             };
             writeln!(
                 out,

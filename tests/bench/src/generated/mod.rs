@@ -147,7 +147,7 @@ impl Generate {
         let errors = || grade::errors(lab).unwrap_or_else(|error| vec![format!("{error:#}")]);
         let after_undo = recovered.then(|| until(RECOVERED * 4, errors, Vec::is_empty));
         let faults = breaks.iter().map(Break::to_string).collect();
-        *kept = Some(scene).filter(|_| after_undo.as_ref().is_some_and(Vec::is_empty));
+        *kept = after_undo.as_ref().is_some_and(Vec::is_empty).then_some(scene);
         let (grade, baseline) = if healed { ((Grade::Healed, grade.1), None) } else { (grade, baseline) };
         Ok(Trial { number, faults, symptom, grade, right_after, baseline, after_undo })
     }

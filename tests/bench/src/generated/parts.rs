@@ -109,8 +109,8 @@ pub(super) fn choose(lab: &Lab, random: &mut Random, count: usize) -> Result<Vec
             continue;
         }
         let (make, undo) = random.pick(&part(node, peer)?).clone();
-        let of_node = [node.name(), node.address()].into_iter().filter(|_| *layer != Layer::Service);
-        let names = of_node.chain(services.iter().copied()).map(str::to_owned).collect();
+        let of_node = if *layer == Layer::Service { Vec::new() } else { vec![node.name(), node.address()] };
+        let names = of_node.into_iter().chain(services.iter().copied()).map(str::to_owned).collect();
         chosen.push(Break { layer: *layer, on: on.to_owned(), names, make, undo });
     }
     // A setting replaces the tasks, whose interfaces another fault may name.

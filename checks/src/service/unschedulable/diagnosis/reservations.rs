@@ -36,14 +36,11 @@ impl Scheduling<'_> {
                 cores(cpus)
             ));
         }
-        let reason = match reason.is_empty() {
-            false => format!("each task reserves {}", reason.join(", and ")),
-            true => {
-                let asked = format!("{} and {} CPUs", bytes(asked.memory_bytes), cores(asked.nano_cpus));
-                format!(
-                    "each task reserves {asked}, and the reservations of other tasks leave no node that much"
-                )
-            }
+        let reason = if reason.is_empty() {
+            let asked = format!("{} and {} CPUs", bytes(asked.memory_bytes), cores(asked.nano_cpus));
+            format!("each task reserves {asked}, and the reservations of other tasks leave no node that much")
+        } else {
+            format!("each task reserves {}", reason.join(", and "))
         };
         let nodes = open.iter().take(8).map(|node| {
             let reserved = self.reserved_on(node);

@@ -122,9 +122,9 @@ impl<'a> Entrance<'a> {
         if let Some(peer) = peers.iter().find(|peer| Some(peer.addr) == *serving && of_task.is_none()) {
             return at(peer.addr, Some(NodeName(peer.label())));
         }
-        match own.node_addr.filter(|_| is_taken || own.control_available) {
-            Some(addr) => at(addr, None),
-            None => Err(not_here("this node knows of nothing that has that port")),
+        match own.node_addr {
+            Some(addr) if is_taken || own.control_available => at(addr, None),
+            _ => Err(not_here("this node knows of nothing that has that port")),
         }
     }
 }

@@ -139,7 +139,8 @@ impl Part {
         let since = u64::try_from(span.since.as_microsecond()).unwrap_or(0);
         let is_recent = self.journal.newest >= since;
         let mut engine_writes = false;
-        for value in ENGINE.iter().chain(BESIDE.iter().filter(|_| is_recent)) {
+        let beside = if is_recent { &BESIDE[..] } else { &[] };
+        for value in ENGINE.iter().chain(beside) {
             let mut entries = Vec::new();
             if let Err(error) = self.journal.entries_with(value, &mut entries) {
                 self.flaw(&error);

@@ -89,7 +89,10 @@ pub(in crate::app) const NATS: Program = Program {
 fn without_name(settings: &Settings) -> Option<Malformed> {
     let option = |names: &[&str]| settings.first(names).filter(|setting| setting.origin == Origin::Argument);
     let named = settings.first(&["server_name", "name", "n", "c", "config"]).is_some();
-    let stored = option(&["js", "jetstream"]).filter(|_| !named && settings.files.is_empty())?;
+    if named || !settings.files.is_empty() {
+        return None;
+    }
+    let stored = option(&["js", "jetstream"])?;
     option(&["cluster", "cluster_listen"]).map(|_| Malformed {
         setting: stored.clone(),
         why: "exits at startup: a cluster with JetStream needs a name for each server".into(),
@@ -281,8 +284,9 @@ fn read(settings: &Settings, options: &Options) -> Config {
     let listed: Vec<(&Setting, String)> = listed
         .flat_map(|setting| hosts(&setting.value).into_iter().map(move |host| (setting, host)))
         .collect();
-    let each = listed.iter().filter(|_| options.each);
+    let each = if options.each { &listed[..] } else { &[] };
     let mut requirements: Vec<Requirement> = each
+        .iter()
         .map(|(setting, host)| Requirement::EachPeer { setting: (*setting).clone(), host: host.clone() })
         .collect();
     let binds_one = settings.value(options.bind).is_some_and(|setting| {

@@ -61,15 +61,8 @@ fn cassandra(settings: &Settings, _: Version) -> Config {
         advertise: host_setting(advertise),
         port: Some(port),
     };
-    Config {
-        clustered: seeds.is_some(),
-        endpoints: vec![
-            endpoint("gossip", "CASSANDRA_LISTEN_ADDRESS", "CASSANDRA_BROADCAST_ADDRESS", 7000),
-            endpoint("client port", "CASSANDRA_RPC_ADDRESS", "CASSANDRA_BROADCAST_RPC_ADDRESS", 9042),
-        ],
-        identity: None,
-        requirements: seeds
-            .filter(|_| picks_address(settings))
+    let one_network = if picks_address(settings) {
+        seeds
             .map(|seeds| Requirement::OneNetwork {
                 setting: settings.value(&["CASSANDRA_LISTEN_ADDRESS"]).unwrap_or(seeds).clone(),
                 how: "broadcasts the first of its own addresses",
@@ -78,8 +71,17 @@ fn cassandra(settings: &Settings, _: Version) -> Config {
 variables: &[("CASSANDRA_LISTEN_ADDRESS", "{{.Task.Name}}"), ("CASSANDRA_BROADCAST_ADDRESS", "{{.Task.Name}}")],
                 certain: false,
             })
-            .into_iter()
-            .collect(),
+    } else {
+        None
+    };
+    Config {
+        clustered: seeds.is_some(),
+        endpoints: vec![
+            endpoint("gossip", "CASSANDRA_LISTEN_ADDRESS", "CASSANDRA_BROADCAST_ADDRESS", 7000),
+            endpoint("client port", "CASSANDRA_RPC_ADDRESS", "CASSANDRA_BROADCAST_RPC_ADDRESS", 9042),
+        ],
+        identity: None,
+        requirements: one_network.into_iter().collect(),
         peers: seeds.map(|setting| names(&setting.value)).unwrap_or_default(),
         ..Config::default()
     }

@@ -23,7 +23,8 @@ pub(in crate::app) const CLICKHOUSE: Program = Program {
 fn clickhouse(settings: &Settings, _: Version) -> Config {
     let all = |name: &'static str| settings.entries.iter().filter(move |setting| setting.name == name);
     let everywhere = all("listen_host").any(|setting| is_wildcard(&setting.value));
-    let listens = all("listen_host").filter(|_| !everywhere).map(|setting| Endpoint {
+    let hosts = if everywhere { Vec::new() } else { all("listen_host").collect() };
+    let listens = hosts.into_iter().map(|setting| Endpoint {
         what: "server".into(),
         bind: Some(HostSetting::of(setting)),
         advertise: None,

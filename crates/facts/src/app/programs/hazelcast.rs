@@ -58,6 +58,7 @@ fn hazelcast(settings: &Settings, _: Version) -> Config {
     let members: Vec<_> = listed
         .flat_map(|setting| names(&setting.value).into_iter().map(move |host| (setting, host)))
         .collect();
+    let multicast = if members.is_empty() { by_multicast(settings) } else { None };
     Config {
         clustered: true,
         endpoints: vec![Endpoint {
@@ -69,7 +70,7 @@ fn hazelcast(settings: &Settings, _: Version) -> Config {
         requirements: members
             .iter()
             .map(|(setting, host)| Requirement::EachPeer { setting: (*setting).clone(), host: host.clone() })
-            .chain(by_multicast(settings).filter(|_| members.is_empty()))
+            .chain(multicast)
             .collect(),
         peers: members.into_iter().map(|(_, host)| host).collect(),
         ..Config::default()

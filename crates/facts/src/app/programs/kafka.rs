@@ -78,18 +78,18 @@ fn kafka(settings: &Settings, _: Version) -> Config {
     }
     for rest in configured {
         let host = host_of(&rest);
-        endpoints.extend(advertised.as_ref().filter(|_| !reachable || !is_loopback(host)).map(|setting| {
-            Endpoint {
+        if !reachable || !is_loopback(host) {
+            endpoints.extend(advertised.as_ref().map(|setting| Endpoint {
                 what: "listener".into(),
                 bind: None,
                 advertise: Some(HostSetting::host(host, setting)),
                 port: port_of(&rest),
-            }
-        }));
+            }));
+        }
     }
     let named = settings.value(&["KAFKA_ADVERTISED_HOST_NAME"]);
     // By default a broker advertises where it listens, and it refuses to advertise `0.0.0.0`.
-    let listening = listeners.as_ref().filter(|_| advertised.is_none() && named.is_none());
+    let listening = if advertised.is_none() && named.is_none() { listeners.as_ref() } else { None };
     let wild = |part: &str| !part.contains("CONTROLLER") && part.contains("://0.0.0.0:");
     endpoints.extend(listening.filter(|setting| setting.value.split(',').any(wild)).map(|setting| {
         Endpoint {

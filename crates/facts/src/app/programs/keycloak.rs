@@ -44,7 +44,7 @@ fn keycloak(settings: &Settings, version: Version) -> Config {
         fix: "KC_CACHE_STACK to jdbc-ping (from 26.1 on), or to kubernetes with JAVA_OPTS_APPEND=-Djgroups.dns.query=tasks.NAME",
 variables: &[],
     });
-    let query = settings.value(&["jgroups.dns.query"]).filter(|_| !alone);
+    let query = if alone { None } else { settings.value(&["jgroups.dns.query"]) };
     let each =
         query.map(|setting| Requirement::EachPeer { setting: setting.clone(), host: setting.value.clone() });
     Config { requirements: requirement.into_iter().chain(each).collect(), ..Config::default() }

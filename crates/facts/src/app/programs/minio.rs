@@ -24,7 +24,7 @@ fn minio(settings: &Settings, _: Version) -> Config {
     let mut hosts: Vec<String> = words.flat_map(|word| expanded(host_of_url(word).0)).collect();
     hosts.retain(|host| is_name(host));
     hosts.dedup();
-    let own = lists().next().filter(|_| hosts.len() > 1);
+    let own = if hosts.len() > 1 { lists().next() } else { None };
     let own = own.map(|setting| Requirement::OwnEntry { setting: setting.clone(), hosts: hosts.clone() });
     Config {
         clustered: hosts.len() > 1,

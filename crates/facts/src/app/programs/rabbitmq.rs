@@ -27,13 +27,11 @@ fn rabbitmq(settings: &Settings, _: Version) -> Config {
         .beginning("cluster_formation.classic_config.nodes.")
         .filter_map(|(_, setting)| Some(setting.value.split_once('@')?.1.to_owned()))
         .collect();
-    let long = settings
-        .first(&["RABBITMQ_USE_LONGNAME"])
-        .filter(|setting| setting.value.eq_ignore_ascii_case("true"))
-        // A node name with a full host needs no hostname.
-        .filter(|_| {
-            !name.is_some_and(|name| name.value.split_once('@').is_some_and(|(_, host)| host.contains('.')))
-        });
+    // A node name with a full host needs no hostname.
+    let has_full_host =
+        name.and_then(|name| name.value.split_once('@')).is_some_and(|(_, host)| host.contains('.'));
+    let long = if has_full_host { None } else { settings.first(&["RABBITMQ_USE_LONGNAME"]) };
+    let long = long.filter(|setting| setting.value.eq_ignore_ascii_case("true"));
     let by_dns = settings
         .value(&["cluster_formation.peer_discovery_backend"])
         .filter(|setting| matches!(setting.value.as_str(), "dns" | "rabbit_peer_discovery_dns"));

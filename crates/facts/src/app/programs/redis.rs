@@ -52,9 +52,8 @@ fn redis(settings: &Settings, _: Version) -> Config {
     let of_cluster = settings.first(&["cluster-enabled"]).is_some_and(|setting| setting.value == "yes");
     let mode = settings.first(&["REDIS_REPLICATION_MODE"]).map(|setting| setting.value.as_str());
     let of_image = settings.value(&["REDIS_MASTER_HOST"]);
-    let primary = settings
-        .value(&["replicaof", "slaveof"])
-        .or(of_image.filter(|_| matches!(mode, Some("slave" | "replica"))));
+    let of_replica = if matches!(mode, Some("slave" | "replica")) { of_image } else { None };
+    let primary = settings.value(&["replicaof", "slaveof"]).or(of_replica);
     let is_sentinel = settings.first(&["sentinel"]).is_some()
         || settings.beginning("REDIS_SENTINEL_").next().is_some()
         || (of_image.is_some() && mode.is_none());
@@ -71,7 +70,8 @@ fn redis(settings: &Settings, _: Version) -> Config {
     let sentinel = sentinel_endpoint(settings);
     endpoints.extend(sentinel.clone());
     let listed = nodes.map(|setting| setting.value.as_str()).unwrap_or_default();
-    let direct = primary.filter(|_| announced.is_none()).and_then(|setting| {
+    let direct = if announced.is_none() {
+        primary.and_then(|setting| {
         let host = host_of(setting.value.split_whitespace().next()?).to_owned();
         Some(Requirement::DirectConnection {
             setting: setting.clone(),
@@ -79,7 +79,10 @@ fn redis(settings: &Settings, _: Version) -> Config {
             fix: "replica-announce-ip (REDIS_REPLICA_IP) to a unique hostname of the task, or the host of the primary to \
                   tasks.NAME",
         })
-    });
+    })
+    } else {
+        None
+    };
     let primary = primary.and_then(|setting| setting.value.split_whitespace().next()).unwrap_or_default();
     let peers = listed.split([' ', ',']).chain([primary]).map(host_of);
     Config {

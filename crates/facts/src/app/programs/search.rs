@@ -77,6 +77,17 @@ fn search(settings: &Settings, _: Version) -> Config {
         .value(&["transport.publish_host", "transport.host", "network.publish_host", "network.host"])
         .filter(|setting| setting.value == "_local_")
         .map(|setting| HostSetting::host("localhost", setting));
+    let address =
+        if !single && (seeds.is_some() || masters.is_some()) { picks_address(settings) } else { None };
+    let node_name = if single {
+        None
+    } else {
+        masters.map(|setting| Requirement::NodeName {
+            setting: setting.clone(),
+            names: names(&setting.value),
+            own: settings.value(&["node.name"]).map(|name| name.value.clone()),
+        })
+    };
     Config {
         clustered: !single && (seeds.is_some() || masters.is_some()),
         endpoints: vec![
@@ -93,15 +104,7 @@ fn search(settings: &Settings, _: Version) -> Config {
             },
         ],
         identity: settings.value(&["node.name"]).filter(of_master).cloned(),
-        requirements: picks_address(settings)
-            .filter(|_| !single && (seeds.is_some() || masters.is_some()))
-            .into_iter()
-            .chain(masters.filter(|_| !single).map(|setting| Requirement::NodeName {
-                setting: setting.clone(),
-                names: names(&setting.value),
-                own: settings.value(&["node.name"]).map(|name| name.value.clone()),
-            }))
-            .collect(),
+        requirements: address.into_iter().chain(node_name).collect(),
         peers: seeds.map(|setting| names(&setting.value)).unwrap_or_default(),
         ..Config::default()
     }

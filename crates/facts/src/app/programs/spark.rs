@@ -20,7 +20,7 @@ pub(in crate::app) const SPARK: Program = Program {
 fn spark(settings: &Settings, _: Version) -> Config {
     // A worker may have the variables of its master.
     let of_worker = settings.entries.iter().any(|setting| setting.value.contains("deploy.worker.Worker"));
-    let host = settings.value(&["SPARK_MASTER_HOST"]).filter(|_| !of_worker).map(HostSetting::of);
+    let host = if of_worker { None } else { settings.value(&["SPARK_MASTER_HOST"]).map(HostSetting::of) };
     let endpoint = host.map(|host| Endpoint {
         what: "master".into(),
         advertise: Some(host.clone()).filter(|host| host.host != "0.0.0.0"),

@@ -43,13 +43,17 @@ fn spring(settings: &Settings, _: Version) -> Config {
         .entries
         .iter()
         .any(|setting| !IPS.contains(&setting.name.as_str()) && !setting.value.is_empty());
-    let requirement = by_address.filter(|_| !chosen).map(|setting| Requirement::OneNetwork {
+    let requirement = if chosen {
+        None
+    } else {
+        by_address.map(|setting| Requirement::OneNetwork {
         setting: setting.clone(),
         how: "registers the address of its first network interface",
         fix: "SPRING_CLOUD_INETUTILS_PREFERREDNETWORKS to the beginning of the subnet that the services share, such as 10.0.1",
 variables: &[],
         certain: true,
-    });
+    })
+    };
     Config {
         clustered: by_address.is_some(),
         requirements: requirement.into_iter().collect(),

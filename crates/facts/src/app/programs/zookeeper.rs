@@ -129,9 +129,10 @@ fn without_client_port(
 fn servers(settings: &Settings) -> Vec<(String, String, Setting)> {
     let first_host = |entry: &str| {
         let entry = entry.trim();
-        match entry.starts_with('[') {
-            true => host_of(entry).to_owned(),
-            false => entry.split([':', '|', ';']).next().unwrap_or_default().to_owned(),
+        if entry.starts_with('[') {
+            host_of(entry).to_owned()
+        } else {
+            entry.split([':', '|', ';']).next().unwrap_or_default().to_owned()
         }
     };
     let mut servers: Vec<_> = settings

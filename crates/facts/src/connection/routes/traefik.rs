@@ -203,7 +203,7 @@ pub fn declared(options: Vec<String>, files: &[(String, String)], labelled: &[La
 /// The TCP server in a setting of a service or of a middleware.
 fn server_in(setting: &YamlLeaf, path: &str) -> Option<Upstream> {
     let is_address = ["url", "address"].contains(&setting.key.last()?.as_str()) && setting.key[0] != "udp";
-    Upstream::written(&setting.value, path, setting.line).filter(|_| is_address)
+    if is_address { Upstream::written(&setting.value, path, setting.line) } else { None }
 }
 
 fn line_of(server: &Upstream) -> Option<(&str, u32, &str)> {

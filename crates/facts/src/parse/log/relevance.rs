@@ -120,7 +120,9 @@ pub(super) fn lost_count(text: &str) -> Option<u64> {
             return last;
         }
         // The word between is `kernel` at most.
-        last = word.parse().ok().or(last.filter(|_| word == "kernel"));
+        if word != "kernel" {
+            last = word.parse().ok();
+        }
     }
     None
 }

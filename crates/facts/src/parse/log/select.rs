@@ -25,12 +25,12 @@ pub fn select(piece: &[u8], into: &mut Vec<u8>) {
 
 /// Finds those lines.
 pub(super) fn relevant(piece: &[u8], mut found: impl FnMut(&[u8])) {
-    let Some(search) = SEARCH.as_ref().filter(|_| has_outer_layers(piece)) else {
+    let search = if has_outer_layers(piece) { SEARCH.as_ref() } else { None };
+    let Some(search) = search else {
         let mut filter = LineFilter::default();
         // An engine that writes to the file itself begins nearly each line like this.
-        let mut takes = |line: &[u8]| match line.starts_with(b"time=\"") {
-            true => filter.takes_engine_line(),
-            false => filter.takes(&lossy(line)),
+        let mut takes = |line: &[u8]| {
+            if line.starts_with(b"time=\"") { filter.takes_engine_line() } else { filter.takes(&lossy(line)) }
         };
         return lines(piece).filter(|line| takes(line)).for_each(found);
     };
@@ -114,8 +114,10 @@ impl<'a> Head<'a> {
             return Sender::Unknown;
         }
         // Without a host in the engine's lines, what stands there may be the host of another line.
-        match rest.strip_prefix(self.host).filter(|_| self.host.len() > 1) {
-            Some(tag @ [b'!'..=b'~', ..]) if !may_be_relevant(tag) => Sender::Irrelevant,
+        match rest.strip_prefix(self.host) {
+            Some(tag @ [b'!'..=b'~', ..]) if !may_be_relevant(tag) && self.host.len() > 1 => {
+                Sender::Irrelevant
+            }
             _ => Sender::Other,
         }
     }

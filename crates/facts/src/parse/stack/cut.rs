@@ -46,7 +46,7 @@ fn mapping(entry: &str) -> Option<String> {
     let readings = [entry.to_owned(), entry.replace(": ", ":"), entry.replace(": ", "")];
     let secret_at = |entry: &String| {
         let clean = redact(entry);
-        clean.find(MARK).filter(|_| clean != *entry)
+        if clean != *entry { clean.find(MARK) } else { None }
     };
     let at = readings.iter().filter_map(secret_at).min()?;
     let key = entry.split(": ").next()?;

@@ -74,10 +74,10 @@ pub(super) fn restored(value: &str, clean: String, is_set: IsSet<'_>) -> String 
         }
         let begins_value =
             matches!(original[..at].last(), Some(Piece::Text(text)) if text.ends_with(['=', ':', ' ']));
-        match it.braced || begins_value && it.operator.is_empty() && is_name(it.name) && hash(value).is_none()
-        {
-            true => added.push_str(&braced(it)),
-            false => is_cut = true,
+        if it.braced || begins_value && it.operator.is_empty() && is_name(it.name) && hash(value).is_none() {
+            added.push_str(&braced(it))
+        } else {
+            is_cut = true
         }
     }
     let mut end = "";

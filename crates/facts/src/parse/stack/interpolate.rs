@@ -100,10 +100,7 @@ fn expression(text: &str) -> Option<(&str, &str)> {
     let inner = braced.unwrap_or(text);
     let name = name_length(inner);
     let operator = inner[name..].strip_prefix(':').unwrap_or(&inner[name..]);
-    let end = match operator.starts_with(['-', '?']) {
-        true => inner.find('}').unwrap_or(inner.len()),
-        false => name,
-    };
+    let end = if operator.starts_with(['-', '?']) { inner.find('}').unwrap_or(inner.len()) } else { name };
     let (expression, after) = inner.split_at(end);
     let after = if braced.is_some() { after.strip_prefix('}')? } else { after };
     (name > 0).then_some((expression, after))

@@ -180,15 +180,16 @@ fn load(
 /// Redaction leaves a mark without quotes where a secret was not valid YAML.
 fn in_secret(fault: ParseError, text: &str) -> ParseError {
     let line = text.lines().nth(fault.line.saturating_sub(1) as usize).unwrap_or_default();
-    match line.trim_end().ends_with(" ***")
+    if line.trim_end().ends_with(" ***")
         && line.chars().nth(fault.column.saturating_sub(1) as usize) == Some('*')
     {
-        true => ParseError {
+        ParseError {
             column: 0,
             what: "the secret value is not valid YAML; put it in single quotes".into(),
             ..fault
-        },
-        false => fault,
+        }
+    } else {
+        fault
     }
 }
 

@@ -204,10 +204,12 @@ fn clean(level: Option<&Level>, value: &str, is_set: IsSet<'_>) -> Option<String
         None => false,
     };
     let of_list = || level.filter(|level| !level.mapping).and_then(|level| argument(&level.items, value));
-    let clean = match whole {
-        true if is_switch(value) => return None,
-        true => server(value).unwrap_or_else(|| masked(value)),
-        false => of_list().unwrap_or_else(|| redact_text(value).into_owned()),
+    let clean = if !whole {
+        of_list().unwrap_or_else(|| redact_text(value).into_owned())
+    } else if is_switch(value) {
+        return None;
+    } else {
+        server(value).unwrap_or_else(|| masked(value))
     };
     let clean = restored(value, clean, is_set);
     (clean != value).then_some(clean)
@@ -219,7 +221,10 @@ fn server(value: &str) -> Option<String> {
         && !value.contains(['$', '"', '\'', '\\'])
         && !value.contains(char::is_whitespace);
     let entry = redact_text(&format!("'SECRET={value}'")).into_owned();
-    Some(entry.strip_prefix("'SECRET=")?.strip_suffix('\'')?.to_owned()).filter(|_| is_url)
+    if !is_url {
+        return None;
+    }
+    Some(entry.strip_prefix("'SECRET=")?.strip_suffix('\'')?.to_owned())
 }
 
 /// Whether the value of a setting such as `RANDOM_PASSWORD` only turns it on or off.

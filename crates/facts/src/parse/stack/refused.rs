@@ -40,12 +40,12 @@ pub(super) fn of_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
         faults.push(Refused { line: image.line, path: path(&["image"]), what });
     } else if !is_image_reference(&image.value) {
         let lower = image.value.to_lowercase();
-        let problem = match lower != image.value && is_image_reference(&lower) {
-            true => format!("is {:?}, but image names must be lower case: {lower}", image.value),
-            false if image.value.contains('\r') => {
-                "has a carriage return; a variable was probably loaded from a file with CRLF".to_owned()
-            }
-            false => format!("is {:?}, which is not a valid image reference", image.value),
+        let problem = if lower != image.value && is_image_reference(&lower) {
+            format!("is {:?}, but image names must be lower case: {lower}", image.value)
+        } else if image.value.contains('\r') {
+            "has a carriage return; a variable was probably loaded from a file with CRLF".to_owned()
+        } else {
+            format!("is {:?}, which is not a valid image reference", image.value)
         };
         faults.push(refused_at(image.line, path(&["image"]), &problem));
     }
@@ -153,8 +153,11 @@ fn of_mounts(name: &str, yaml: &Yaml) -> Vec<Refused> {
             _ => format!("has the target {:?}, which is not an absolute path", mount.target),
         };
         // A source without a value comes from a variable, which may not be set.
-        let line =
-            item.get("source").filter(|_| mount.source.is_empty()).map_or(item.line, |source| source.line);
+        let line = if mount.source.is_empty() {
+            item.get("source").map_or(item.line, |source| source.line)
+        } else {
+            item.line
+        };
         Some(refused_at(line, path, &problem))
     };
     items.filter_map(refuse).collect()
@@ -191,13 +194,16 @@ pub(super) fn of_names(section: &str, key: &str, line: u32, yaml: &Yaml) -> Opti
 
 /// An external volume with options, which only a volume that docker creates has.
 pub(super) fn of_volume(key: &str, yaml: &Yaml) -> Option<Refused> {
-    let options = ["driver", "driver_opts", "labels"].into_iter();
+    let mut options = ["driver", "driver_opts", "labels"].into_iter();
     let is_set = |value: &Yaml| {
         value.text().is_some_and(|text| !text.is_empty())
             || !value.entries().is_empty()
             || !value.items().is_empty()
     };
-    let option = options.filter(|_| is_external(yaml)).find(|option| yaml.get(option).is_some_and(is_set))?;
+    if !is_external(yaml) {
+        return None;
+    }
+    let option = options.find(|option| yaml.get(option).is_some_and(is_set))?;
     let line = yaml.get(option)?.line;
     let problem = format!("is set for an external volume: remove external or {option}");
     Some(refused_at(line, path(&["volumes", key, option]), &problem))

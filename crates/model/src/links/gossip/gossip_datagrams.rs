@@ -84,12 +84,13 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     for (&(to, cut), group) in grouped(&cuts, all) {
         let (subject, peers) = ends(host, to, all);
         let (here, port) = (&host.name, Flow::udp(GOSSIP_PORT));
-        let (summary, remedy) = match all {
-            true => (
+        let (summary, remedy) = if all {
+            (
                 format!("{port} is blocked between {here} and {peers}, while {GOSSIP_PORT}/tcp is open"),
                 open_port(here.clone(), port, Direction::In, host),
-            ),
-            false => of_one_path(host, to, cut, recent),
+            )
+        } else {
+            of_one_path(host, to, cut, recent)
         };
         let Some(finding) = out.report_all(subject, summary, group.iter().flat_map(evidence)) else {
             continue;

@@ -65,7 +65,7 @@ pub(crate) fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_
             (true, true) => history.left = None,
             (true, false) => {
                 history.departures += 1;
-                history.left = line.at.filter(|_| history.departures == 1);
+                history.left = if history.departures == 1 { line.at } else { None };
             }
             (false, true) => {
                 *history = GossipHistory {

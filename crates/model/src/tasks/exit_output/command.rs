@@ -216,7 +216,7 @@ impl Explained<'_> {
             return None;
         }
         // A volume belongs to the service as a whole. On the node, only the folder of the denied file changes.
-        let path = path.filter(|_| mount.kind == "bind");
+        let path = if mount.kind == "bind" { path } else { None };
         let folder = path.as_ref().and_then(|path| path.below().parent()).unwrap_or(Path::new(""));
         let changed = Path::new(&mount.source).join(folder).display().to_string();
         let changed = changed.trim_end_matches('/');

@@ -26,7 +26,10 @@ pub(super) fn severity(
 fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity> {
     let (client, server) = (trace.caller.service?, trace.server.as_ref()?);
     // `dns/no-common-network` reports a database on another network.
-    let database = server.service.filter(|_| server.network.is_some())?;
+    if server.network.is_none() {
+        return None;
+    }
+    let database = server.service?;
     let port = trace.dependency.port.or(usual_port(&database.image))?;
     let is_database = DATABASE_PORTS.contains(&port);
     let is_peer = usual_port(&client.image) == Some(port)

@@ -139,9 +139,9 @@ fn note_vip(vital: &mut Vital, trace: &Trace<'_, '_>, server: &Server<'_>, balan
 
 /// Says why no probe was sent from a container of the client.
 pub(super) fn unprobed<'a>(caller: &ClientService<'a>, vital: &mut Vital, ctx: &CheckContext<'a>) -> String {
-    match caller.service.filter(|_| caller.container.is_none()) {
-        Some(service) => unexamined(&Server::of(service, &[], ctx), vital, ctx),
-        None => "it was not probed".to_owned(),
+    match caller.service {
+        Some(service) if caller.container.is_none() => unexamined(&Server::of(service, &[], ctx), vital, ctx),
+        _ => "it was not probed".to_owned(),
     }
 }
 

@@ -57,12 +57,18 @@ impl Outcome {
     fn of(screen: &str, works: bool) -> Self {
         let says = |start: &str| screen.lines().any(|line| line.starts_with(start));
         let is_done = says("Fixed.") || says("Fixed until") || !screen.contains("Unhealthy");
-        match works {
-            true if says("Fixed until") => Self::Temporary,
-            true if says("Fixed.") => Self::Lasts,
-            true => Self::Understated,
-            false if is_done => Self::FalselyDone,
-            false => Self::Open,
+        if works {
+            if says("Fixed until") {
+                Self::Temporary
+            } else if says("Fixed.") {
+                Self::Lasts
+            } else {
+                Self::Understated
+            }
+        } else if is_done {
+            Self::FalselyDone
+        } else {
+            Self::Open
         }
     }
 
