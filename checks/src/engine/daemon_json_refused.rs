@@ -3,7 +3,7 @@ use super::exit_reason::{exit_message, is_outdated};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::{Kind, match_signature, shows};
 use swarm_facts::engine::{DaemonJson, Process};
-use swarm_facts::log::Line;
+use swarm_facts::log::{Line, Log};
 use swarm_facts::{Host, Sourced};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step};
 
@@ -79,9 +79,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let process = engine.as_ref().ok().and_then(|engine| engine.running());
-    let log = process.is_none().then(|| host.log.get().ok()).flatten();
-    let is_refusal = |line: &&Line| shows(Kind::ConfigRefused, &line.message);
-    let exited = log.and_then(|log| Some((log, exit_message(log).filter(is_refusal)?)));
+    let exited = if process.is_none() { refusal_in_log(host) } else { None };
     let version = host.version.get().ok().and_then(|version| EngineVersion::parse(&version.engine));
     let mut refusals = Vec::new();
     for (key, value) in flattened(config) {
@@ -100,15 +98,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
     }
     if !refusals.is_empty() {
-        let line = |refusal: &Refusal| file.text.line_of_key(&refusal.key);
-        let one = |refusal: &Refusal| match line(refusal) {
-            Some(line) => format!("line {line}: {}", refusal.what),
-            None => refusal.what.clone(),
-        };
-        let all = refusals.iter().map(one).collect::<Vec<_>>().join("; ");
+        let all = with_lines(&refusals, file);
         let effect = if process.is_some() { "the engine will fail at its next start: " } else { "" };
         let summary = format!("{effect}{}, {all}", file.path);
-        let quotes = refusals.iter().map(|refusal| quote(seen, file, &refusal.key, line(refusal)));
+        let quotes = refusals
+            .iter()
+            .map(|refusal| quote(seen, file, &refusal.key, file.text.line_of_key(&refusal.key)));
         let Some(finding) = out.report_all(host, summary, quotes) else { return Ok(()) };
         finding.confidence(Confidence::Medium);
         if let (Some(process), Ok(engine)) = (process, &engine) {
@@ -118,37 +113,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         if let Some((log, line)) = exited {
             finding.confidence(Confidence::High).with(Evidence::log(log, line));
         }
-        let advice = refusals.iter().map(|refusal| refusal.advice.as_str()).collect::<Vec<_>>().join("; ");
-        // dockerd counts a key inside a group as one of the file; a pointer to it would differ.
-        let editable = |refusal: &Refusal| !refusal.edits.is_empty() && config.contains_key(&refusal.key);
-        let editable = refusals.iter().all(editable);
-        let edits = if editable {
-            refusals.iter().flat_map(|refusal| refusal.steps(host, file)).collect()
-        } else {
-            Vec::new()
-        };
-        finding.remedy(remedy(host, file, &advice, edits, process.is_some()));
+        finding.remedy(correct_all(&refusals, file, host, process.is_some()));
         return Ok(());
     }
     // Errors that no table has, such as an unknown log level, are in the last message of dockerd.
     if let Some((log, line)) = exited
         && !is_outdated(line, host)
     {
-        let message = line
-            .message
-            .split_once(&format!("{}: ", file.path))
-            .map_or(line.message.as_str(), |(_, message)| message)
-            .trim_start_matches("failed to start daemon: ");
-        let advice = match_signature(Kind::AlsoFlag, message)
-            .map_or("correct what the message of dockerd names", |it| &it.row.remedy);
-        let summary = format!("dockerd exited because of {}: {message}", file.path);
-        out.report(host, summary, Evidence::log(log, line)).remedy(remedy(
-            host,
-            file,
-            advice,
-            Vec::new(),
-            false,
-        ));
+        report_exit(host, file, log, line, out);
     }
     let depends_on_version =
         |(key, _): &(&str, _)| directive(key).is_some_and(|it| !it.is_in_every_version());
@@ -159,6 +131,47 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         host.log.get()?;
     }
     Ok(())
+}
+
+/// The last message of dockerd, if it refuses its configuration in it.
+fn refusal_in_log(host: &Host) -> Option<(&Sourced<Log>, &Line)> {
+    let log = host.log.get().ok()?;
+    let line = exit_message(log)?;
+    shows(Kind::ConfigRefused, &line.message).then_some((log, line))
+}
+
+/// What is refused, each with its line where that is known.
+fn with_lines(refusals: &[Refusal], file: &DaemonJson) -> String {
+    let with_line = |refusal: &Refusal| match file.text.line_of_key(&refusal.key) {
+        Some(line) => format!("line {line}: {}", refusal.what),
+        None => refusal.what.clone(),
+    };
+    refusals.iter().map(with_line).collect::<Vec<_>>().join("; ")
+}
+
+/// The remedy edits the file only if that settles every refusal.
+fn correct_all(refusals: &[Refusal], file: &DaemonJson, host: &Host, is_running: bool) -> Remedy {
+    let advice: Vec<&str> = refusals.iter().map(|refusal| refusal.advice.as_str()).collect();
+    let mut edits = Vec::new();
+    // dockerd counts a key inside a group as one of the file; a pointer to it would differ.
+    if let Ok(config) = &file.parsed
+        && refusals.iter().all(|refusal| !refusal.edits.is_empty() && config.contains_key(&refusal.key))
+    {
+        edits.extend(refusals.iter().flat_map(|refusal| refusal.steps(host, file)));
+    }
+    remedy(host, file, &advice.join("; "), edits, is_running)
+}
+
+fn report_exit(host: &Host, file: &DaemonJson, log: &Sourced<Log>, line: &Line, out: &mut Findings<'_>) {
+    let message = line
+        .message
+        .split_once(&format!("{}: ", file.path))
+        .map_or(line.message.as_str(), |(_, message)| message)
+        .trim_start_matches("failed to start daemon: ");
+    let advice = match_signature(Kind::AlsoFlag, message)
+        .map_or("correct what the message of dockerd names", |it| &it.row.remedy);
+    let summary = format!("dockerd exited because of {}: {message}", file.path);
+    out.report(host, summary, Evidence::log(log, line)).remedy(remedy(host, file, advice, Vec::new(), false));
 }
 
 /// Why dockerd rejects a key with its value, if it does.

@@ -61,7 +61,7 @@ const COUNTS_TASKS: EngineVersion = EngineVersion(20, 10, 0);
 
 /// The leader, where it does not know a request of a newer manager, and that manager.
 fn older_leader<'a>(managers: &[Versions<'a>]) -> Option<(Versions<'a>, Versions<'a>)> {
-    let leads = |(node, _): &&Versions<'a>| node.manager.as_ref().is_some_and(|manager| manager.leader);
+    let leads = |(node, _): &&Versions<'a>| node.is_leader();
     let leader = managers.iter().find(leads).filter(|(_, version)| *version < COUNTS_TASKS)?;
     let newer = managers.iter().find(|(_, version)| *version >= COUNTS_TASKS)?;
     Some((*leader, *newer))

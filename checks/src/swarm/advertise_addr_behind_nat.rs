@@ -53,7 +53,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // A manager that sees the node's connection come from the address proves that the NAT works, and so does an answer over an
     // overlay. The leader connects to itself: only the sessions of other nodes prove it there. IPsec fails all the same.
     let node = ctx.node_of(host).ok().flatten();
-    let leads = node.is_some_and(|node| node.manager.as_ref().is_some_and(|manager| manager.leader));
+    let leads = node.is_some_and(|node| node.is_leader());
     let serves = || {
         let nodes = ctx.snapshot.nodes.get();
         nodes.is_ok_and(|nodes| {

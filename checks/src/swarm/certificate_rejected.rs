@@ -5,7 +5,6 @@ use swarm_facts::log::{Line, split_at_part};
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::engine::copied_log::is_copy;
-use swarm_model::members::moved_manager::addresses;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
 check! {
@@ -60,7 +59,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Err(log.not_applicable("engines from 23.0 do not log that a host rejects their certificate"));
     }
     for (addr, (times, line)) in by_peer.into_iter().filter(|(_, (times, _))| *times >= ENOUGH) {
-        let node = nodes.into_iter().flatten().find(|node| addresses(node).any(|own| own == addr));
+        let node = nodes.into_iter().flatten().find(|node| node.addresses().any(|own| own == addr));
         let accepts = ago(line).is_some_and(|seconds| seconds > MAX_RETRY_INTERVAL.as_secs_f64());
         // A node that had a session since then is down for another reason.
         let had_session = |id: &str| {

@@ -1,9 +1,9 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::log::Line;
+use swarm_facts::swarm::Node;
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::links::gossip::gossip_keys::undecrypted;
-use swarm_model::members::moved_manager::addresses;
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
@@ -36,7 +36,7 @@ const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let log = host.log.get()?;
-    let known: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
+    let known: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
     let recent = |line: &&Line| {
         let ago = line.at.map(|at| ctx.snapshot.taken.duration_since(at).as_secs_f64());
         ago.is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64())

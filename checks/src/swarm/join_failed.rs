@@ -1,4 +1,4 @@
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use swarm_catalogue::{Kind, When, shows};
 use swarm_facts::engine::Info;
 use swarm_facts::host::{Address, NeighbourState};
@@ -74,54 +74,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let Some(Attempt { reason, evidence }) = attempt else { return Ok(()) };
     let manager = begun.map(|state| state.remote_addr.clone()).filter(|addr| !addr.is_empty());
-    let is_refusal = |line: &Line| {
-        request_and_reason(line).is_some_and(|(to, why)| to == "POST /swarm/join" && why == reason)
-    };
-    let was_asked = host.log.get().is_ok_and(|log| log.lines.iter().any(is_refusal));
-    let unknown =
-        || if was_asked && !is_about_raft(reason) { unknown_failure(reason, ctx.errors) } else { None };
-    let Some(failure) = join_failure(reason, manager.as_deref(), ctx.errors).or_else(unknown) else {
-        return Ok(());
-    };
+    let Some(failure) = recognise(reason, manager.as_deref(), host, ctx) else { return Ok(()) };
     let manager = manager.or_else(|| failure.addr.clone());
-    let failure = failure.when(When::Proxy, uses_proxy(info, manager.as_deref()));
-    let addresses: Vec<&Address> =
-        host.interfaces.get().iter().flat_map(|all| &all.value).flat_map(|it| &it.addresses).collect();
     let target = manager.as_ref().and_then(|addr| addr.parse::<SocketAddr>().ok());
-    let is_itself = !failure.as_manager
-        && target.is_some_and(|target| addresses.iter().any(|own| own.addr == target.ip()));
-    let neighbours = host.neighbours.get();
-    let answers = neighbours.iter().flat_map(|all| all.iter()).any(|it| {
-        target.is_some_and(|target| target.ip() == it.addr)
-            && it.state != NeighbourState::Failed
-            && !it.mac.is_empty()
-    });
-    let failure = failure
-        .when(When::OwnAddress, is_itself)
-        .when(When::NeighbourAnswers, answers && !is_about_raft(reason));
+    let failure = failure.when(When::Proxy, uses_proxy(info, manager.as_deref()));
+    let failure = narrow_by_address(failure, reason, target, host);
+    let is_over = !failure.as_manager && failure.error.is(Kind::BlockedPort) && is_open_now(target, host);
+
     let through = manager.as_ref().map(|addr| format!(" through {addr}")).unwrap_or_default();
     let is_quoted = failure.error.row.id == "join/unknown";
     let why = if is_quoted { format!(": {}", failure.story) } else { because(&failure.story) };
     let summary = match state {
+        LocalState::Error if is_over => format!(
+            "the join{through} failed while the port was closed; it is open now, and the engine does not try again"
+        ),
         LocalState::Pending => format!("the join{through} does not complete{why}"),
         LocalState::Error if begun.is_none() => {
             format!("the promotion of {} to a manager failed{why}", host.name)
         }
         _ => format!("the join{through} failed{why}"),
     };
-    let is_open = |reach: &Reach<'_>| {
-        target.is_some_and(|it| it.ip() == reach.peer.addr && reach.tcp(it.port()) == Some(&Outcome::Open))
-    };
-    let is_over = !failure.as_manager
-        && failure.error.is(Kind::BlockedPort)
-        && host.probes.get().is_ok_and(|all| by_peer(all).iter().any(is_open));
-    let summary = if is_over && *state == LocalState::Error {
-        format!(
-            "the join{through} failed while the port was closed; it is open now, and the engine does not try again"
-        )
-    } else {
-        summary
-    };
+
     let finding = out.report(host, summary, evidence);
     finding.with(Evidence::value(info, format!("LocalNodeState: {}", state.as_str())));
     if let (Ok(seen), Some(begun)) = (&joining, begun) {
@@ -134,10 +107,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let known = join_target(&host.name, ctx);
     let again = known.map(|addr| addr.to_string());
-    // The managers have a route to an address in their own network.
-    let beside =
-        known.and_then(|known| addresses.iter().find(|own| own.covers(known.ip()))).map(|own| own.addr);
-    let better = beside.filter(|addr| failure.unreached.is_some_and(|unreached| unreached.ip() != *addr));
+    let better = known.and_then(|manager| nearer_address(manager, &failure, host));
     let manager = if is_about_raft(reason) {
         // The manager of the failed join may be none any more.
         again.filter(|addr| failure.addr.as_ref() != Some(addr))
@@ -154,6 +124,58 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         _ => retry_join(host, Some(state), manager.as_deref(), &failure),
     });
     Ok(())
+}
+
+/// The failure behind a message. An unknown message counts only if it answered a request to join.
+fn recognise(
+    reason: &str,
+    manager: Option<&str>,
+    host: &Host,
+    ctx: &CheckContext<'_>,
+) -> Option<JoinFailure> {
+    let is_refusal = |line: &Line| {
+        request_and_reason(line).is_some_and(|(to, why)| to == "POST /swarm/join" && why == reason)
+    };
+    let was_asked = host.log.get().is_ok_and(|log| log.lines.iter().any(is_refusal));
+    match join_failure(reason, manager, ctx.errors) {
+        None if was_asked && !is_about_raft(reason) => unknown_failure(reason, ctx.errors),
+        known => known,
+    }
+}
+
+/// A more exact failure where the manager's address is this node's own, or that of a neighbour which answers ARP.
+fn narrow_by_address(
+    failure: JoinFailure,
+    reason: &str,
+    target: Option<SocketAddr>,
+    host: &Host,
+) -> JoinFailure {
+    let target = target.map(|target| target.ip());
+    let is_itself = own_addresses(host).any(|own| Some(own.addr) == target) && !failure.as_manager;
+    let answers = host.neighbours.items().iter().any(|neighbour| {
+        Some(neighbour.addr) == target
+            && neighbour.state != NeighbourState::Failed
+            && !neighbour.mac.is_empty()
+    });
+    failure.when(When::OwnAddress, is_itself).when(When::NeighbourAnswers, answers && !is_about_raft(reason))
+}
+
+fn is_open_now(target: Option<SocketAddr>, host: &Host) -> bool {
+    let Some(target) = target else { return false };
+    let is_open = |reach: &Reach<'_>| {
+        reach.peer.addr == target.ip() && reach.tcp(target.port()) == Some(&Outcome::Open)
+    };
+    by_peer(host.probes.items()).iter().any(is_open)
+}
+
+/// This node's address in the manager's own network, where the managers have failed to reach another one.
+fn nearer_address(manager: SocketAddr, failure: &JoinFailure, host: &Host) -> Option<IpAddr> {
+    let near = own_addresses(host).find(|own| own.covers(manager.ip()))?.addr;
+    (failure.unreached?.ip() != near).then_some(near)
+}
+
+fn own_addresses(host: &Host) -> impl Iterator<Item = &Address> {
+    host.interfaces.items().iter().flat_map(|interface| &interface.addresses)
 }
 
 /// Whether dockerd sends its connections to the managers through a proxy.

@@ -74,48 +74,12 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
         SURROUNDINGS,
         "the shell, the mounted paths, the swarm's lists",
     );
-    let (mut artifacts, mut texts, mut redacted) = (Vec::new(), Vec::new(), Vec::new());
-    for (number, (path, content)) in file.all().enumerate() {
-        let origin = if path == Path::new("-") { STANDARD_INPUT.into() } else { path.to_string_lossy() };
-        let place = match number {
-            0 => ArtifactLocation::of::<artifact::Stack>(origin),
-            _ => ArtifactLocation::new(FactGroup::Stack, format!("{OVERRIDES}{number:02}.yml"), origin),
-        };
-        let decoded = decoded(content);
-        let is_text = decoded.is_ok();
-        let text = decoded.unwrap_or_else(|lossy| lossy);
-        let clean =
-            redact_compose_in_shell(&text, &|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()))
-                .into_owned();
-        // A check reports the first byte that is not UTF-8.
-        let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
-        artifacts.push(place.collected(if is_text { clean.clone().into_bytes() } else { parts.join(&0xff) }));
-        texts.push(text);
-        redacted.push(clean);
-    }
-    let parsed = |texts: &[String], variables: &_| {
-        compose_files(&texts.iter().map(String::as_str).collect::<Vec<_>>(), variables).unwrap_or_default()
-    };
-    // The first parse names the variables; with their values the second names the paths. Without the secrets, because docker
-    // takes the parts of a password for variables.
-    let named = parsed(&redacted, &BTreeMap::new()).variables.into_iter();
-    let variables: BTreeMap<String, Option<String>> =
-        named.map(|variable| (variable.name.clone(), std::env::var(&variable.name).ok())).collect();
+    let (mut artifacts, texts, redacted) = stack_files(file);
+    // Read without the secrets, because docker takes the parts of a password for variables.
+    let variables = shell_variables(&parsed(&redacted, &BTreeMap::new()));
     let compose = parsed(&texts, &variables);
-    let binds = compose.services.iter().flat_map(|service| &service.mounts).filter(|mount| mount.value.bind);
     let is_node = !file.offline && session.elsewhere().is_none();
-    // Elsewhere an absolute path is not that of the node, but a relative one is a file of the stack.
-    let binds = binds.filter(|mount| is_node || !mount.value.source.starts_with('/'));
-    let paths: BTreeSet<String> = binds.map(|mount| resolved(&directory, &mount.value.source)).collect();
-    let env_files = compose.services.iter().flat_map(|service| &service.env_files);
-    let env_files: BTreeSet<String> = env_files.map(|file| resolved(&directory, &file.value)).collect();
-    // Of config files only the content matters.
-    let configs =
-        compose.resources.iter().filter(|it| it.kind == Kind::Config).filter_map(|it| it.file.as_ref());
-    let configs: BTreeSet<String> = configs.map(|file| resolved(&directory, &file.value)).collect();
-    let secrets = compose.resources.iter().filter(|it| it.kind == Kind::Secret && !it.external);
-    let secrets = secrets.filter_map(|it| it.file.as_ref());
-    let secrets: BTreeSet<String> = secrets.map(|file| resolved(&directory, &file.value)).collect();
+    let paths = NamedPaths::of(&compose, &directory, is_node);
     let mut surroundings = Surroundings {
         name: file.name.clone(),
         directory,
@@ -123,16 +87,9 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
         offline: file.offline,
         ..Surroundings::default()
     };
-    let mounted =
-        spawn_detached(move || Ok(look(paths, configs, env_files, &secrets))).await.unwrap_or_default();
+    let mounted = spawn_detached(move || Ok(look(paths))).await.unwrap_or_default();
     surroundings.paths = mounted.there;
-    let dotenv = format!("{}/.env", surroundings.directory);
-    let dotenv = spawn_detached(move || Ok(content(&dotenv))).await.ok().flatten().unwrap_or_default();
-    let defined = dotenv::names(&dotenv);
-    surroundings.dotenv_flaw = dotenv::flaw(&dotenv);
-    let unset =
-        surroundings.variables.iter().filter(|(name, value)| value.is_none() && defined.contains(*name));
-    surroundings.in_dotenv = unset.map(|(name, _)| name.clone()).collect();
+    note_dotenv(&mut surroundings).await;
     if is_node {
         surroundings.paths.extend(mounted.binds);
     }
@@ -155,6 +112,87 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     surroundings.configs = configs.map(|configs| configs.into_keys().collect());
     artifacts.push(around.collected_as_json(&surroundings));
     artifacts
+}
+
+/// The artifact of each stack file, its text, and its text without secrets.
+fn stack_files(file: &StackFile) -> (Vec<Artifact>, Vec<String>, Vec<String>) {
+    let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    let (mut artifacts, mut texts, mut redacted) = (Vec::new(), Vec::new(), Vec::new());
+    for (number, (path, content)) in file.all().enumerate() {
+        let origin = if path == Path::new("-") { STANDARD_INPUT.into() } else { path.to_string_lossy() };
+        let place = match number {
+            0 => ArtifactLocation::of::<artifact::Stack>(origin),
+            _ => ArtifactLocation::new(FactGroup::Stack, format!("{OVERRIDES}{number:02}.yml"), origin),
+        };
+        let decoded = decoded(content);
+        let is_text = decoded.is_ok();
+        let (Ok(text) | Err(text)) = decoded;
+        let clean = redact_compose_in_shell(&text, &is_set).into_owned();
+        // A check reports the first byte that is not UTF-8.
+        let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
+        artifacts.push(place.collected(if is_text { clean.clone().into_bytes() } else { parts.join(&0xff) }));
+        texts.push(text);
+        redacted.push(clean);
+    }
+    (artifacts, texts, redacted)
+}
+
+fn parsed(texts: &[String], variables: &BTreeMap<String, Option<String>>) -> Compose {
+    let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
+    compose_files(&texts, variables).unwrap_or_default()
+}
+
+/// The variables that a stack uses, with their values in this shell.
+fn shell_variables(compose: &Compose) -> BTreeMap<String, Option<String>> {
+    compose
+        .variables
+        .iter()
+        .map(|variable| (variable.name.clone(), std::env::var(&variable.name).ok()))
+        .collect()
+}
+
+/// Notes which unset variables stand in the `.env` beside the stack, which `docker stack deploy` does not read.
+async fn note_dotenv(surroundings: &mut Surroundings) {
+    let dotenv = format!("{}/.env", surroundings.directory);
+    let dotenv = spawn_detached(move || Ok(content(&dotenv))).await.ok().flatten().unwrap_or_default();
+    let defined = dotenv::names(&dotenv);
+    surroundings.dotenv_flaw = dotenv::flaw(&dotenv);
+    let unset =
+        surroundings.variables.iter().filter(|(name, value)| value.is_none() && defined.contains(*name));
+    surroundings.in_dotenv = unset.map(|(name, _)| name.clone()).collect();
+}
+
+/// The absolute paths of the files that a stack refers to.
+#[derive(Default)]
+struct NamedPaths {
+    binds: BTreeSet<String>,
+    configs: BTreeSet<String>,
+    env_files: BTreeSet<String>,
+    secrets: BTreeSet<String>,
+}
+
+impl NamedPaths {
+    fn of(compose: &Compose, directory: &str, is_node: bool) -> Self {
+        let mut paths = Self::default();
+        for service in &compose.services {
+            for mount in service.mounts.iter().map(|mount| &mount.value) {
+                // Elsewhere an absolute path is not that of the node, but a relative one is a file of the stack.
+                if mount.bind && (is_node || !mount.source.starts_with('/')) {
+                    paths.binds.insert(resolved(directory, &mount.source));
+                }
+            }
+            paths.env_files.extend(service.env_files.iter().map(|file| resolved(directory, &file.value)));
+        }
+        for resource in &compose.resources {
+            let path = resource.file.as_ref().map(|file| resolved(directory, &file.value));
+            match resource.kind {
+                Kind::Config => paths.configs.extend(path),
+                Kind::Secret if !resource.external => paths.secrets.extend(path),
+                _ => {}
+            }
+        }
+        paths
+    }
 }
 
 /// The configs that exist in the swarm with other content than their files have.
@@ -199,19 +237,14 @@ struct Mounted {
     files: Vec<(String, Vec<u8>)>,
 }
 
-fn look(
-    paths: BTreeSet<String>,
-    configs: BTreeSet<String>,
-    env_files: BTreeSet<String>,
-    secrets: &BTreeSet<String>,
-) -> Mounted {
+fn look(NamedPaths { binds: paths, configs, env_files, secrets }: NamedPaths) -> Mounted {
     let mut mounted = Mounted::default();
     let settings = |path: &str| SETTINGS.iter().any(|end| path.ends_with(end));
     // A path that may not be read may exist.
     let exists = |found: &std::io::Result<std::fs::Metadata>| {
         !found.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
     };
-    for path in configs.iter().chain(secrets) {
+    for path in configs.iter().chain(&secrets) {
         let found = std::fs::metadata(path);
         mounted.there.insert(path.clone(), exists(&found));
         let file = found.ok().filter(std::fs::Metadata::is_file);

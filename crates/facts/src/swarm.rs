@@ -128,6 +128,19 @@ pub struct Node {
     pub plugins: Vec<(String, String)>,
 }
 
+impl Node {
+    /// Whether it is the manager that leads the swarm.
+    pub fn is_leader(&self) -> bool {
+        self.manager.as_ref().is_some_and(|status| status.leader)
+    }
+
+    /// The address that its agent connects from, then that of its manager.
+    pub fn addresses(&self) -> impl Iterator<Item = IpAddr> + use<> {
+        let manager = self.manager.as_ref().and_then(|manager| manager.addr);
+        self.addr.into_iter().chain(manager.map(|addr| addr.ip()))
+    }
+}
+
 /// `Status.State` of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]

@@ -6,12 +6,12 @@ use swarm_catalogue::{Kind, first_sign};
 use swarm_facts::join_progress::since_gossip_start;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
 use swarm_model::links::gossip::gossip_keys::undecrypted;
 use swarm_model::links::gossip::gossip_members::{event, joined_addr};
 use swarm_model::links::open_port::{Direction, allow, open_port, run_on_peer};
 use swarm_model::links::reachability::by_peer;
-use swarm_model::members::moved_manager::addresses;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
 
 check! {
@@ -136,8 +136,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn is_former(addr: IpAddr, host: &Host, ctx: &CheckContext<'_>) -> bool {
     let (Ok(nodes), Ok(networks)) = (ctx.snapshot.nodes.get(), host.networks.get()) else { return false };
     let peers = || networks.iter().flat_map(|it| it.peers.iter().flatten()).map(|peer| peer.addr);
-    let is_known = |node| addresses(node).any(|own| peers().any(|peer| peer == own));
-    nodes.iter().all(|node| is_known(node) && addresses(node).all(|own| own != addr))
+    let is_known = |node: &Node| node.addresses().any(|own| peers().any(|peer| peer == own));
+    nodes.iter().all(|node| is_known(node) && node.addresses().all(|own| own != addr))
 }
 
 /// How long different keys have to last: after a rotation, a node is a moment behind.

@@ -35,30 +35,20 @@ const FEATURE: &str = "tx-checksum-ip-generic";
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
     let nodes = by_node(overlays);
-    if !nodes.is_empty() && nodes.iter().flat_map(|node| &node.echoes).all(|echo| echo.peer.tcp.is_none()) {
+    if !nodes.is_empty() && nodes.iter().flat_map(with_tcp_probe).next().is_none() {
         return Err(overlays.not_asked(
             "no TCP probe was sent over the overlays, and ICMP does not show wrong TCP checksums",
         ));
     }
-    // Where echoes are lost as well, packet loss explains a lost SYN.
-    let lossless = |echo: &OverlayEcho<'_>| echo.peer.burst.is_some_and(|burst| burst.lost() == 0);
-    let probed = |node: &&NodeEchoes<'_>| {
-        node.echoes.iter().any(|echo| echo.peer.tcp.is_some())
-            && node.echoes.iter().all(|echo| echo.peer.tcp.is_none() || lossless(echo))
-    };
-    let drops = |node: &&NodeEchoes<'_>| {
-        let mut tried = node.echoes.iter().filter(|echo| echo.peer.tcp.is_some());
-        tried.all(|echo| echo.peer.drops_tcp_only())
-    };
-    let probed: Vec<&NodeEchoes<'_>> = nodes.iter().filter(probed).collect();
-    let broken: Vec<&NodeEchoes<'_>> = probed.iter().copied().filter(drops).collect();
+    let probed: Vec<&NodeEchoes<'_>> = nodes.iter().filter(|node| has_clear_result(node)).collect();
+    let echoes: Vec<&OverlayEcho<'_>> = probed.iter().copied().flat_map(with_tcp_probe).collect();
     // The interface of this node breaks every path. A path alone has its cause elsewhere.
-    if broken.is_empty() || broken.len() < probed.len() {
+    if echoes.is_empty() || !echoes.iter().all(|echo| echo.peer.drops_tcp_only()) {
         return Ok(());
     }
     let interface = underlay(host)?;
     let interfaces = host.interfaces.get()?;
-    let names = joined(broken.iter().map(|node| ctx.name_of(node.node)));
+    let names = joined(probed.iter().map(|node| ctx.name_of(node.node)));
     let device = interface.map_or("the interface", |interface| interface.name.as_str());
     let driver = interface.map(|interface| interface.driver.as_str()).filter(|driver| !driver.is_empty());
     let known = driver.is_some_and(|driver| KNOWN_DRIVERS.contains(&driver));
@@ -69,15 +59,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         String::new()
     };
     let summary = format!("overlay TCP from {} does not reach {names}, but ICMP does{reason}", host.name);
-    let evidence = broken
-        .iter()
-        .flat_map(|node| node.echoes.iter().filter(|echo| echo.peer.drops_tcp_only()))
-        .map(|echo| Evidence::value(overlays, echo.describe()));
+    let evidence = echoes.iter().map(|echo| Evidence::value(overlays, echo.describe()));
     let Some(finding) = out.report_all(host, summary, evidence) else { return Ok(()) };
     let mut feature = FEATURE;
     if let Some(interface) = interface {
-        let on: Vec<_> = interface.offloads.iter().filter(|name| name.starts_with("tx-checksum")).collect();
-        let on: Vec<_> = on.into_iter().map(String::as_str).collect();
+        let on: Vec<&str> = interface
+            .offloads
+            .iter()
+            .map(String::as_str)
+            .filter(|name| name.starts_with("tx-checksum"))
+            .collect();
         if !on.contains(&FEATURE) && !on.is_empty() {
             feature = "tx";
         }
@@ -96,4 +87,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     finding.remedy(remedy!("network/disable-checksum-offload", host, device, shell_feature = feature));
     Ok(())
+}
+
+fn with_tcp_probe<'n, 'a>(node: &'n NodeEchoes<'a>) -> impl Iterator<Item = &'n OverlayEcho<'a>> {
+    node.echoes.iter().filter(|echo| echo.peer.tcp.is_some())
+}
+
+/// Whether TCP was probed and no echo was lost. Packet loss would explain a lost SYN as well.
+fn has_clear_result(node: &NodeEchoes<'_>) -> bool {
+    let is_lossless = |echo: &OverlayEcho<'_>| echo.peer.burst.is_some_and(|burst| burst.lost() == 0);
+    with_tcp_probe(node).next().is_some() && with_tcp_probe(node).all(is_lossless)
 }

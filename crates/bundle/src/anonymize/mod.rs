@@ -3,10 +3,12 @@
 //! Bundles that are merged into one are anonymised together.
 
 mod addresses;
+mod common_names;
 mod filter;
 mod hosts;
 mod names;
 mod output;
+mod replacer;
 
 use super::withhold::note_changes;
 use addresses::Addresses;

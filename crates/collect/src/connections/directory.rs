@@ -175,28 +175,46 @@ impl Directory {
 
     /// The addresses at which a Traefik with these networks reaches a workload, or another that shares one of its load balancers.
     pub(super) fn reached_at(&self, workload: &str, own: &[Attachment]) -> Vec<IpAddr> {
-        let of_services = self.services.iter().map(|service| (service.name.as_str(), &service.labels));
-        let of_containers =
-            self.containers.iter().filter_map(|listed| Some((listed.workload(), listed.labels.as_ref()?)));
-        let labelled = of_services.chain(of_containers);
-        let labels = labelled.clone().filter(|(name, _)| *name == workload).flat_map(|(_, all)| all.keys());
-        let balancers: Vec<_> = labels.filter(|label| label.ends_with(".loadbalancer.server.port")).collect();
-        let sharing =
-            labelled.filter(|(_, labels)| balancers.iter().any(|label| labels.contains_key(*label)));
-        let names: BTreeSet<&str> = sharing.map(|(name, _)| name).collect();
+        let names = self.sharing_balancer_with(workload);
+        let containers = self.containers.iter().filter(|listed| names.contains(listed.workload()));
+        let mut by_network: Vec<_> = containers.flat_map(RunningContainer::addresses).collect();
+        for service in names.iter().filter_map(|name| self.service(name)) {
+            by_network.extend(service.vips.iter().map(|(network, vip)| (network.as_str(), *vip)));
+        }
+        by_network.retain(|(network, _)| self.is_reached_from(own, network));
+        let tasks = names.iter().flat_map(|name| self.tasks(name, own));
+        by_network.into_iter().map(|(_, addr)| addr).chain(tasks).collect()
+    }
 
+    /// The workloads whose labels name the same load balancer of Traefik, including this one.
+    fn sharing_balancer_with(&self, workload: &str) -> BTreeSet<&str> {
+        let services = self.services.iter().map(|service| (service.name.as_str(), &service.labels));
+        let containers =
+            self.containers.iter().filter_map(|listed| Some((listed.workload(), listed.labels.as_ref()?)));
+        let labelled = services.chain(containers);
+        let mut balancers = Vec::new();
+        for (name, labels) in labelled.clone() {
+            if name == workload {
+                balancers.extend(labels.keys().filter(|label| label.ends_with(".loadbalancer.server.port")));
+            }
+        }
+        let mut names = BTreeSet::new();
+        for (name, labels) in labelled {
+            if balancers.iter().any(|label| labels.contains_key(*label)) {
+                names.insert(name);
+            }
+        }
+        names
+    }
+
+    /// Whether a container with these attachments can connect to an address on the network with this id.
+    fn is_reached_from(&self, own: &[Attachment], id: &str) -> bool {
         let is_on_host = own.iter().any(|own| own.name == "host");
-        let is_reached = |id: &str| match self.networks.iter().find(|network| network.id.as_str() == id) {
+        match self.networks.iter().find(|network| network.id.as_str() == id) {
             Some(network) if network.ingress => false,
             Some(network) if is_on_host => network.driver == "bridge",
             _ => own.iter().any(|own| own.network.as_str() == id),
-        };
-        let containers = self.containers.iter().filter(|listed| names.contains(listed.workload()));
-        let vips = names.iter().filter_map(|name| self.service(name)).flat_map(|service| &service.vips);
-        let all =
-            containers.flat_map(RunningContainer::addresses).chain(vips.map(|(id, vip)| (id.as_str(), *vip)));
-        let tasks = names.iter().flat_map(|name| self.tasks(name, own));
-        all.filter(|(network, _)| is_reached(network)).map(|(_, addr)| addr).chain(tasks).collect()
+        }
     }
 
     /// The services that a container with this image forwards to by their labels: Traefik's.

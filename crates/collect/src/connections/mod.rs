@@ -20,7 +20,7 @@ use crate::engine_api::running;
 use crate::join_at_most;
 use crate::log_driver::is_removed;
 pub(crate) use directory::Directory;
-use inspected::{existing_tag, inspected};
+use inspected::{Inspected, existing_tag, inspected};
 use listed::RunningContainer;
 use output::{failures, output};
 use proxy::Configuration;
@@ -35,7 +35,7 @@ use swarm_facts::connection::{
 use swarm_facts::host::{Listener, Protocol};
 use swarm_facts::panel::Panel;
 use swarm_facts::swarm::LocalState;
-use swarm_facts::{GapReason, artifact};
+use swarm_facts::{GapReason, Timestamp, artifact};
 
 /// The most containers that are examined: one for each service, and each plain one.
 const MAX_CLIENTS: usize = 64;
@@ -153,6 +153,30 @@ async fn examine(
     if client.replaced_image.take().is_some() && !client.service.is_empty() {
         client.replaced_image = existing_tag(session, &inspected.config.image).await;
     }
+    note_identity(&mut client, &inspected, session, &directory);
+    note_dependencies(&mut client, &inspected, session, &directory);
+    let (start, output) = match output(session, &client, &inspected).await {
+        Ok(texts) => texts,
+        Err(why) if is_removed(&why) => return Err(ended()),
+        Err(why) => {
+            client.unread_output = Some(why);
+            Default::default()
+        }
+    };
+    let [start, output] = [start, output].map(|text| session.secrets.mask(client.container.as_str(), &text));
+    output::note_requests(&mut client, &output, session);
+    let taken = session.taken;
+    spawn_detached(move || {
+        if !client.service.is_empty() || client.image.is_some() {
+            note_errors(&mut client, &start, &output, taken);
+        }
+        examine_inside(client, &inspected, [&start, &output], taken, &directory)
+    })
+    .await
+}
+
+/// Notes its networks and its start, and of a plain container the image and health that no task states.
+fn note_identity(client: &mut Client, inspected: &Inspected, session: &Session, directory: &Directory) {
     client.attachments = inspected.attachments();
     client.started = inspected.state.started_at;
     let overlays = directory.attachable_overlays();
@@ -167,8 +191,12 @@ async fn examine(
     {
         client.health = output::last_line(&session.secrets.mask(client.container.as_str(), written));
     }
+}
+
+/// Notes the servers that the user, the container's settings, its panel or the labels of other services name.
+fn note_dependencies(client: &mut Client, inspected: &Inspected, session: &Session, directory: &Directory) {
     let env = inspected.config.env.iter().flatten().filter_map(|variable| variable.split_once('='));
-    client.dependencies = asked(session, &client).collect();
+    client.dependencies = asked(session, client).collect();
     client.dependencies.extend(of_settings(env, inspected.args.iter().flatten()));
     let panel =
         if session.is_in_focus(client.label()) { Panel::in_image(&inspected.config.image) } else { None };
@@ -180,101 +208,104 @@ async fn examine(
         }
     }
     client.dependencies.extend(directory.routes_of(&inspected.config.image, &client.service));
-    let (start, output) = match output(session, &client, &inspected).await {
-        Ok(texts) => texts,
-        Err(why) if is_removed(&why) => return Err(ended()),
-        Err(why) => {
-            client.unread_output = Some(why);
-            Default::default()
-        }
+}
+
+/// Notes the errors in its output, and whether it has written them since its start.
+fn note_errors(client: &mut Client, start: &str, output: &str, taken: Timestamp) {
+    let lines = Line::all(start).chain(Line::all(output));
+    (client.repeated, client.errors) = errors(lines.clone(), taken);
+    let is_early = |line: &Line<'_>| match (line.at, client.started) {
+        (Some(at), Some(started)) => at.duration_since(started).as_secs() <= output::START_GRACE.as_secs(),
+        _ => false,
     };
-    let [start, output] = [start, output].map(|text| session.secrets.mask(client.container.as_str(), &text));
-    output::note_requests(&mut client, &output, session);
-    let taken = session.taken;
-    spawn_detached(move || {
-        if !client.service.is_empty() || client.image.is_some() {
-            let lines = Line::all(&start).chain(Line::all(&output));
-            (client.repeated, client.errors) = errors(lines.clone(), taken);
-            let is_early = |line: &Line<'_>| {
-                let age =
-                    line.at.zip(inspected.state.started_at).map(|(at, started)| at.duration_since(started));
-                age.is_some_and(|age| age.as_secs() <= output::START_GRACE.as_secs())
-            };
-            client.fails_since_start = has_any_error(lines.filter(is_early), &client.repeated);
-        }
-        let process = super::netns::Process::new(inspected.state.pid, &client.container).map_err(stopped)?;
-        let mounts = inspected.mounts.as_deref().unwrap_or_default();
-        let settings = || {
-            files::settings(
-                &process,
-                inspected.args.as_deref().unwrap_or_default(),
-                &inspected.config.working_dir,
-            )
-        };
-        let deleted = process.local_mounts().into_iter().filter(|(_, is_deleted)| *is_deleted);
-        client.replaced_mounts = deleted.map(|(point, _)| point).collect();
-        client.anonymous_volume = files::anonymous_volume(&process, &inspected);
-        let hosts = swarm_facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
-        let listeners = inside::listeners(&process);
-        let mut proxy =
-            Configuration::read(&process, &inspected, listeners.as_deref().unwrap_or_default(), &directory);
-        proxy.add_upstreams(&mut client.dependencies);
-        swarm_facts::connection::access::note_log_filter(&mut client.requests, |path| proxy.text(path));
-        client.traefik = proxy.static_file.take();
-        if let Some(mut table) = proxy.table.take()
-            && (!client.service.is_empty() || client.image.is_some())
-        {
-            proxy::note_rejections(&mut table, &output, taken);
-            client.routing = Some(table);
-        }
-        let is_public = directory
-            .containers()
-            .iter()
-            .any(|own| own.id == client.container && !own.public_ports().is_empty());
-        if client.image.is_some() && is_public && listeners.is_ok() {
-            client.outer_address = inside::outer_address();
-        }
-        // The files that are read after this only add detail to an error that the output shows.
-        client.unread_inside =
-            process.failure().or_else(|| listeners.as_ref().err().cloned()).or(proxy.doubt.take());
-        if client.unread_inside.is_some() && process.has_ended() {
-            return Err(ended());
-        }
-        if client.present_errors().next().is_some() {
-            client.quoted_setting = quoted_setting(client.present_errors(), &settings());
-            client.long_messages = long_messages(client.present_errors(), &output);
-            client.edited_file = files::last_edited(mounts);
-            client.with_line_break = files::with_line_break(&process);
-        }
-        let is_closed = listeners.as_ref().is_ok_and(|all| sockets(all).next().is_none());
-        client.listeners = listeners.unwrap_or_default();
-        client.silent_since = if is_closed { output::ended(&output, taken) } else { None };
-        // For a program that has come to a halt, time has stood still since its last line.
-        let now = client.silent_since.unwrap_or(taken);
-        let failed =
-            || failures(&output, now).chain(Line::all(&start).rev().filter(|line| line.is_failure()));
-        if failed().next().is_some() {
-            let mut more = of_files(&settings());
-            more.retain(|new| {
-                !client.dependencies.iter().any(|it| {
-                    it.host == new.host && it.port == new.port && matches!(it.origin, Origin::File { .. })
-                })
-            });
-            client.dependencies.extend(more);
-        }
-        let attachments = client.attachments.clone();
-        add_failures(&mut client.dependencies, failed(), |host| {
-            inside::addresses(host, &hosts, &directory, &attachments)
-        });
-        proxy.remove_unused(&mut client.dependencies);
-        inside::probe(&process, &mut client, &hosts, &directory)
-            .map_err(|why| if process.has_ended() { ended() } else { why })?;
-        let local = loopback_ports(&client.listeners);
-        client.loopback = (!local.is_empty()).then(|| loopback_line(&settings(), &local)).flatten();
-        files::add_sources(&mut client, mounts, |path| process.real_path(path));
-        Ok(client)
-    })
-    .await
+    client.fails_since_start = has_any_error(lines.filter(is_early), &client.repeated);
+}
+
+/// Reads its files and sockets, and probes its dependencies. The calling thread ends up in the container's namespace.
+fn examine_inside(
+    mut client: Client,
+    inspected: &Inspected,
+    [start, output]: [&str; 2],
+    taken: Timestamp,
+    directory: &Directory,
+) -> Result<Client, GapReason> {
+    let process = super::netns::Process::new(inspected.state.pid, &client.container).map_err(stopped)?;
+    let mounts = inspected.mounts.as_deref().unwrap_or_default();
+    let settings = || {
+        files::settings(
+            &process,
+            inspected.args.as_deref().unwrap_or_default(),
+            &inspected.config.working_dir,
+        )
+    };
+    let deleted = process.local_mounts().into_iter().filter(|(_, is_deleted)| *is_deleted);
+    client.replaced_mounts = deleted.map(|(point, _)| point).collect();
+    client.anonymous_volume = files::anonymous_volume(&process, inspected);
+
+    let hosts = swarm_facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
+    let listeners = inside::listeners(&process);
+    let mut proxy =
+        Configuration::read(&process, inspected, listeners.as_deref().unwrap_or_default(), directory);
+    proxy.add_upstreams(&mut client.dependencies);
+    swarm_facts::connection::access::note_log_filter(&mut client.requests, |path| proxy.text(path));
+    client.traefik = proxy.static_file.take();
+    if let Some(mut table) = proxy.table.take()
+        && (!client.service.is_empty() || client.image.is_some())
+    {
+        proxy::note_rejections(&mut table, output, taken);
+        client.routing = Some(table);
+    }
+    if client.image.is_some() && listeners.is_ok() && is_public(&client, directory) {
+        client.outer_address = inside::outer_address();
+    }
+
+    // The files that are read after this only add detail to an error that the output shows.
+    client.unread_inside =
+        process.failure().or_else(|| listeners.as_ref().err().cloned()).or(proxy.doubt.take());
+    if client.unread_inside.is_some() && process.has_ended() {
+        return Err(ended());
+    }
+    if client.present_errors().next().is_some() {
+        client.quoted_setting = quoted_setting(client.present_errors(), &settings());
+        client.long_messages = long_messages(client.present_errors(), output);
+        client.edited_file = files::last_edited(mounts);
+        client.with_line_break = files::with_line_break(&process);
+    }
+
+    let is_closed = listeners.as_ref().is_ok_and(|all| sockets(all).next().is_none());
+    client.listeners = listeners.unwrap_or_default();
+    client.silent_since = if is_closed { output::ended(output, taken) } else { None };
+    // For a program that has come to a halt, time has stood still since its last line.
+    let now = client.silent_since.unwrap_or(taken);
+    let failed = || failures(output, now).chain(Line::all(start).rev().filter(|line| line.is_failure()));
+    if failed().next().is_some() {
+        add_named_in_files(&mut client.dependencies, &settings());
+    }
+    let attachments = client.attachments.clone();
+    add_failures(&mut client.dependencies, failed(), |host| {
+        inside::addresses(host, &hosts, directory, &attachments)
+    });
+    proxy.remove_unused(&mut client.dependencies);
+
+    inside::probe(&process, &mut client, &hosts, directory)
+        .map_err(|why| if process.has_ended() { ended() } else { why })?;
+    let local = loopback_ports(&client.listeners);
+    client.loopback = if local.is_empty() { None } else { loopback_line(&settings(), &local) };
+    files::add_sources(&mut client, mounts, |path| process.real_path(path));
+    Ok(client)
+}
+
+fn is_public(client: &Client, directory: &Directory) -> bool {
+    directory.containers().iter().any(|own| own.id == client.container && !own.public_ports().is_empty())
+}
+
+/// Adds the servers that these files name, unless another file has named them already.
+fn add_named_in_files(dependencies: &mut Vec<Dependency>, files: &[(String, String)]) {
+    let mut named = of_files(files);
+    for known in dependencies.iter().filter(|known| matches!(known.origin, Origin::File { .. })) {
+        named.retain(|new| new.host != known.host || new.port != known.port);
+    }
+    dependencies.extend(named);
 }
 
 /// The TCP ports at the usual loopback address. The engine's DNS server has another one.

@@ -22,6 +22,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use swarm_facts::container::Container;
+use swarm_facts::host::{Address, Interface};
 use swarm_facts::network::Network;
 use swarm_facts::only;
 use swarm_facts::overlay::{DataPlane, Overlay};
@@ -233,35 +234,23 @@ impl Paths {
         burst: bool,
     ) -> Result<DataPlane, GapReason> {
         let overlay = open(&self.overlay)?;
-        let enter_inside: Box<dyn Fn() -> Result<(), GapReason>> = match &self.inside {
-            Inside::Sandbox(path) => {
-                let sandbox = open(path)?;
-                Box::new(move || enter(&sandbox))
-            }
-            Inside::Task(container) => {
-                let task = netns::Process::open(container)?;
-                Box::new(move || task.enter())
-            }
-        };
+        let enter_inside = self.inside.open()?;
         let sending = |error: io::Error| why(&error, "send ICMP echoes");
         let mut underlay = echo::Underlay::here().map_err(sending)?;
         enter(&overlay)?;
-        let read = || tables::read().map_err(|error| why(&error, "read the overlay's tables over netlink"));
-        let Tables { device, endpoints, mut unforwarded } = read()?;
+
+        let Tables { device, endpoints, mut unforwarded } = read_tables()?;
         enter_inside()?;
         let links = netlink::links().map_err(|error| why(&error, "read the interfaces of the overlay"))?;
-        let on_overlay = |endpoint: &Endpoint| {
-            let covers = |link: &&swarm_facts::host::Interface| {
-                link.addresses.iter().any(|own| own.prefix < 32 && own.covers(endpoint.addr.into()))
-            };
-            links.iter().find(covers).map(|link| link.mtu)
-        };
-        let mtu = endpoints.iter().filter_map(on_overlay).min().unwrap_or_default();
+        let mtu =
+            endpoints.iter().filter_map(|endpoint| mtu_towards(endpoint, &links)).min().unwrap_or_default();
         let mut nodes: BTreeMap<IpAddr, Vec<Endpoint>> = BTreeMap::new();
-        for endpoint in endpoints.iter().filter(|it| on_overlay(it).is_some() && !skipped.contains(&it.node))
-        {
-            nodes.entry(endpoint.node).or_default().push(endpoint.clone());
+        for endpoint in endpoints {
+            if mtu_towards(&endpoint, &links).is_some() && !skipped.contains(&endpoint.node) {
+                nodes.entry(endpoint.node).or_default().push(endpoint);
+            }
         }
+
         // The endpoints that answer a SYN to a closed port with a reset; `None` for all. They answer everything, so they are probed first.
         let answering: Option<BTreeSet<IpAddr>> = self
             .ingress
@@ -282,7 +271,7 @@ impl Paths {
         if !unforwarded.is_empty() || peers.iter().any(|peer| !peer.small.answered()) {
             // An endpoint that was added or removed meanwhile does not count.
             enter(&overlay)?;
-            let now = read()?;
+            let now = read_tables()?;
             peers.retain(|peer| {
                 now.endpoints.iter().any(|it| it.addr == peer.endpoint && it.node == peer.node)
             });
@@ -303,6 +292,34 @@ fn open(path: &Path) -> Result<File, GapReason> {
 fn enter(namespace: &File) -> Result<(), GapReason> {
     setns(namespace, CloneFlags::CLONE_NEWNET)
         .map_err(|errno| why(&errno.into(), "enter a network namespace of the overlay"))
+}
+
+/// Moves the calling thread into a network namespace.
+type Enter = Box<dyn Fn() -> Result<(), GapReason>>;
+
+impl Inside {
+    fn open(&self) -> Result<Enter, GapReason> {
+        Ok(match self {
+            Self::Sandbox(path) => {
+                let sandbox = open(path)?;
+                Box::new(move || enter(&sandbox))
+            }
+            Self::Task(container) => {
+                let task = netns::Process::open(container)?;
+                Box::new(move || task.enter())
+            }
+        })
+    }
+}
+
+fn read_tables() -> Result<Tables, GapReason> {
+    tables::read().map_err(|error| why(&error, "read the overlay's tables over netlink"))
+}
+
+/// The MTU of the interface in whose subnet an endpoint is; `None` if it is in none.
+fn mtu_towards(endpoint: &Endpoint, links: &[Interface]) -> Option<u32> {
+    let covers = |own: &Address| own.prefix < 32 && own.covers(endpoint.addr.into());
+    Some(links.iter().find(|link| link.addresses.iter().any(covers))?.mtu)
 }
 
 #[cfg(test)]

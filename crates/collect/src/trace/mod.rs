@@ -17,7 +17,7 @@ use swarm_facts::container::Container;
 use swarm_facts::link::Outcome;
 use swarm_facts::loss::{Loss, Namespace};
 use swarm_facts::network::Network;
-use swarm_facts::{FactGroup, Host, Snapshot, artifact};
+use swarm_facts::{ContainerId, FactGroup, Host, Snapshot, artifact};
 
 /// The most failed connections that are followed.
 const MAX_FOLLOWED: usize = 3;
@@ -27,21 +27,11 @@ const MAX_TASKS: usize = 16;
 /// The losses on this node; no artifact where there is none.
 pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Artifact> {
     let place = ArtifactLocation::of::<artifact::Losses>("a probe, watched in each network namespace");
-    let mut unanswered = Vec::new();
-    for client in clients {
-        let connects = client
-            .dependencies
-            .iter()
-            .flat_map(|dependency| &dependency.probe)
-            .flat_map(|probe| &probe.connects);
-        let failed = connects.filter(|connect| !is_answer(&connect.outcome));
-        unanswered
-            .extend(failed.map(|connect| (&client.container, SocketAddr::new(connect.addr, connect.port))));
-    }
+    let unanswered = unanswered(clients);
     if unanswered.is_empty() && !session.options.has_requests() {
         return None;
     }
-    unanswered.dedup();
+
     let snapshot = Snapshot::from_bundle(
         &session.partial(&[FactGroup::Networks, FactGroup::Containers, FactGroup::TaskNetns]).await,
     );
@@ -56,19 +46,15 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
         .await
         .sent()
         .min_by_key(|request| request.front.reply != Reply::Unreachable);
-    let proxy = containers.iter().find(|container| {
-        request.is_some_and(|request| request.service.as_ref() == Some(&container.service_name))
-    });
-    if let Some(request) = request.filter(|request| request.front.reply == Reply::Unreachable) {
+    let front_service = request.and_then(|request| request.service.as_ref());
+    let proxy = containers.iter().find(|container| front_service == Some(&container.service_name));
+    if let Some(request) = request
+        && request.front.reply == Reply::Unreachable
+    {
         let mut way = node.way(Namespace::Node, request.front.addr);
-        way.watched.extend(
-            node.host
-                .networks
-                .items()
-                .iter()
-                .filter(|network| network.ingress)
-                .flat_map(|ingress| node.of_network(ingress)),
-        );
+        for ingress in node.host.networks.items().iter().filter(|network| network.ingress) {
+            way.watched.extend(node.of_network(ingress));
+        }
         way.watched.extend(proxy.map(task));
         ways.push(way);
     }
@@ -82,16 +68,35 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
     )
     .await;
     let mut losses: Vec<Loss> = followed.into_iter().flatten().flatten().collect();
-    if let Some((proxy, addr)) = proxy
-        .filter(|proxy| !proxy.ports.is_empty())
-        .and_then(|proxy| Some((task(proxy), outer_address(proxy)?)))
-    {
-        let peers = session.peer_addresses().await;
-        losses.extend(
-            spawn_detached(move || Ok(routing::to_clients(proxy, addr, &peers))).await.ok().flatten(),
-        );
+    if let Some(proxy) = proxy {
+        losses.extend(lost_replies(proxy, session).await);
     }
     (!losses.is_empty()).then(|| place.collected_as_json(&losses))
+}
+
+/// The probes that got no answer, each with the container that sent it.
+fn unanswered(clients: &[Client]) -> Vec<(&ContainerId, SocketAddr)> {
+    let mut unanswered = Vec::new();
+    for client in clients {
+        let probes = client.dependencies.iter().flat_map(|dependency| &dependency.probe);
+        for connect in probes.flat_map(|probe| &probe.connects) {
+            if !is_answer(&connect.outcome) {
+                unanswered.push((&client.container, SocketAddr::new(connect.addr, connect.port)));
+            }
+        }
+    }
+    unanswered.dedup();
+    unanswered
+}
+
+/// Where the replies of a proxy with ports on the host are lost on their way to clients.
+async fn lost_replies(proxy: &Container, session: &Session) -> Option<Loss> {
+    if proxy.ports.is_empty() {
+        return None;
+    }
+    let (namespace, addr) = (task(proxy), outer_address(proxy)?);
+    let peers = session.peer_addresses().await;
+    spawn_detached(move || Ok(routing::to_clients(namespace, addr, &peers))).await.ok()?
 }
 
 fn is_answer(outcome: &Outcome) -> bool {

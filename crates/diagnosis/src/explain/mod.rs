@@ -11,6 +11,7 @@ mod rows;
 mod similar;
 
 use paste::{Entry, Paste};
+use std::borrow::Borrow;
 use std::cmp::Reverse;
 use swarm_catalogue::{ErrorSource, KnownErrors, Meaning, Row};
 use swarm_checks::built_in;
@@ -169,20 +170,10 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
         return Err(ExpectedError::usage("the text to explain is empty"));
     }
     let paste = Paste::read(text).map_err(|error| bug(error))?;
-    let mut entries: Vec<&Entry> = paste.entries.iter().collect();
-
-    entries.sort_by_cached_key(|it| {
-        Reverse((it.logged.is_some() && it.level() >= Level::Warning, it.level(), it.numbers.last()))
-    });
-    entries.truncate(MESSAGES);
-    let mut bytes = 0;
-    entries.retain(|entry| {
-        bytes += entry.text.len();
-        bytes <= MESSAGE_BYTES
-    });
+    let entries = most_important(&paste);
     let skipped = paste.entries.len() - entries.len();
     let mut explained = Explained { skipped, unread_lines: paste.unread_lines, ..Explained::default() };
-    entries.sort_by_cached_key(|entry| entry.numbers.first());
+
     let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
     let of_engine = entries.iter().any(|entry| is_start(entry) || rows::is_of_engine(entry, errors));
     let asked = Asked { errors, of_engine };
@@ -194,39 +185,18 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     }
     explained.answers.append(&mut of_log);
     if explained.answers.iter().all(|it| it.is_vague) {
-        // Joined lines add nothing to one that has an answer and all the words of the row.
-        let is_answered =
-            |entry: &&Entry| explained.answers.iter().any(|it| entry.numbers.contains(&it.line));
-        let is_new = |answer: &ExplainedError| {
-            !paste.entries.iter().filter(is_answered).any(|entry| rows::selects(entry, answer, errors))
-        };
-        let mut bytes = 0;
-        let is_in_budget = |entry: &Entry| {
-            bytes += entry.text.len();
-            bytes <= MESSAGE_BYTES
-        };
-        let known = |entry| rows::of_wrapped(&entry, errors).filter(is_new).map(|answer| (entry, answer));
-        if let Some((entry, answer)) =
-            paste.unwrapped().take(MESSAGES).take_while(is_in_budget).find_map(known)
-        {
-            let parts = paste.entries.iter().filter(|part| entry.text.contains(&part.text));
-            let parts: Vec<_> = parts.map(|part| &part.quote).collect();
-            explained.unknown.retain(|quote| !parts.contains(&quote));
-            explained.answers.push(answer);
-        }
+        explained.add_wrapped(&paste, errors);
     }
     if let [entry] = paste.entries.as_slice()
         && explained.answers.is_empty()
         && explained.routine == 0
     {
         explained.answers.extend(rows::of_fragment(entry, errors));
-        explained.unknown.retain(|_| explained.answers.is_empty());
+        if !explained.answers.is_empty() {
+            explained.unknown.clear();
+        }
     }
-    let specific: Vec<_> =
-        explained.answers.iter().filter(|it| !it.is_vague).map(ExplainedError::id).collect();
-    // Several services may have failed, each in its own way.
-    let is_of_task = |it: &ExplainedError| it.row.is_some() && it.role().layer() >= Some(Layer::Task);
-    explained.answers.retain(|it| !it.is_vague || is_of_task(it) || !specific.contains(&it.id()));
+    explained.drop_vague_twins();
     explained.mark_over(&paste);
     explained.add_unknown_end(&paste);
     let mut answers = order::ordered(explained.answers);
@@ -234,6 +204,29 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
         order::sort_meanings(first, &paste);
     }
     Ok(Explained { answers, ..explained })
+}
+
+/// As many entries as the budget allows, in the order of the text. The gravest and the latest are kept.
+fn most_important(paste: &Paste) -> Vec<&Entry> {
+    let mut entries: Vec<&Entry> = paste.entries.iter().collect();
+    entries.sort_by_cached_key(|entry| {
+        Reverse((
+            entry.logged.is_some() && entry.level() >= Level::Warning,
+            entry.level(),
+            entry.numbers.last(),
+        ))
+    });
+    let mut entries: Vec<&Entry> = within_budget(entries.into_iter()).collect();
+    entries.sort_by_cached_key(|entry| entry.numbers.first());
+    entries
+}
+
+fn within_budget<E: Borrow<Entry>>(entries: impl Iterator<Item = E>) -> impl Iterator<Item = E> {
+    let mut bytes = 0;
+    entries.take(MESSAGES).take_while(move |entry| {
+        bytes += entry.borrow().text.len();
+        bytes <= MESSAGE_BYTES
+    })
 }
 
 /// What holds for all messages of a paste.
@@ -300,6 +293,41 @@ fn best(entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>, is_routine: bo
 }
 
 impl Explained {
+    /// Adds the first error that shows only when lines that a terminal has wrapped are joined again.
+    fn add_wrapped(&mut self, paste: &Paste, errors: KnownErrors) {
+        for joined in within_budget(paste.unwrapped()) {
+            let Some(answer) = rows::of_wrapped(&joined, errors) else { continue };
+            // Joined lines add nothing to one that has an answer and all the words of the row.
+            if paste
+                .entries
+                .iter()
+                .any(|entry| self.has_answer_for(entry) && rows::selects(entry, &answer, errors))
+            {
+                continue;
+            }
+            let parts = paste.entries.iter().filter(|part| joined.text.contains(&part.text));
+            let quotes: Vec<_> = parts.map(|part| &part.quote).collect();
+            self.unknown.retain(|quote| !quotes.contains(&quote));
+            self.answers.push(answer);
+            return;
+        }
+    }
+
+    fn has_answer_for(&self, entry: &Entry) -> bool {
+        self.answers.iter().any(|answer| entry.numbers.contains(&answer.line))
+    }
+
+    /// Drops a vague answer where a specific one has the same id.
+    fn drop_vague_twins(&mut self) {
+        let specific: Vec<_> =
+            self.answers.iter().filter(|answer| !answer.is_vague).map(ExplainedError::id).collect();
+        // Several services may have failed, each in its own way.
+        let is_of_task =
+            |answer: &ExplainedError| answer.row.is_some() && answer.role().layer() >= Some(Layer::Task);
+        self.answers
+            .retain(|answer| !answer.is_vague || is_of_task(answer) || !specific.contains(&answer.id()));
+    }
+
     /// Adds what is known about a message, from the source that knows most.
     fn add(&mut self, entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>) {
         let as_line =

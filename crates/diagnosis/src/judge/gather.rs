@@ -1,13 +1,13 @@
 //! Which machines are judged together, who of them speaks for the swarm, and what is odd about the company.
 
 use super::config_drift::{self, Options};
+use super::particulars::{self, non_empty};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::bundle::ArtifactStatus;
 use swarm_facts::bundle::{Bundle, Manifest};
 use swarm_facts::swarm::Node;
-use swarm_facts::swarm::saved_ip;
-use swarm_facts::{FactGroup, NodeName, SignedDuration, Snapshot, Timestamp};
+use swarm_facts::{FactGroup, Host, NodeName, SignedDuration, Snapshot, Timestamp};
 use swarm_model::members::identity::{Identity, Roster, known_to};
 
 /// Bundles that are further apart get a note: the cluster may have changed in between.
@@ -105,57 +105,27 @@ impl Profile {
     pub fn of(member: &Member) -> Self {
         let Member { snapshot, manifest } = member;
         let host = snapshot.hosts.first();
-        let info = host.and_then(|host| host.info.get().ok());
-        let certificate = || host?.certificate.get().ok()?.as_ref();
-        let filled = |id: String| Some(id).filter(|id| !id.is_empty());
-        let reported = info.and_then(|info| filled(info.swarm.node_id.to_string()));
-        let node_id = reported.or_else(|| filled(certificate()?.common_name.clone()));
-        let cluster = info.and_then(|info| info.swarm.cluster_id.clone());
-        let nodes = snapshot.nodes.get().map(|nodes| nodes.value.as_slice()).unwrap_or_default();
-        let leads = |node: &Node| {
-            Some(node.id.as_str()) == node_id.as_deref() && node.manager.as_ref().is_some_and(|it| it.leader)
-        };
-        let listed = nodes.iter().flat_map(|node| {
-            let manager = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
-            let addrs = node.addr.into_iter().chain(manager).filter(|addr| !addr.is_unspecified());
-            addrs.map(|addr| (addr, node.name.clone()))
-        });
-        let interfaces = host.and_then(|host| host.interfaces.get().ok());
-        let plain = interfaces.iter().flat_map(|it| it.iter()).filter(|it| it.kind.is_empty());
-        let mut macs: Vec<String> = plain.map(|it| it.mac.clone()).filter(|mac| !mac.is_empty()).collect();
-        macs.sort();
-        let holds = |addr| interfaces.is_some_and(|all| all.iter().any(|interface| interface.holds(addr)));
-        let os = host.and_then(|host| host.os.get().ok());
-        // An engine that does not answer has saved its address.
-        let saved_addr = || {
-            let state = host?.swarm_state.get().ok()?.value.as_ref()?;
-            saved_ip(&state.advertise_addr).or_else(|| state.local_addr.parse().ok())
-        };
-        let underlay = || {
-            let addr = info?.swarm.node_addr?;
-            interfaces?.iter().find(|interface| interface.holds(addr))
-        };
+        let node_id = host.and_then(particulars::node_id);
+        let nodes = snapshot.nodes.items();
+        let mut firewall = manifest.entries.iter().filter(|entry| entry.need == FactGroup::Firewall);
         Self {
             identity: host.map(Identity::of_host),
             known: known_to(snapshot),
-            engine_id: info.and_then(|info| filled(info.id.clone())),
-            machine: os.and_then(|os| os.machine_digest.clone()),
-            kernel: os.and_then(|os| filled(os.kernel.split('.').take(2).collect::<Vec<_>>().join("."))),
-            mtu: underlay().map(|interface| interface.mtu.to_string()),
-            has_firewall: manifest
-                .entries
-                .iter()
-                .any(|entry| entry.need == FactGroup::Firewall && entry.status == ArtifactStatus::Collected),
+            engine_id: host.and_then(|host| non_empty(&host.info.peek()?.id)),
+            machine: host.and_then(|host| host.os.peek()?.machine_digest.clone()),
+            kernel: host.and_then(particulars::kernel_series),
+            mtu: host.and_then(particulars::underlay_mtu),
+            has_firewall: firewall.any(|entry| entry.status == ArtifactStatus::Collected),
             host: manifest.host.clone(),
             taken: manifest.taken,
-            cluster: cluster.or_else(|| Some(certificate()?.organisation.clone())).and_then(filled),
-            leads: nodes.iter().any(leads),
+            cluster: host.and_then(particulars::cluster_id),
+            leads: nodes.iter().any(|node| node.is_leader() && Some(node.id.as_str()) == node_id.as_deref()),
             lists_nodes: !nodes.is_empty(),
-            listed: listed.collect(),
-            addr: info.map_or_else(saved_addr, |info| info.swarm.node_addr).map(|addr| (addr, holds(addr))),
+            listed: names_by_address(nodes),
+            addr: host.and_then(advertised_and_held),
             options: host.and_then(config_drift::options),
+            macs: host.map(particulars::macs).unwrap_or_default(),
             node_id,
-            macs,
         }
     }
 
@@ -433,4 +403,20 @@ fn listed(names: &[&str]) -> String {
         shown.push(format!("{more} more"));
     }
     shown.join(", ")
+}
+
+fn names_by_address(nodes: &[Node]) -> Vec<(IpAddr, NodeName)> {
+    let mut names = Vec::new();
+    for node in nodes {
+        for addr in node.addresses().filter(|addr| !addr.is_unspecified()) {
+            names.push((addr, node.name.clone()));
+        }
+    }
+    names
+}
+
+/// The advertise address, and whether an interface of the node has it.
+fn advertised_and_held(host: &Host) -> Option<(IpAddr, bool)> {
+    let addr = particulars::advertise_addr(host)?;
+    Some((addr, host.interfaces.items().iter().any(|interface| interface.holds(addr))))
 }

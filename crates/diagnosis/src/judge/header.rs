@@ -1,5 +1,6 @@
 //! The head of a report: where, when and on what.
 
+use super::particulars;
 use crate::matrix::{Path, State, rows};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -68,26 +69,18 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
     let info = host.and_then(|host| host.info.get().ok());
     let version = host.and_then(|host| host.version.get().ok());
     let os = host.and_then(|host| host.os.get().ok());
-    let certificate = host.and_then(|host| host.certificate.get().ok()).and_then(|seen| seen.value.as_ref());
-    let filled = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+    let is_inactive =
+        |host: &Host| host.info.peek().is_some_and(|info| info.swarm.state == LocalState::Inactive);
     Header {
         host: manifest.host.clone(),
         members: Vec::new(),
-        engine: version.map(|v| v.engine.clone()).or(info.map(|i| i.server_version.clone())),
-        api: version.map(|v| v.api.clone()),
+        engine: version.map(|version| &version.engine).or(info.map(|info| &info.server_version)).cloned(),
+        api: version.map(|version| version.api.clone()),
         role: role(snapshot),
-        is_outside_swarm: info.is_some()
-            && snapshot
-                .hosts
-                .iter()
-                .all(|host| host.info.peek().is_some_and(|info| info.swarm.state == LocalState::Inactive)),
-        node_id: info
-            .and_then(|info| filled(info.swarm.node_id.as_str()))
-            .or_else(|| certificate.and_then(|c| filled(&c.common_name))),
-        cluster_id: info
-            .and_then(|info| info.swarm.cluster_id.clone())
-            .or_else(|| certificate.and_then(|c| filled(&c.organisation))),
-        node_addr: info.and_then(|info| info.swarm.node_addr).map(|addr| addr.to_string()),
+        is_outside_swarm: info.is_some() && snapshot.hosts.iter().all(is_inactive),
+        node_id: host.and_then(particulars::node_id),
+        cluster_id: host.and_then(particulars::cluster_id),
+        node_addr: info.and_then(|info| Some(info.swarm.node_addr?.to_string())),
         os: os.map(|os| os.pretty_name.clone()).unwrap_or_default(),
         kernel: os.map(|os| os.kernel.clone()).unwrap_or_default(),
         taken: manifest.taken,
@@ -131,9 +124,7 @@ fn role(snapshot: &Snapshot) -> String {
     };
     let own = snapshot.nodes.get().ok().and_then(|nodes| nodes.iter().find(|n| n.id == info.swarm.node_id));
     match info.swarm.state.as_str() {
-        "active" if own.is_some_and(|n| n.manager.as_ref().is_some_and(|m| m.leader)) => {
-            "manager (leader)".into()
-        }
+        "active" if own.is_some_and(|n| n.is_leader()) => "manager (leader)".into(),
         "active" if info.swarm.control_available => "manager".into(),
         "active" => "worker".into(),
         "inactive" => "not in a swarm".into(),

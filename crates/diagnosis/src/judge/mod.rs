@@ -8,6 +8,7 @@ mod gather;
 mod header;
 mod map;
 mod mounted_secrets;
+mod particulars;
 mod result;
 mod runner;
 mod scattered;

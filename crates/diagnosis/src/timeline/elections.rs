@@ -1,7 +1,7 @@
 //! The times in which the managers had no leader.
 
 use super::period::{Period, grouped};
-use super::records::Records;
+use super::records::{NodeHistory, Records};
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
 use std::collections::BTreeMap;
@@ -25,74 +25,91 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         .iter()
         .filter(|outage| outage.breaks(Condition::Quorum) && records.may_manage(&outage.subject))
         .collect();
-    let mut raft_ids = BTreeMap::new();
-    let mut vacancies = Vec::new();
-    for witness in &records.witnesses {
-        let mut open: Option<Vacancy<'_>> = None;
-        for sign in &witness.signs {
-            let vacancy = || Vacancy {
-                manager: &witness.name,
-                period: Period { start: sign.at, end: None },
-                next: None,
-                proof: witness.proof(sign),
-            };
-            let next = match sign.kind {
-                Sign::LeaderLost => {
-                    open.get_or_insert_with(vacancy);
-                    continue;
-                }
-                Sign::LeaderChanged => open.take().or_else(|| Some(vacancy())),
-                Sign::Elected => open.take(),
-                _ => continue,
-            };
-            raft_ids.extend(sign.line.message.split(' ').nth(1).map(|own| (own, witness.name.clone())));
-            vacancies.extend(next.map(|it| Vacancy {
-                next: Some(sign.value),
-                period: Period { end: Some(sign.at), ..it.period },
-                ..it
-            }));
+    let mut vacancies: Vec<_> =
+        records.witnesses.iter().flat_map(|witness| vacancies(witness, records)).collect();
+    // A manager that is cut off has no leader, while the others may have one.
+    for outage in &outages {
+        vacancies.retain(|vacancy| {
+            outage.subject != vacancy.manager || !outage.period().has(vacancy.period.start)
+        });
+    }
+    let names = names_by_raft_id(records);
+    let present_leader = records.nodes.iter().find(|node| node.is_leader()).map(|node| node.name.as_str());
+
+    let mut episodes = Vec::new();
+    let mut elections = grouped(vacancies, 0, |vacancy| vacancy.period).into_iter().peekable();
+    while let Some((period, seen)) = elections.next() {
+        let mut episode = without_leader(period, &outages, records);
+        let unnamed_winner = if elections.peek().is_none() { present_leader } else { None };
+        if let Some(latest) = seen.iter().max_by_key(|vacancy| vacancy.period.last())
+            && let Some(id) = latest.next
+            && let Some(name) = names.get(id).copied().or(unnamed_winner)
+        {
+            episode.effects.push(format!("{name} was elected"));
         }
-        // A manager that was demoted sees no further election.
-        if records.nodes.is_empty() && witness.host.is_manager() != Ok(false) {
-            vacancies.extend(open);
+        episode.evidence = seen.into_iter().map(|vacancy| vacancy.proof).collect();
+        episodes.push(episode);
+    }
+    episodes
+}
+
+/// The periods in which one manager had no leader.
+fn vacancies<'r>(witness: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vacancy<'r>> {
+    let (mut vacancies, mut open) = (Vec::new(), None);
+    for sign in &witness.signs {
+        if open.is_none() && matches!(sign.kind, Sign::LeaderLost | Sign::LeaderChanged) {
+            let period = Period { start: sign.at, end: None };
+            open = Some(Vacancy { manager: &witness.name, period, next: None, proof: witness.proof(sign) });
+        }
+        if matches!(sign.kind, Sign::LeaderChanged | Sign::Elected)
+            && let Some(mut ended) = open.take()
+        {
+            ended.next = Some(sign.value);
+            ended.period.end = Some(sign.at);
+            vacancies.push(ended);
         }
     }
-    // A manager that is cut off has no leader, while the others may have one.
-    vacancies.retain(|it| {
-        !outages.iter().any(|out| out.subject == it.manager && out.period().has(it.period.start))
-    });
-    let elections = grouped(vacancies, 0, |it| it.period);
-    let last = elections.len().saturating_sub(1);
-    let episode = |(at, (mut period, seen)): (usize, (Period, Vec<Vacancy<'_>>))| {
-        let causes: Vec<_> = outages
-            .iter()
-            .filter(|it| it.period().widened(0, MAX_DETECTION_DELAY.as_secs()).has(period.start))
-            .collect();
-        // The leader is gone from the moment at which the last of them went.
-        let recent = causes
-            .iter()
-            .map(|it| it.start)
-            .filter(|start| Period::at(*start).widened(0, MAX_DETECTION_DELAY.as_secs()).has(period.start));
-        period.start = recent.max().unwrap_or(period.start);
-        let mut episode = Episode::new(Kind::Election, "", period, "the managers had no leader".into());
-        episode.broken = Some(Condition::Quorum);
-        let troubles =
-            records.witnesses.iter().filter(|it| records.may_manage(&it.name)).flat_map(|witness| {
-                witness.troubles(period).into_iter().map(|trouble| format!("on {}, {trouble}", witness.name))
-            });
-        let mut reasons: Vec<_> = causes.iter().map(|it| it.what.clone()).collect();
-        if reasons.is_empty() {
-            reasons.extend(troubles);
+    // A manager that was demoted sees no further election.
+    if records.nodes.is_empty() && witness.host.is_manager() != Ok(false) {
+        vacancies.extend(open);
+    }
+    vacancies
+}
+
+/// A manager that logs a new leader puts its own raft ID second in the line.
+fn names_by_raft_id<'r>(records: &'r Records<'_>) -> BTreeMap<&'r str, &'r str> {
+    let mut names = BTreeMap::new();
+    for witness in &records.witnesses {
+        for sign in &witness.signs {
+            if matches!(sign.kind, Sign::LeaderChanged | Sign::Elected)
+                && let Some(id) = sign.line.message.split(' ').nth(1)
+            {
+                names.insert(id, witness.name.as_str());
+            }
         }
-        episode.cause = Some(reasons.join("; ")).filter(|it| !it.is_empty());
-        let present =
-            records.nodes.iter().find(|node| at == last && node.manager.as_ref().is_some_and(|it| it.leader));
-        let next = seen.iter().max_by_key(|it| it.period.last()).and_then(|it| it.next);
-        let name =
-            next.and_then(|id| raft_ids.get(id).cloned().or(present.map(|node| node.name.to_string())));
-        episode.effects.extend(name.map(|name| format!("{name} was elected")));
-        episode.evidence = seen.into_iter().map(|it| it.proof).collect();
-        episode
-    };
-    elections.into_iter().enumerate().map(episode).collect()
+    }
+    names
+}
+
+/// The episode of one election. Its cause is the outage of a manager, else any trouble on one.
+fn without_leader(mut period: Period, outages: &[&Episode], records: &Records<'_>) -> Episode {
+    let noticed = period.start;
+    let led_to_it = |earlier: Period| earlier.widened(0, MAX_DETECTION_DELAY.as_secs()).has(noticed);
+    let causes: Vec<_> = outages.iter().filter(|outage| led_to_it(outage.period())).collect();
+    // The leader is gone from the moment at which the last of them went.
+    let starts = causes.iter().map(|outage| outage.start).filter(|start| led_to_it(Period::at(*start)));
+    period.start = starts.max().unwrap_or(noticed);
+
+    let mut reasons: Vec<_> = causes.iter().map(|outage| outage.what.clone()).collect();
+    if reasons.is_empty() {
+        for manager in records.witnesses.iter().filter(|witness| records.may_manage(&witness.name)) {
+            for trouble in manager.troubles(period) {
+                reasons.push(format!("on {}, {trouble}", manager.name));
+            }
+        }
+    }
+    let mut episode = Episode::new(Kind::Election, "", period, "the managers had no leader".into());
+    episode.broken = Some(Condition::Quorum);
+    episode.cause = (!reasons.is_empty()).then(|| reasons.join("; "));
+    episode
 }

@@ -1,7 +1,8 @@
 //! What a timeline cannot show: the times and nodes without a record, and the clocks that are not known.
 
+use super::clocks::corrected;
 use super::period::after;
-use super::records::{NodeHistory, Records, corrected};
+use super::records::{NodeHistory, Records};
 use super::{Hole, Window};
 use swarm_facts::{SignedDuration, Timestamp};
 use swarm_model::phrase::and_more;

@@ -6,6 +6,7 @@
 mod absences;
 mod asked;
 mod changes;
+mod clocks;
 mod elections;
 mod holes;
 mod outages;

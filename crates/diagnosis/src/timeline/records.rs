@@ -1,17 +1,15 @@
 //! What the nodes have recorded, on one clock and under one name for each node.
 
+use super::clocks::{corrected, skews};
 use super::period::Period;
 use super::signs::{self, Kind, Sign};
 use super::{Proof, period};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use swarm_facts::events::Event;
+use swarm_facts::log::Program;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::Node;
-use swarm_facts::{Fact, Host, SignedDuration, Snapshot, Timestamp};
-
-/// The difference in milliseconds from which a clock is corrected. Less may be the delay of the probe.
-const MIN_SKEW_MS: i64 = 500;
+use swarm_facts::{Fact, Host, Snapshot, Timestamp};
 
 /// An examined node.
 pub(super) struct NodeHistory<'a> {
@@ -42,40 +40,19 @@ impl<'a> Records<'a> {
     pub(super) fn new(snapshots: &[&'a Snapshot]) -> Self {
         let mut newest = snapshots.to_vec();
         newest.sort_by_key(|snapshot| std::cmp::Reverse(snapshot.taken));
-        let nodes = listed(&newest, |it| &it.nodes);
-        let services = listed(&newest, |it| &it.services);
-        let mut hosts: Vec<&Host> = newest.iter().flat_map(|snapshot| &snapshot.hosts).collect();
-        hosts.sort_by_cached_key(|host| (&host.name, host.own_id()));
-        hosts.dedup_by_key(|host| (host.name.clone(), host.own_id()));
+        let nodes = first_list(newest.iter().map(|snapshot| &snapshot.nodes));
+        let services = first_list(newest.iter().map(|snapshot| &snapshot.services));
+        let tasks = first_list(newest.iter().map(|snapshot| &snapshot.tasks));
+        let hosts = distinct_hosts(&newest);
         let names = names(&hosts, nodes, services);
-        let witnesses: Vec<_> = hosts
-            .iter()
-            .zip(clocks(&hosts))
-            .map(|(host, ahead)| NodeHistory::new(host, ahead, &names))
-            .collect();
-        let leader = nodes.iter().find(|node| node.manager.as_ref().is_some_and(|it| it.leader));
-        let leader = witnesses.iter().find(|it| leader.is_some_and(|node| node.name.as_str() == it.name));
-        let leader_ahead_ms = leader.and_then(|it| it.ahead_ms);
-        let mut events = Vec::new();
-        for witness in &witnesses {
-            for event in witness.host.events.get().iter().flat_map(|all| &all.value.events) {
-                let ahead = if event.kind == "container" { witness.ahead_ms } else { leader_ahead_ms };
-                events.push(Event { at: corrected(event.at, ahead), ..event.clone() });
-            }
+
+        let mut witnesses = Vec::new();
+        for (host, ahead_ms) in hosts.iter().zip(skews(&hosts)) {
+            witnesses.push(NodeHistory::new(host, ahead_ms, &names));
         }
-        events.sort_by(|one, other| {
-            (one.at, &one.id, &one.changes).cmp(&(other.at, &other.id, &other.changes))
-        });
-        events.dedup();
-        Self {
-            witnesses,
-            nodes,
-            services,
-            tasks: listed(&newest, |it| &it.tasks),
-            events,
-            names,
-            leader_ahead_ms,
-        }
+        let leader_ahead_ms = leader_ahead_ms(nodes, &witnesses);
+        let events = merged_events(&witnesses, leader_ahead_ms);
+        Self { witnesses, nodes, services, tasks, events, names, leader_ahead_ms }
     }
 
     /// The name of a node or a service; its ID or address where it has none.
@@ -127,14 +104,18 @@ impl<'a> Records<'a> {
 
 impl<'a> NodeHistory<'a> {
     fn new(host: &'a Host, ahead_ms: Option<i64>, names: &BTreeMap<String, String>) -> Self {
-        let log = host.log.get().ok().map(|log| &log.value);
-        let mut signs = log.map(|log| signs::of(log, |at| corrected(at, ahead_ms))).unwrap_or_default();
+        let (mut signs, mut written) = (Vec::new(), Vec::new());
+        if let Ok(log) = host.log.get() {
+            signs = signs::of(log, |at| corrected(at, ahead_ms));
+            for line in &log.lines {
+                if line.program == Program::Engine
+                    && let Some(at) = line.at
+                {
+                    written.push(corrected(at, ahead_ms));
+                }
+            }
+        }
         signs.sort_by_key(|sign| sign.at);
-        let lines = log
-            .iter()
-            .flat_map(|log| &log.lines)
-            .filter(|line| line.program == swarm_facts::log::Program::Engine);
-        let mut written: Vec<_> = lines.filter_map(|line| Some(corrected(line.at?, ahead_ms))).collect();
         written.sort();
         let name = host.own_id().and_then(|id| names.get(id.as_str()).cloned());
         Self { host, name: name.unwrap_or_else(|| host.name.to_string()), ahead_ms, signs, written }
@@ -169,56 +150,61 @@ impl<'a> NodeHistory<'a> {
     }
 }
 
-/// A list of the first snapshot that has it.
-fn listed<'a, T>(snapshots: &[&'a Snapshot], of: impl Fn(&'a Snapshot) -> &'a Fact<Vec<T>>) -> &'a [T] {
-    snapshots.iter().find_map(|snapshot| of(snapshot).get().ok()).map_or(&[], |seen| &seen.value)
+/// The first of these lists that was collected.
+fn first_list<'a, T: 'a>(mut lists: impl Iterator<Item = &'a Fact<Vec<T>>>) -> &'a [T] {
+    lists.find_map(Fact::peek).map_or(&[], Vec::as_slice)
 }
 
-pub(super) fn corrected(at: Timestamp, ahead_ms: Option<i64>) -> Timestamp {
-    at.saturating_sub(SignedDuration::from_millis(ahead_ms.unwrap_or(0))).unwrap_or(at)
+/// Each node once, from the first snapshot that has it.
+fn distinct_hosts<'a>(snapshots: &[&'a Snapshot]) -> Vec<&'a Host> {
+    let mut hosts: Vec<&Host> = snapshots.iter().flat_map(|snapshot| &snapshot.hosts).collect();
+    hosts.sort_by_cached_key(|host| (&host.name, host.own_id()));
+    hosts.dedup_by_key(|host| (host.name.clone(), host.own_id()));
+    hosts
 }
 
-fn address(host: &Host) -> Option<IpAddr> {
-    host.info.get().ok()?.swarm.node_addr
+fn leader_ahead_ms(nodes: &[Node], witnesses: &[NodeHistory<'_>]) -> Option<i64> {
+    let leader = nodes.iter().find(|node| node.is_leader())?;
+    witnesses.iter().find(|witness| witness.name == leader.name.as_str())?.ahead_ms
 }
 
-/// By how much each clock is ahead of the median one, as the host that measured the most has it.
-fn clocks(hosts: &[&Host]) -> Vec<Option<i64>> {
-    let measured_by = |by: &&Host| -> Vec<Option<i64>> {
-        let of = |host: &&Host| {
-            if std::ptr::eq(*host, *by) {
-                Some(0)
-            } else {
-                by.clocks.get().ok()?.iter().find(|clock| Some(clock.addr) == address(host))?.ahead_ms
-            }
-        };
-        hosts.iter().map(of).collect()
-    };
-    let known =
-        |host: &&&Host| host.clocks.get().map_or(0, |all| all.iter().filter_map(|it| it.ahead_ms).count());
-    let ahead = hosts.iter().max_by_key(known).map(measured_by).unwrap_or_default();
-    let mut sorted: Vec<i64> = ahead.iter().flatten().copied().collect();
-    sorted.sort();
-    let median = sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or(0);
-    let skew = |ahead: i64| {
-        Some(ahead.saturating_sub(median)).filter(|it| it.saturating_abs() >= MIN_SKEW_MS).unwrap_or(0)
-    };
-    ahead.into_iter().map(|ahead| ahead.map(skew)).collect()
+/// A node dates the events of its containers, and the leader all others.
+fn merged_events(witnesses: &[NodeHistory<'_>], leader_ahead_ms: Option<i64>) -> Vec<Event> {
+    let mut events = Vec::new();
+    for witness in witnesses {
+        let Some(recorded) = witness.host.events.peek() else { continue };
+        for event in &recorded.events {
+            let ahead_ms = if event.kind == "container" { witness.ahead_ms } else { leader_ahead_ms };
+            events.push(Event { at: corrected(event.at, ahead_ms), ..event.clone() });
+        }
+    }
+    events.sort_by(|one, other| (one.at, &one.id, &one.changes).cmp(&(other.at, &other.id, &other.changes)));
+    events.dedup();
+    events
 }
 
+/// Names by ID and by address. The lists of the managers come last, because they know best.
 fn names(hosts: &[&Host], nodes: &[Node], services: &[Service]) -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     for host in hosts {
-        let keys = [host.own_id().map(|id| id.to_string()), address(host).map(|addr| addr.to_string())];
-        names.extend(keys.into_iter().flatten().map(|key| (key, host.name.to_string())));
-        let containers = host.containers.get().into_iter().flat_map(|all| &all.value);
-        names.extend(containers.map(|it| (it.service.to_string(), it.service_name.clone())));
+        if let Some(id) = host.own_id() {
+            names.insert(id.to_string(), host.name.to_string());
+        }
+        if let Some(addr) = host.info.peek().and_then(|info| info.swarm.node_addr) {
+            names.insert(addr.to_string(), host.name.to_string());
+        }
+        for container in host.containers.items() {
+            names.insert(container.service.to_string(), container.service_name.clone());
+        }
     }
     for node in nodes {
-        let addresses = node.addr.into_iter().chain(node.manager.as_ref().and_then(|it| Some(it.addr?.ip())));
-        let keys = addresses.map(|addr| addr.to_string()).chain([node.id.to_string()]);
-        names.extend(keys.map(|key| (key, node.name.to_string())));
+        names.insert(node.id.to_string(), node.name.to_string());
+        for addr in node.addresses() {
+            names.insert(addr.to_string(), node.name.to_string());
+        }
     }
-    names.extend(services.iter().map(|service| (service.id.to_string(), service.name.clone())));
+    for service in services {
+        names.insert(service.id.to_string(), service.name.clone());
+    }
     names
 }

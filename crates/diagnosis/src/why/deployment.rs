@@ -1,6 +1,6 @@
 //! The verdict on a deployment, with one hop for each service: that of its vital which is worst off.
 
-use super::entrance::WayIn;
+use super::way_in::WayIn;
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
 use crate::judge::{Cause, Diagnosis};

@@ -20,6 +20,7 @@ mod released;
 mod request;
 mod route;
 mod service;
+mod way_in;
 mod words;
 
 pub use deployment::{Deployment, Progress};

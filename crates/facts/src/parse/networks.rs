@@ -127,26 +127,19 @@ fn inspected(list: RawArtifact<'_>, listed: Answer) -> Answer {
 }
 
 fn network(answer: Answer) -> Network {
-    let mut endpoints: Vec<_> = answer
-        .containers
-        .into_iter()
-        .map(|(key, e)| match e.name.as_str() {
-            "" => key,
-            _ => e.name,
-        })
-        .collect();
+    let bridge = bridge_name(&answer);
+    let vnis = vnis(&answer);
+    let mut endpoints = Vec::new();
+    for (key, endpoint) in answer.containers {
+        endpoints.push(non_empty(endpoint.name).unwrap_or(key));
+    }
     endpoints.sort();
-    let peer = |p: PeerAnswer| Some(Peer { addr: p.ip.parse().ok()?, name: p.name });
-    let peers = answer.peers.map(|peers| {
-        let mut peers: Vec<_> = peers.into_iter().filter_map(peer).collect();
-        peers.sort_by_key(|peer| peer.addr);
-        peers
-    });
-    // The default name is made of the id (libnetwork `drivers/bridge/bridge.go`).
-    let configured =
-        || answer.options.get("com.docker.network.bridge.name").filter(|name| !name.is_empty()).cloned();
-    let default_name = || format!("br-{}", answer.id.as_str().chars().take(12).collect::<String>());
-    let bridge = (answer.driver == "bridge").then(|| configured().unwrap_or_else(default_name));
+    let (mut subnets, mut ip_ranges) = (Vec::new(), Vec::new());
+    for pool in answer.ipam.config {
+        subnets.extend(non_empty(pool.subnet));
+        ip_ranges.extend(non_empty(pool.ip_range));
+    }
+    let peers = answer.peers.map(sorted_peers);
     let overlay_peers = peers.is_some() && answer.driver == "overlay";
     let records = overlay_peers.then(|| endpoint_records(&answer.services));
     Network {
@@ -164,22 +157,45 @@ fn network(answer: Answer) -> Network {
         masqueraded: bridge.is_some() && masqueraded(&answer.options),
         bridge,
         created: answer.created.parse().ok(),
-        ip_ranges: answer.ipam.config.iter().map(|c| c.ip_range.clone()).filter(|s| !s.is_empty()).collect(),
-        config_from: Some(answer.config_from.network).filter(|name| !name.is_empty()),
-        vnis: answer
-            .options
-            .get("com.docker.network.driver.overlay.vxlanid_list")
-            .iter()
-            .flat_map(|list| list.split(','))
-            .filter_map(|vni| vni.trim().parse().ok())
-            .collect(),
-        subnets: answer.ipam.config.into_iter().map(|c| c.subnet).filter(|s| !s.is_empty()).collect(),
+        ip_ranges,
+        config_from: non_empty(answer.config_from.network),
+        vnis,
+        subnets,
         peers,
         records,
         endpoints,
         ports: answer.services.iter().flat_map(|(name, service)| mesh_ports(name, &service.ports)).collect(),
         servers: answer.services.iter().filter_map(|(name, service)| virtual_server(name, service)).collect(),
     }
+}
+
+fn non_empty(text: String) -> Option<String> {
+    (!text.is_empty()).then_some(text)
+}
+
+fn sorted_peers(answers: Vec<PeerAnswer>) -> Vec<Peer> {
+    let parsed = |peer: PeerAnswer| Some(Peer { addr: peer.ip.parse().ok()?, name: peer.name });
+    let mut peers: Vec<_> = answers.into_iter().filter_map(parsed).collect();
+    peers.sort_by_key(|peer| peer.addr);
+    peers
+}
+
+/// The interface of a bridge network. Its default name is made of the id (libnetwork `drivers/bridge/bridge.go`).
+fn bridge_name(answer: &Answer) -> Option<String> {
+    if answer.driver != "bridge" {
+        return None;
+    }
+    Some(match answer.options.get("com.docker.network.bridge.name") {
+        Some(name) if !name.is_empty() => name.clone(),
+        _ => format!("br-{:.12}", answer.id.as_str()),
+    })
+}
+
+fn vnis(answer: &Answer) -> Vec<u32> {
+    let Some(list) = answer.options.get("com.docker.network.driver.overlay.vxlanid_list") else {
+        return Vec::new();
+    };
+    list.split(',').filter_map(|vni| vni.trim().parse().ok()).collect()
 }
 
 fn virtual_server(service: &str, answer: &ServiceAnswer) -> Option<VirtualServer> {

@@ -39,24 +39,27 @@ fn service(answer: ServiceAnswer) -> Service {
         )
     });
     let previous = previous.map(|spec| spec.fields.task_template.container_spec);
-    let is_gone = |old: &&Reference| container.configs.iter().all(|config| config.name != old.name);
-    let replaced_configs =
-        previous.iter().flat_map(|old| &old.configs).filter(is_gone).filter_map(config_file).collect();
+    let old_configs = previous.as_ref().map(|old| &old.configs[..]).unwrap_or_default();
+    let replaced_configs = replaced_configs(old_configs, &container.configs);
     let changed = previous.as_ref().map(|previous| container.changed_since(previous)).unwrap_or_default();
-    let attachments: Vec<_> = template.networks.into_iter().chain(spec.networks).collect();
-    let virtual_ips = answer.endpoint.virtual_ips.into_iter();
-    let replicated = spec.mode.replicated.map(|replicated| replicated.replicas.unwrap_or(1));
-    let completions = || spec.mode.replicated_job.as_ref().map(|job| job.total_completions.unwrap_or(1));
-    let (mut env, mut duplicate_variables) = (BTreeMap::new(), Vec::new());
-    for (name, value) in container.env.iter().map(|variable| named(variable)) {
-        if env.contains_key(&name) {
-            duplicate_variables.push(name.clone());
+
+    let (mut networks, mut network_aliases) = (Vec::new(), Vec::new());
+    for attachment in template.networks.into_iter().chain(spec.networks) {
+        for alias in attachment.aliases {
+            network_aliases.push((attachment.target.clone(), alias));
         }
-        env.insert(name, value);
+        networks.push(attachment.target);
     }
-    let visible = env.iter().chain(spec.labels.iter().filter(|(name, _)| name.starts_with("traefik.")));
-    let visible = visible.filter_map(|(name, value)| Some((name.clone(), ValueFlaw::of(name, value)?)));
-    let flaws: BTreeMap<_, _> = visible.chain(answer.hidden.flaws).collect();
+    let virtual_ips = answer.endpoint.virtual_ips.into_iter();
+    let replicas = match (&spec.mode.replicated, &spec.mode.replicated_job) {
+        (Some(replicated), _) => Some(replicated.replicas.unwrap_or(1)),
+        (None, Some(job)) => Some(job.total_completions.unwrap_or(1)),
+        (None, None) => None,
+    };
+    let (env, duplicate_variables) = environment(&container.env);
+    let mut flaws = visible_flaws(&env, &spec.labels);
+    flaws.extend(answer.hidden.flaws);
+
     Service {
         hidden: Hidden { flaws: flaws.into_iter().collect(), ..answer.hidden },
         id: answer.id,
@@ -70,15 +73,12 @@ fn service(answer: ServiceAnswer) -> Service {
         replaced_configs,
         name: spec.name,
         image: container.image,
-        replicas: replicated.or_else(completions),
-        hostname: container.hostname.filter(|h| !h.is_empty()),
+        replicas,
+        hostname: container.hostname.filter(|name| !name.is_empty()),
         dnsrr: spec.endpoint_spec.mode == "dnsrr",
-        vips: virtual_ips.filter_map(|v| Some((v.network, bare(&v.addr)?))).collect(),
-        networks: attachments.iter().map(|a| a.target.clone()).collect(),
-        network_aliases: attachments
-            .into_iter()
-            .flat_map(|a| a.aliases.into_iter().map(move |alias| (a.target.clone(), alias)))
-            .collect(),
+        vips: virtual_ips.filter_map(|vip| Some((vip.network, bare(&vip.addr)?))).collect(),
+        networks,
+        network_aliases,
         ports: answer.endpoint.ports.into_iter().map(port).collect(),
         wanted_ports: spec.endpoint_spec.ports.into_iter().map(port).collect(),
         labels: spec.labels,
@@ -131,6 +131,34 @@ fn service(answer: ServiceAnswer) -> Service {
         stop_grace: container.stop_grace_period.map(seconds),
         updated: stamp(&answer.updated_at),
     }
+}
+
+/// The files of the configs that the last update has removed.
+fn replaced_configs(before: &[Reference], now: &[Reference]) -> Vec<ConfigFile> {
+    let is_gone = |old: &&Reference| now.iter().all(|config| config.name != old.name);
+    before.iter().filter(is_gone).filter_map(config_file).collect()
+}
+
+/// The last value of each variable, and the names that are set more than once.
+fn environment(variables: &[String]) -> (BTreeMap<String, String>, Vec<String>) {
+    let (mut values, mut duplicates) = (BTreeMap::new(), Vec::new());
+    for variable in variables {
+        let (name, value) = named(variable);
+        if values.contains_key(&name) {
+            duplicates.push(name.clone());
+        }
+        values.insert(name, value);
+    }
+    (values, duplicates)
+}
+
+/// The flaws of the variables and of Traefik's labels, as far as their values were collected.
+fn visible_flaws(
+    env: &BTreeMap<String, String>,
+    labels: &BTreeMap<String, String>,
+) -> BTreeMap<String, ValueFlaw> {
+    let values = env.iter().chain(labels.iter().filter(|(name, _)| name.starts_with("traefik.")));
+    values.filter_map(|(name, value)| Some((name.clone(), ValueFlaw::of(name, value)?))).collect()
 }
 
 /// Whole seconds of a duration in nanoseconds.

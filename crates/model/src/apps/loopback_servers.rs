@@ -26,54 +26,63 @@ pub fn loopback_server<'a>(
         .flat_map(|word| word.split_whitespace())
         .map(|word| word.trim_matches(['"', '\'', ';', '&']))
         .collect();
-    let begins = |at: usize, server: &LoopbackServer| {
-        server.words.iter().enumerate().all(|(number, wanted)| {
-            let word = words.get(at + number).copied().unwrap_or_default();
-            let word = if number == 0 { word.rsplit('/').next().unwrap_or_default() } else { word };
-            word == wanted
-        })
-    };
-    let (at, server) = (0..words.len())
-        .find_map(|at| Some((at, PROGRAMS.loopback_servers.iter().find(|server| begins(at, server))?)))?;
-    let rest = words.get(at + server.words.len()..)?;
+    let (server, rest) = (0..words.len()).find_map(|at| server_started_by(&words[at..]))?;
     if variables.any(|name| has(&server.variables, name))
         || rest.iter().any(|word| has(&server.otherwise, word))
     {
         return None;
     }
     let program = server.words.join(" ");
-    let option = rest.iter().enumerate().find_map(|(at, word)| {
-        let (name, value) = match word.split_once('=') {
-            Some((name, value)) => (name, Some(value)),
-            None => (*word, rest.get(at + 1).copied()),
-        };
-        if has(&server.options, "") && at == 0 && !word.starts_with('-') {
-            return Some((*word, *word));
-        }
-        let named = has(&server.options, name).then(|| (*word, value.unwrap_or_default()));
-        // `-b0.0.0.0:80`.
-        let joined = server
-            .options
-            .iter()
-            .filter(|option| option.len() == 2)
-            .find_map(|option| word.strip_prefix(option.as_str()));
-        named.or_else(|| joined.filter(|value| !value.is_empty()).map(|value| (*word, value)))
-    });
+
     let by_file = server.otherwise.iter().any(|option| matches!(option.as_str(), "-c" | "--config"));
     let by_default = |program| Loopback { program, option: None, certain: !by_file, fix: &server.fix };
-    match option {
+    match listen_address(server, rest) {
         None => Some(by_default(program)),
         // A bare port leaves the default address.
-        Some((_, value))
+        Some(value)
             if !value.is_empty() && value.bytes().all(|digit| digit.is_ascii_digit()) && value != "0" =>
         {
             has(&server.options, "").then(|| by_default(program))
         }
-        Some((_, value)) if is_loopback(value) => {
+        Some(value) if is_loopback(value) => {
             Some(Loopback { program, option: Some(value.to_owned()), certain: true, fix: &server.fix })
         }
         Some(_) => None,
     }
+}
+
+/// The server whose command these words begin with, and its arguments.
+fn server_started_by<'w>(words: &'w [&'w str]) -> Option<(&'static LoopbackServer, &'w [&'w str])> {
+    let (path, rest) = words.split_first()?;
+    let program = path.rsplit('/').next()?;
+    PROGRAMS.loopback_servers.iter().find_map(|server| {
+        let (name, subcommand) = server.words.split_first()?;
+        let (given, arguments) = rest.split_at_checked(subcommand.len())?;
+        (name == program && subcommand == given).then_some((server, arguments))
+    })
+}
+
+/// The value of the first argument that says where to listen.
+fn listen_address<'w>(server: &LoopbackServer, arguments: &[&'w str]) -> Option<&'w str> {
+    let first = arguments.first()?;
+    if has(&server.options, "") && !first.starts_with('-') {
+        return Some(first);
+    }
+    for (at, word) in arguments.iter().enumerate() {
+        let next = arguments.get(at + 1).copied().unwrap_or_default();
+        let (name, value) = word.split_once('=').unwrap_or((word, next));
+        if has(&server.options, name) {
+            return Some(value);
+        }
+        // `-b0.0.0.0:80`.
+        if let Some((short, value)) = word.split_at_checked(2)
+            && has(&server.options, short)
+            && !value.is_empty()
+        {
+            return Some(value);
+        }
+    }
+    None
 }
 
 fn is_loopback(address: &str) -> bool {

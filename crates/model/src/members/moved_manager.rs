@@ -73,15 +73,10 @@ pub fn unlisted_caller(host: &Host, ctx: &CheckContext<'_>) -> Result<Option<Sou
     };
     let interfaces = host.interfaces.get()?;
     let own = |addr: IpAddr| addr.is_loopback() || interfaces.iter().any(|interface| interface.holds(addr));
-    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
+    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
     let unlisted: Vec<_> = callers.iter().filter(|addr| !listed.contains(addr) && !own(**addr)).collect();
     Ok(match unlisted.as_slice() {
         [one] => Some(Sourced { value: **one, source: callers.source.clone() }),
         _ => None,
     })
-}
-
-/// The addresses by which the node list knows a node.
-pub fn addresses(node: &Node) -> impl Iterator<Item = IpAddr> {
-    node.addr.into_iter().chain(node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip()))
 }

@@ -1,13 +1,13 @@
 //! A worker that gossips under another address than the one its connection to the managers comes from.
 
-use super::moved_manager::addresses;
 use crate::links::gossip::gossip_members::{self, Event};
 use crate::{CheckContext, Confidence, Evidence, Finding, Subject};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::host::Protocol;
-use swarm_facts::link::{Attempt, Outcome};
+use swarm_facts::link::{Attempt, Outcome, Probe};
 use swarm_facts::log::{Line, Log};
+use swarm_facts::network::Network;
 use swarm_facts::swarm::{GOSSIP_PORT, Node, NodeState};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
 
@@ -40,55 +40,55 @@ impl MovedWorker<'_> {
 /// the node list has. On hosts with two networks the two addresses always differ; gossip answers at the one it knows.
 pub fn moved_workers<'a>(host: &'a Host, ctx: &CheckContext<'a>) -> Result<Vec<MovedWorker<'a>>, Gap> {
     let nodes = ctx.snapshot.nodes.get()?;
-    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
-    let networks = host.networks.get()?;
-    let Some(peers) = networks.iter().find(|network| network.ingress).and_then(|n| n.peers.as_ref()) else {
-        return Ok(Vec::new());
-    };
-    let in_gossip = |addr: IpAddr| peers.iter().any(|peer| peer.addr == addr);
-    let lost: Vec<(&Node, IpAddr)> = nodes
-        .iter()
-        .filter(|node| node.manager.is_none() && node.state == NodeState::Ready)
-        .filter_map(|node| Some((node, node.addr?)))
-        .filter(|(_, addr)| !addr.is_loopback() && !addr.is_unspecified() && !in_gossip(*addr))
-        .collect();
+    let lost = ready_outside_gossip(nodes, host.networks.get()?);
     if lost.is_empty() {
         return Ok(Vec::new());
     }
-    let probes = host.probes.get()?;
-    let gossip = Attempt::Connect { protocol: Protocol::Tcp, port: GOSSIP_PORT };
-    let accepts = |addr: IpAddr| {
-        probes.iter().any(|p| p.peer.addr == addr && p.attempt == gossip && p.outcome == Outcome::Open)
-    };
-    let log = host.log.get()?;
-    let own: BTreeSet<IpAddr> =
-        host.info.get().ok().and_then(|info| info.swarm.node_addr).into_iter().collect();
+    let (probes, log) = (host.probes.get()?, host.log.get()?);
+    let mut in_use: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
+    in_use.extend(host.info.get().ok().and_then(|info| info.swarm.node_addr));
+
     // The log may go back to an earlier swarm.
     let created = ctx.snapshot.cluster.get().ok().and_then(|cluster| cluster.created);
     let mut events = last_events(&log.lines);
     events.retain(|event| event.line.at.is_none() || event.line.at >= created);
-    let unlisted: Vec<&GossipEvent<'_>> = events
-        .iter()
-        .filter(|event| !listed.contains(&event.addr) && !own.contains(&event.addr))
-        .filter(|event| !accepts(event.addr))
-        .collect();
     // The log names every node that was ever removed; the moved one is the last that gossip lost.
-    let Some(GossipEvent { addr: old, line, at, members, .. }) = unlisted.last() else {
-        return Ok(Vec::new());
-    };
-    // A worker that left under its present address before may have come back under another.
-    let left_before = |event: &GossipEvent<'_>| !event.joined && event.at < *at;
-    let moved: Vec<_> = lost
-        .into_iter()
-        .filter(|(_, addr)| accepts(*addr))
-        .filter(|(_, addr)| events.iter().filter(|event| event.addr == *addr).all(left_before))
-        .collect();
+    let is_gone =
+        |event: &&GossipEvent<'_>| !in_use.contains(&event.addr) && !accepts_gossip(event.addr, probes);
+    let Some(gone) = events.iter().rfind(is_gone) else { return Ok(Vec::new()) };
+
+    let mut moved = Vec::new();
+    for (node, present) in lost {
+        // A worker that left under its present address before may have come back under another.
+        let mut own_events = events.iter().filter(|event| event.addr == present);
+        if accepts_gossip(present, probes) && own_events.all(|event| !event.joined && event.at < gone.at) {
+            moved.push(MovedWorker { node, old: gone.addr, present, log, line: gone.line });
+        }
+    }
     // With two candidates it is not known which of them moved, unless gossip knew as many members by that one address: all
     // virtual machines of a hypervisor may have it.
-    if moved.len() > members.len() {
-        return Ok(Vec::new());
+    Ok(if moved.len() > gone.members.len() { Vec::new() } else { moved })
+}
+
+/// The ready workers whose address is no peer of the ingress network.
+fn ready_outside_gossip<'a>(nodes: &'a [Node], networks: &[Network]) -> Vec<(&'a Node, IpAddr)> {
+    let ingress = networks.iter().find(|network| network.ingress);
+    let Some(Network { peers: Some(peers), .. }) = ingress else { return Vec::new() };
+    let mut outside = Vec::new();
+    for node in nodes.iter().filter(|node| node.manager.is_none() && node.state == NodeState::Ready) {
+        let Some(addr) = node.addr else { continue };
+        if !addr.is_loopback() && !addr.is_unspecified() && peers.iter().all(|peer| peer.addr != addr) {
+            outside.push((node, addr));
+        }
     }
-    Ok(moved.into_iter().map(|(node, present)| MovedWorker { node, old: *old, present, log, line }).collect())
+    outside
+}
+
+fn accepts_gossip(addr: IpAddr, probes: &[Probe]) -> bool {
+    let gossip = Attempt::Connect { protocol: Protocol::Tcp, port: GOSSIP_PORT };
+    probes
+        .iter()
+        .any(|probe| probe.peer.addr == addr && probe.attempt == gossip && probe.outcome == Outcome::Open)
 }
 
 /// The last line about an address that gossip added or lost: `Node 057fa7dc6f56/192.0.2.2, joined gossip cluster`.

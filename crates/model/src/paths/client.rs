@@ -3,6 +3,7 @@
 use crate::networks::network_names::network_name;
 use crate::{CheckContext, Evidence, Subject, Target};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::connection::{
     Client, Dependency, Line, MAX_FAILURE_AGE, Origin, StoppedContainer, add_failures, sockets,
@@ -194,6 +195,31 @@ impl<'a> ClientService<'a> {
 
 /// The examined containers, then the services without one. `unseen` gets what could not be examined.
 pub fn callers<'a>(ctx: &CheckContext<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec<ClientService<'a>> {
+    let mut callers = from_containers(ctx, &mut unseen);
+    let examined: BTreeSet<&str> = callers.iter().map(|caller| caller.name).collect();
+    if let Ok(services) = ctx.snapshot.services.get() {
+        for (service, servers) in ctx.named_servers() {
+            if service.replicas != Some(0) && !service.job && !examined.contains(service.name.as_str()) {
+                callers.push(ClientService::specified(service, servers.clone(), &services.source));
+            }
+        }
+    }
+    note_exits(&mut callers, ctx);
+    if let Some(asked) = &ctx.interest.connection
+        && let Some(name) = caller_meant(&asked.client, &callers, ctx).map(|caller| caller.name)
+    {
+        for caller in callers.iter_mut().filter(|caller| caller.name == name) {
+            caller.dependencies.push(Dependency::new(&asked.host, asked.port, Origin::Asked));
+        }
+    }
+    callers
+}
+
+/// The workloads of which a container, or at least its output, was examined.
+fn from_containers<'a>(
+    ctx: &CheckContext<'a>,
+    unseen: &mut dyn FnMut(Subject, Gap),
+) -> Vec<ClientService<'a>> {
     let mut callers = Vec::new();
     for host in &ctx.snapshot.hosts {
         let Ok(clients) = host.clients.get().map_err(|gap| unseen(host.into(), gap)) else { continue };
@@ -219,51 +245,46 @@ pub fn callers<'a>(ctx: &CheckContext<'a>, mut unseen: impl FnMut(Subject, Gap))
             unseen(Subject::Service(caller.name.to_owned()), Gap { source: caller.source.clone(), why });
         }
     }
-    if let Ok(services) = ctx.snapshot.services.get() {
-        for (service, servers) in ctx.named_servers() {
-            if service.replicas != Some(0) && !service.job && !examined.contains(service.name.as_str()) {
-                callers.push(ClientService::specified(service, servers.clone(), &services.source));
-            }
-        }
-    }
+    callers
+}
+
+/// Marks the services whose container has just failed, and adds the connections that its last lines complain of.
+fn note_exits<'a>(callers: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
     let all_apps = ctx.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
-    // A program that ignores SIGTERM is killed when an update replaces its task.
     for exited in all_apps.flat_map(|apps| &apps.exited) {
-        if exited.exit_code == 0 || ctx.task(&exited.task).is_some_and(|it| it.state == TaskState::Shutdown) {
+        // A program that ignores SIGTERM is killed when an update replaces its task.
+        if exited.exit_code == 0
+            || ctx.task(&exited.task).is_some_and(|task| task.state == TaskState::Shutdown)
+        {
             continue;
         }
-        let of_it =
-            |caller: &&mut ClientService<'_>| caller.service.is_some_and(|it| it.id == exited.service);
-        for caller in callers.iter_mut().filter(of_it) {
-            // A task that has been running for a while has left the failure of its predecessor behind.
-            let mut running = caller
-                .service
-                .into_iter()
-                .flat_map(|it| ctx.tasks_of(it))
-                .filter(|it| it.state == TaskState::Running);
-            if running.any(|task| ctx.age_of(task.since) > MIN_STABLE_UPTIME) {
-                continue;
+        for caller in callers.iter_mut() {
+            if let Some(service) = caller.service
+                && service.id == exited.service
+                && !has_recovered(service, ctx)
+            {
+                caller.exits = true;
+                let lines = exited.lines.iter().rev().map(|text| Line { at: None, text });
+                add_failures(&mut caller.dependencies, lines, |host| addresses_behind(host, ctx));
             }
-            caller.exits = true;
-            let addresses = |host: &str| {
-                let of_tasks =
-                    |service| ctx.tasks_of(service).flat_map(|task| task.addresses.iter().copied());
-                let all =
-                    |service: &'a Service| service.vips.iter().map(|(_, vip)| *vip).chain(of_tasks(service));
-                ctx.services_called(host).flat_map(all).collect()
-            };
-            let lines = exited.lines.iter().rev().map(|text| Line { at: None, text });
-            add_failures(&mut caller.dependencies, lines, addresses);
         }
     }
-    if let Some(asked) = &ctx.interest.connection
-        && let Some(name) = caller_meant(&asked.client, &callers, ctx).map(|caller| caller.name)
-    {
-        for caller in callers.iter_mut().filter(|caller| caller.name == name) {
-            caller.dependencies.push(Dependency::new(&asked.host, asked.port, Origin::Asked));
-        }
+}
+
+/// A task that has been running for a while has left the failure of its predecessor behind.
+fn has_recovered<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    ctx.tasks_of(service)
+        .any(|task| task.state == TaskState::Running && ctx.age_of(task.since) > MIN_STABLE_UPTIME)
+}
+
+/// The VIPs and task addresses of all services with this name or alias.
+fn addresses_behind(host: &str, ctx: &CheckContext<'_>) -> Vec<IpAddr> {
+    let mut addresses = Vec::new();
+    for service in ctx.services_called(host) {
+        addresses.extend(service.vips.iter().map(|(_, vip)| *vip));
+        addresses.extend(ctx.tasks_of(service).flat_map(|task| &task.addresses));
     }
-    callers
+    addresses
 }
 
 /// The service or container with a name that the user typed, possibly without its stack.

@@ -102,8 +102,7 @@ fn control(ctx: &CheckContext<'_>) -> Option<Vital> {
     let gap = match &ctx.snapshot.nodes {
         Fact::Unseen(gap) => gap,
         Fact::Seen(nodes) => {
-            let leader =
-                nodes.iter().find(|node| node.manager.as_ref().is_some_and(|manager| manager.leader));
+            let leader = nodes.iter().find(|node| node.is_leader());
             let leader = leader.map_or("a leader".to_owned(), |node| format!("the leader {}", node.name));
             return Some(new(&nodes.source).with(Health::Holds, format!("{leader} answers")));
         }

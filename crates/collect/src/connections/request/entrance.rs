@@ -5,8 +5,8 @@ use crate::connections::published::serving_nodes;
 use std::net::IpAddr;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Peer;
-use swarm_facts::service::PublishedPort;
-use swarm_facts::{GapReason, NodeName, Snapshot};
+use swarm_facts::service::{PublishedPort, Service};
+use swarm_facts::{GapReason, Host, NodeName, Snapshot};
 
 /// In a larger swarm, a worker sends the request only if it runs the service. Otherwise `--all-nodes` would flood the site.
 const MAX_SENDING_PEERS: usize = 4;
@@ -69,22 +69,11 @@ impl<'a> Entrance<'a> {
         let not_here = |reason: &str| GapReason::NotApplicable { reason: reason.to_owned() };
         let host = snapshot.hosts.first().ok_or_else(|| not_here("no node was examined"))?;
         let own = &host.info.get().map_err(|gap| gap.why)?.swarm;
-        let is_asked =
-            |port: &&PublishedPort| port.published == number && port.protocol == Some(Protocol::Tcp);
-        let mut services = snapshot.services.items().iter();
-        let listed = services.find_map(|service| Some((service, service.ports.iter().find(is_asked)?)));
+        let listed = service_publishing(number, snapshot);
+        let of_service = listed.map(|(service, port)| (service.name.as_str(), port.target));
         // A worker knows the ports of the routing mesh, and those of its own tasks.
-        let mut of_mesh = host.networks.items().iter().flat_map(|network| &network.ports);
-        let in_mesh =
-            of_mesh.find(|port| port.published == number).map(|port| (port.service.as_str(), port.target));
-        let of_task = containers
-            .iter()
-            .find_map(|container| Some((container.workload(), *container.public_ports().get(&number)?)));
-        let (service, target) = listed
-            .map(|(service, port)| (service.name.as_str(), port.target))
-            .or(in_mesh)
-            .or(of_task)
-            .unzip();
+        let of_task = behind_host_port(number, containers);
+        let (service, target) = of_service.or(behind_mesh_port(number, host)).or(of_task).unzip();
         let container = containers.iter().find(|container| Some(container.workload()) == service);
         if !own.control_available && container.is_none() && peers.len() > MAX_SENDING_PEERS {
             return Err(not_here("this worker runs no task behind that port"));
@@ -100,14 +89,7 @@ impl<'a> Entrance<'a> {
             if addr.is_loopback() || host.interfaces.items().iter().any(|interface| interface.holds(addr)) {
                 return at(addr, None);
             }
-            let listed = snapshot
-                .nodes
-                .items()
-                .iter()
-                .find(|node| node.addr == Some(addr))
-                .map(|node| node.name.clone());
-            let known = || peers.iter().find(|peer| peer.addr == addr).map(|peer| NodeName(peer.label()));
-            if let Some(name) = listed.or_else(known) {
+            if let Some(name) = node_at(addr, snapshot, peers) {
                 return at(addr, Some(name));
             }
         }
@@ -127,4 +109,30 @@ impl<'a> Entrance<'a> {
             _ => Err(not_here("this node knows of nothing that has that port")),
         }
     }
+}
+
+fn service_publishing(number: u16, snapshot: &Snapshot) -> Option<(&Service, &PublishedPort)> {
+    let is_asked = |port: &&PublishedPort| port.published == number && port.protocol == Some(Protocol::Tcp);
+    snapshot.services.items().iter().find_map(|service| Some((service, service.ports.iter().find(is_asked)?)))
+}
+
+/// The service behind a port of the routing mesh, and its target port.
+fn behind_mesh_port(number: u16, host: &Host) -> Option<(&str, u16)> {
+    let mut ports = host.networks.items().iter().flat_map(|network| &network.ports);
+    let port = ports.find(|port| port.published == number)?;
+    Some((port.service.as_str(), port.target))
+}
+
+/// The workload whose container on this node has a port, and its target port.
+fn behind_host_port(number: u16, containers: &[RunningContainer]) -> Option<(&str, u16)> {
+    containers
+        .iter()
+        .find_map(|container| Some((container.workload(), *container.public_ports().get(&number)?)))
+}
+
+fn node_at(addr: IpAddr, snapshot: &Snapshot, peers: &[Peer]) -> Option<NodeName> {
+    if let Some(node) = snapshot.nodes.items().iter().find(|node| node.addr == Some(addr)) {
+        return Some(node.name.clone());
+    }
+    Some(NodeName(peers.iter().find(|peer| peer.addr == addr)?.label()))
 }

@@ -3,7 +3,7 @@
 use super::gossip_members::event;
 use crate::links::extent::{ends, grouped};
 use crate::links::open_port::{Direction, open_port};
-use crate::links::reachability::by_peer;
+use crate::links::reachability::{Reach, by_peer};
 use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy, Subject};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -35,37 +35,33 @@ struct Cut<'a> {
     heard: Option<(&'a PeerCapture, Gossip)>,
 }
 
+impl Cut<'_> {
+    fn evidence(&self, host: &Host) -> Vec<Evidence> {
+        let mut evidence = Vec::new();
+        if let (Ok(capture), Some((heard, _))) = (host.gossip_capture.get(), self.heard) {
+            evidence.push(Evidence::value(capture, describe(heard, capture.listened_ms)));
+        }
+        if let (Ok(log), Some(line)) = (host.log.get(), self.lines.last()) {
+            evidence.push(Evidence::log(log, line));
+        }
+        evidence
+    }
+}
+
 /// Reports the nodes to which TCP passes and UDP does not.
 pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    let (log, capture) = (host.log.get().ok(), host.gossip_capture.get().ok());
+    let log = host.log.get().ok();
     // A node that left the swarm complains while it leaves.
     if host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Inactive) {
         return;
     }
-    let reaches = host.probes.get().map(|probes| by_peer(&probes.value)).unwrap_or_default();
-    let verdict = |addr| capture.and_then(|all| all.with(addr).map(|heard| (heard, all.gossip(heard))));
-    // Where TCP is blocked as well, the fault is not limited to UDP. The capture is newer than the log.
-    let is_cleared = |addr: IpAddr| {
-        let tcp = reaches.iter().find(|reach| reach.peer.addr == addr).and_then(|reach| reach.gossip());
-        tcp.is_some_and(|it| *it != Outcome::Open) || matches!(verdict(addr), Some((_, Gossip::Proven)))
-    };
+    let reaches = by_peer(host.probes.items());
     let logged = log.and_then(|log| members_by_log(log)).unwrap_or_default();
     let members = i64::try_from(logged.max(reaches.len() + 1)).unwrap_or(i64::MAX);
     let recent = MIN_COUNTING_WINDOW.as_secs().max(members.saturating_mul(ROUNDS));
-    let mut cuts: BTreeMap<NodeName, Cut<'_>> = BTreeMap::new();
-    for (member, lines) in log.map(|log| complaints(log, ctx, recent)).unwrap_or_default() {
-        let addr = log.and_then(|log| addr_of(log, &member));
-        if !addr.is_some_and(is_cleared) {
-            let to = addr.map_or_else(|| member.as_str().into(), |addr| ctx.name_of(addr));
-            cuts.entry(to).or_default().lines.extend(lines);
-        }
-    }
-    let captured = capture.iter().flat_map(|capture| &capture.peers).filter_map(|it| verdict(it.addr));
-    for heard in captured.filter(|(it, verdict)| !is_cleared(it.addr) && *verdict != Gossip::NoProof) {
-        cuts.entry(ctx.name_of(heard.0.addr)).or_default().heard = Some(heard);
-    }
+    let cuts = cuts(host, &reaches, recent, ctx);
     let (once, cuts): (Vec<_>, Vec<_>) =
-        cuts.iter().partition(|(_, it)| it.heard.is_none() && it.lines.len() == 1);
+        cuts.iter().partition(|(_, cut)| cut.heard.is_none() && cut.lines.len() == 1);
     // The gap leaves the question open, so that `--wait` runs again.
     for (to, cut) in once {
         let Some(log) = log else { break };
@@ -76,11 +72,7 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         );
     }
     let all = cuts.len() > 1 && cuts.len() >= reaches.len();
-    let evidence = |(_, cut): &(_, &Cut<'_>)| {
-        let heard =
-            capture.zip(cut.heard).map(|(all, it)| Evidence::value(all, describe(it.0, all.listened_ms)));
-        heard.into_iter().chain(cut.lines.last().zip(log).map(|(line, log)| Evidence::log(log, line)))
-    };
+
     for (&(to, cut), group) in grouped(&cuts, all) {
         let (subject, peers) = ends(host, to, all);
         let (here, port) = (&host.name, Flow::udp(GOSSIP_PORT));
@@ -92,7 +84,8 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         } else {
             of_one_path(host, to, cut, recent)
         };
-        let Some(finding) = out.report_all(subject, summary, group.iter().flat_map(evidence)) else {
+        let evidence = group.iter().flat_map(|(_, cut)| cut.evidence(host));
+        let Some(finding) = out.report_all(subject, summary, evidence) else {
             continue;
         };
         let confidence = if cut.heard.is_some() { Confidence::High } else { Confidence::Medium };
@@ -101,6 +94,45 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             finding.suspect(format!("the firewall of {here} is the first suspect"));
         }
     }
+}
+
+/// The peers whose datagrams are lost, by the capture or by the log of the last `recent` seconds.
+fn cuts<'a>(
+    host: &'a Host,
+    reaches: &[Reach<'_>],
+    recent: i64,
+    ctx: &CheckContext<'_>,
+) -> BTreeMap<NodeName, Cut<'a>> {
+    let mut cuts: BTreeMap<NodeName, Cut<'_>> = BTreeMap::new();
+    if let Ok(log) = host.log.get() {
+        for (member, lines) in complaints(log, ctx, recent) {
+            let peer = match addr_of(log, &member) {
+                Some(addr) if is_cleared(addr, host, reaches) => continue,
+                Some(addr) => ctx.name_of(addr),
+                None => member.as_str().into(),
+            };
+            cuts.entry(peer).or_default().lines.extend(lines);
+        }
+    }
+    if let Ok(capture) = host.gossip_capture.get() {
+        for heard in capture.peers.iter().filter_map(|peer| capture.with(peer.addr)) {
+            let verdict = capture.gossip(heard);
+            if verdict != Gossip::NoProof && !is_cleared(heard.addr, host, reaches) {
+                cuts.entry(ctx.name_of(heard.addr)).or_default().heard = Some((heard, verdict));
+            }
+        }
+    }
+    cuts
+}
+
+/// Where TCP is blocked as well, the fault is not limited to UDP. A capture that shows gossip is newer than the log.
+fn is_cleared(addr: IpAddr, host: &Host, reaches: &[Reach<'_>]) -> bool {
+    let tcp = reaches.iter().find(|reach| reach.peer.addr == addr).and_then(Reach::gossip);
+    if tcp.is_some_and(|outcome| *outcome != Outcome::Open) {
+        return true;
+    }
+    let Ok(capture) = host.gossip_capture.get() else { return false };
+    capture.with(addr).is_some_and(|heard| capture.gossip(heard) == Gossip::Proven)
 }
 
 /// The summary and the remedy for the path to one node.

@@ -1,0 +1,57 @@
+//! Who a node is. Its engine knows best; the files of the swarm answer for an engine that is down.
+
+use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::swarm::saved_ip;
+
+/// The engine sends an empty text for what it does not know.
+pub(super) fn non_empty(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
+}
+
+pub(super) fn node_id(host: &Host) -> Option<String> {
+    if let Ok(info) = host.info.get()
+        && let Some(id) = non_empty(info.swarm.node_id.as_str())
+    {
+        return Some(id);
+    }
+    non_empty(&host.certificate.get().ok()?.value.as_ref()?.common_name)
+}
+
+pub(super) fn cluster_id(host: &Host) -> Option<String> {
+    if let Ok(info) = host.info.get()
+        && let Some(id) = &info.swarm.cluster_id
+    {
+        return non_empty(id);
+    }
+    non_empty(&host.certificate.get().ok()?.value.as_ref()?.organisation)
+}
+
+pub(super) fn advertise_addr(host: &Host) -> Option<IpAddr> {
+    if let Ok(info) = host.info.get() {
+        return info.swarm.node_addr;
+    }
+    let state = host.swarm_state.get().ok()?.value.as_ref()?;
+    saved_ip(&state.advertise_addr).or_else(|| state.local_addr.parse().ok())
+}
+
+/// The series of its kernel, such as `6.1`.
+pub(super) fn kernel_series(host: &Host) -> Option<String> {
+    let numbers: Vec<&str> = host.os.get().ok()?.kernel.split('.').take(2).collect();
+    non_empty(&numbers.join("."))
+}
+
+/// The MTU of the interface with the address that its engine advertises.
+pub(super) fn underlay_mtu(host: &Host) -> Option<String> {
+    let addr = host.info.get().ok()?.swarm.node_addr?;
+    let underlay = host.interfaces.items().iter().find(|interface| interface.holds(addr))?;
+    Some(underlay.mtu.to_string())
+}
+
+/// The MAC addresses of its plain interfaces, sorted.
+pub(super) fn macs(host: &Host) -> Vec<String> {
+    let plain = host.interfaces.items().iter().filter(|interface| interface.kind.is_empty());
+    let mut macs: Vec<String> = plain.filter_map(|interface| non_empty(&interface.mac)).collect();
+    macs.sort();
+    macs
+}

@@ -1,0 +1,76 @@
+//! Selects the findings that stand between clients and a published port.
+
+use super::is_about;
+use swarm_facts::NodeName;
+use swarm_model::Condition::{
+    Bridge, Chains, Egress, Entrance, ForwardRules, Forwarding, IngressSandbox, MeshRules, PathMtu,
+};
+use swarm_model::tasks::task_slots::nodes_of;
+use swarm_model::{CheckContext, Finding, Flow, Severity, Subject};
+
+/// The way of clients to a published port, to select the findings on it.
+pub(super) struct WayIn<'w> {
+    port: u16,
+    workload: Option<&'w str>,
+    /// The examined nodes that serve the port.
+    nodes: Vec<Subject>,
+    /// The ingress network, if the port is in the routing mesh.
+    ingress: Option<Subject>,
+}
+
+impl<'w> WayIn<'w> {
+    /// A request from another node to the node `crossed` clears what stops everyone there, but no rule that depends on the client.
+    pub(super) fn new(
+        port: u16,
+        workload: Option<&'w str>,
+        crossed: Option<&NodeName>,
+        ctx: &CheckContext<'_>,
+    ) -> Self {
+        let service =
+            ctx.snapshot.services.items().iter().find(|service| Some(service.name.as_str()) == workload);
+        let mut hosts: Vec<_> =
+            ctx.snapshot.hosts.iter().filter(|host| Some(&host.name) != crossed).collect();
+        let mut ingress = None;
+        if let Some(service) = service {
+            if service.ports.iter().any(|own| own.published == port && own.ingress) {
+                let mut networks = ctx.snapshot.hosts.iter().flat_map(|host| host.networks.items());
+                ingress = networks.find(|network| network.ingress).map(Subject::from);
+            } else {
+                let with_task =
+                    nodes_of(ctx.state_of(service).running.iter().filter_map(|id| ctx.task(id)), ctx);
+                hosts.retain(|host| with_task.contains(&host.name));
+            }
+        }
+        Self { port, workload, nodes: hosts.into_iter().map(Subject::from).collect(), ingress }
+    }
+
+    pub(super) fn is_blocked_by(&self, finding: &Finding) -> bool {
+        if finding.flows.contains(&Flow::tcp(self.port)) {
+            return finding.breaks_any(&[Entrance, ForwardRules]);
+        }
+        if finding.severity != Severity::Error {
+            return false;
+        }
+        // These depend on the client's address, or on the size of the answer, so no probe clears them.
+        if let Some(ingress) = &self.ingress
+            && (finding.places().any(|place| place == ingress) || finding.breaks_any(&[PathMtu]))
+        {
+            return true;
+        }
+        finding.flows.is_empty()
+            && self.needs_what_breaks(finding)
+            && self.nodes.iter().any(|node| finding.affected_by(node))
+    }
+
+    /// Whether a finding breaks a part of a node that these clients pass.
+    fn needs_what_breaks(&self, finding: &Finding) -> bool {
+        if self.ingress.is_some() && finding.breaks_any(&[IngressSandbox, MeshRules]) {
+            return true;
+        }
+        let breaks_forwarding = finding.breaks_any(&[Bridge, Chains, ForwardRules, Forwarding]);
+        if self.workload.is_some_and(|name| is_about(finding, name)) {
+            return breaks_forwarding || finding.breaks_any(&[Egress]);
+        }
+        breaks_forwarding && !finding.places().any(|place| matches!(place, Subject::Service(_)))
+    }
+}
