@@ -4,6 +4,7 @@ use swarm_facts::host::{Bulk, ContainerLog, Disk};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{Gap, Host};
 use swarm_model::freshness;
+use swarm_model::phrase::mebibytes;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Severity, Target, Thresholds,
@@ -250,10 +251,6 @@ fn problem(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
 
 fn write_error(log: &Log) -> Option<&Line> {
     log.lines.iter().rev().find(|line| shows(Kind::WriteRefused, &line.text()))
-}
-
-fn mebibytes(bytes: u64) -> String {
-    format!("{} MiB", bytes >> 20)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read as _};
 use std::path::Path;
 use std::time::Duration;
+use swarm_facts::raft_frame::{ENTRY, Frame, SNAPSHOT_MARK};
 use swarm_facts::swarm::RaftLog;
 use swarm_facts::{GapReason, artifact};
 
@@ -13,13 +14,9 @@ use swarm_facts::{GapReason, artifact};
 const PLACE: &str = "raft/wal-v3-encrypted";
 /// The most that the log may take to read: what else is kept beside it does not wait.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
-/// Where the length of a record ends, and that of what fills it up begins.
-const LENGTH: u64 = (1 << 56) - 1;
+
 /// What is read of a record: the numbers stand in front.
 const HEAD: u64 = 64;
-/// The record types that determine the end of the log.
-const ENTRY: u64 = 2;
-const SNAPSHOT: u64 = 5;
 
 /// The end of the log of the machine that is looked at.
 pub(super) async fn log_end(session: &Session) -> Vec<Artifact> {
@@ -55,28 +52,26 @@ pub fn raft_log(swarm: &Path) -> io::Result<Option<RaftLog>> {
 /// with its number and above.
 fn end_of(mut file: BufReader<File>, mut end: Option<RaftLog>) -> io::Result<Option<RaftLog>> {
     loop {
-        let mut frame = [0; 8];
-        match file.read_exact(&mut frame) {
+        let mut frame = Frame::UNWRITTEN;
+        match file.read_exact(&mut frame.0) {
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(end),
             read => read?,
         }
-        let frame = u64::from_le_bytes(frame);
-        // The file is as long from the beginning as it will be, and zero where nothing is written yet.
-        if frame == 0 {
+        if frame == Frame::UNWRITTEN {
             return Ok(end);
         }
-        let (length, filling) = (frame & LENGTH, if frame >> 63 == 1 { (frame >> 56) & 7 } else { 0 });
+        let length = frame.length();
         let mut head = Vec::new();
         (&mut file).take(length.min(HEAD)).read_to_end(&mut head)?;
         if (head.len() as u64) < length.min(HEAD) {
             return Ok(end);
         }
-        let rest = (length + filling).saturating_sub(head.len() as u64);
+        let rest = (length + frame.padding()).saturating_sub(head.len() as u64);
         file.seek_relative(i64::try_from(rest).map_err(io::Error::other)?)?;
         let ([_, kind, ..], data) = numbers(&head);
         match (kind, numbers(data).0) {
             (ENTRY, [_, _, term, index]) => end = Some(RaftLog { term, index }),
-            (SNAPSHOT, [_, index, term, _]) if end.is_none_or(|end| end.index < index) => {
+            (SNAPSHOT_MARK, [_, index, term, _]) if end.is_none_or(|end| end.index < index) => {
                 end = Some(RaftLog { term, index });
             }
             _ => {}

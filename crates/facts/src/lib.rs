@@ -36,6 +36,7 @@ pub mod parallel;
 pub mod parse;
 mod peers;
 pub mod program;
+pub mod raft_frame;
 pub mod redact;
 mod released;
 mod schema;

@@ -47,9 +47,14 @@ pub fn innermost(error: &str) -> &str {
 pub fn bytes(bytes: u64) -> String {
     match bytes {
         ..0x10_0000 => format!("{} KiB", bytes >> 10),
-        0x10_0000..0x2_8000_0000 => format!("{} MiB", bytes >> 20),
+        0x10_0000..0x2_8000_0000 => mebibytes(bytes),
         _ => format!("{} GiB", bytes >> 30),
     }
+}
+
+/// A size in whole MiB, where several sizes are compared.
+pub fn mebibytes(bytes: u64) -> String {
+    format!("{} MiB", bytes >> 20)
 }
 
 /// `a, b and c`.

@@ -5,16 +5,9 @@ use super::messages::Record;
 use crc32c::crc32c_append;
 use prost::Message;
 use std::io::{self, Write};
+pub(super) use swarm_facts::raft_frame::{CHECKSUM, ENTRY, HARD_STATE, MEMBER, SNAPSHOT_MARK};
+use swarm_facts::raft_frame::{FRAME, Frame};
 
-/// The kinds of records.
-pub(super) const MEMBER: u64 = 1;
-pub(super) const ENTRY: u64 = 2;
-pub(super) const HARD_STATE: u64 = 3;
-pub(super) const CHECKSUM: u64 = 4;
-pub(super) const SNAPSHOT_MARK: u64 = 5;
-
-/// The size of the field that gives the length of a record. Records are padded to a multiple of it.
-const FRAME: usize = 8;
 /// The most bytes that come before the data of a record.
 const RECORD_HEAD: usize = 16;
 /// What a disk writes completely or not at all.
@@ -55,25 +48,18 @@ pub(super) fn read(bytes: &[u8], crc: &mut u32) -> io::Result<(Vec<Record>, usiz
 pub(super) fn write(out: &mut impl Write, kind: u64, data: Vec<u8>, crc: &mut u32) -> io::Result<()> {
     *crc = crc32c_append(*crc, &data);
     let mut body = Record { kind, crc: *crc, data }.encode_to_vec();
-    out.write_all(&frame(body.len()).to_le_bytes())?;
+    out.write_all(&Frame::for_length(body.len()).0)?;
     body.resize(body.len().next_multiple_of(FRAME), 0);
     out.write_all(&body)
-}
-
-/// The length of a record, with that of its padding in the highest byte.
-fn frame(length: usize) -> u64 {
-    match length.next_multiple_of(FRAME) - length {
-        0 => length as u64,
-        padding => length as u64 | (0x80 | padding as u64) << 56,
-    }
 }
 
 /// The record at the start of these bytes, without its frame and padding.
 fn framed(bytes: &[u8]) -> Option<&[u8]> {
     let (head, rest) = bytes.split_first_chunk::<FRAME>()?;
-    let head = u64::from_le_bytes(*head);
-    let length = usize::try_from(head & ((1 << 56) - 1)).ok()?;
-    let fits = length > 0 && head == frame(length) && length.next_multiple_of(FRAME) <= rest.len();
+    let frame = Frame(*head);
+    let length = usize::try_from(frame.length()).ok()?;
+    let fits =
+        length > 0 && frame == Frame::for_length(length) && length.next_multiple_of(FRAME) <= rest.len();
     fits.then(|| &rest[..length])
 }
 

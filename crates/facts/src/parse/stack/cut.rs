@@ -8,8 +8,7 @@ use swarm_redaction::redact;
 
 /// The text without such secrets. An entry that YAML reads as a mapping stays one, because docker refuses it.
 pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {
-    let bytes: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
-    let byte = |index: usize| bytes.get(index).copied().unwrap_or(text.len());
+    let byte = super::yaml::byte_offsets(text);
     let (mut clean, mut copied) = (String::new(), 0);
     let mut events = Parser::new_from_str(text).map_while(Result::ok).peekable();
     while let Some((event, span)) = events.next() {

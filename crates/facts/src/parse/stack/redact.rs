@@ -77,8 +77,7 @@ fn values(
     mut clean: impl FnMut(&[Level], &str) -> Option<String>,
     comment: fn(&str) -> String,
 ) -> Option<Vec<Replacement>> {
-    let bytes: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
-    let byte = |index: usize| bytes.get(index).copied().unwrap_or(text.len());
+    let byte = super::yaml::byte_offsets(text);
     let mut levels: Vec<Level> = Vec::new();
     let mut values = Vec::new();
     let mut end_of_last = 0;

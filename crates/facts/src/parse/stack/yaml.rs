@@ -316,6 +316,12 @@ fn number(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
+/// Turns the positions of the parser, which counts characters, into offsets in the text.
+pub(super) fn byte_offsets(text: &str) -> impl Fn(usize) -> usize {
+    let offsets: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
+    move |index| offsets.get(index).copied().unwrap_or(text.len())
+}
+
 #[cfg(test)]
 mod tests {
     use super::parse;
