@@ -25,7 +25,8 @@ pub(super) fn timeline(asked: &cli::Timeline) -> Result<ExitCode, ExpectedError>
         let now =
             timeline::end_of(&snapshots).ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
         // A bundle and a copy have the present and the zone of their host.
-        let recorded = members.first().filter(|it| !asked.bundle.is_empty() || it.manifest.root.is_some());
+        let recorded =
+            members.first().filter(|member| !asked.bundle.is_empty() || member.manifest.root.is_some());
         let offset = recorded.and_then(|it| Offset::from_seconds(it.manifest.utc_offset_seconds).ok());
         let zone = offset.map_or_else(cli::local_zone, TimeZone::fixed);
         let mut timeline = Timeline::of(&snapshots, window(asked.from, asked.until, now, &zone)?);

@@ -16,7 +16,7 @@ use swarm_facts::connection::Dependency;
 use swarm_facts::connection::request::{Reply, Url};
 use swarm_facts::{FactGroup, Snapshot};
 use swarm_model::conditions::{Layer, Model};
-use swarm_model::paths::callers;
+use swarm_model::paths::client_services;
 use swarm_model::{CheckContext, Condition, Finding, Flow, Severity, Subject};
 
 /// The bundles that are not scenarios, by path.
@@ -81,13 +81,19 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
         questions.insert(Asked::Name(service.name.clone(), service.into()));
         questions.extend(service.ports.iter().map(|port| Asked::Port(port.published)));
     }
-    for caller in callers(&CheckContext::new(snapshot), |_, _| ()) {
-        questions.extend(caller.published().into_iter().map(|(port, _)| Asked::Port(port)));
+    for client_service in client_services(&CheckContext::new(snapshot), |_, _| ()) {
+        questions.extend(client_service.published().into_iter().map(|(port, _)| Asked::Port(port)));
         questions.extend(
-            caller.dependencies.iter().map(|to| Asked::Connection(caller.name.into(), to.to_string())),
+            client_service
+                .dependencies
+                .iter()
+                .map(|to| Asked::Connection(client_service.name.into(), to.to_string())),
         );
-        let hosts =
-            caller.routing().into_iter().flat_map(|table| &table.routes).flat_map(|route| &route.hosts);
+        let hosts = client_service
+            .routing()
+            .into_iter()
+            .flat_map(|table| &table.routes)
+            .flat_map(|route| &route.hosts);
         questions.extend(
             hosts.flat_map(|host| ["http", "https"].map(|scheme| Asked::Url(format!("{scheme}://{host}/")))),
         );
@@ -105,11 +111,15 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
 /// Lets a request to a published port end in a way that the seed picks. Returns its URL.
 fn add_request(snapshot: &mut Snapshot, random: &mut fastrand::Rng) -> Option<Asked> {
     let mut entrances = Vec::new();
-    for caller in callers(&CheckContext::new(snapshot), |_, _| ()) {
+    for client_service in client_services(&CheckContext::new(snapshot), |_, _| ()) {
         let backend = |to: &Dependency| Some(json!({"host": to.host, "port": to.port?, "tasks": []}));
-        let backends = Vec::from_iter(random.choice(&caller.dependencies).and_then(backend));
-        entrances
-            .extend(caller.published().into_iter().map(|(port, _)| (caller.name, port, backends.clone())));
+        let backends = Vec::from_iter(random.choice(&client_service.dependencies).and_then(backend));
+        entrances.extend(
+            client_service
+                .published()
+                .into_iter()
+                .map(|(port, _)| (client_service.name, port, backends.clone())),
+        );
     }
     let (service, port, backends) = random.choice(entrances)?;
     let url: Url = format!("http://shop.example:{port}/").parse().ok()?;
@@ -241,7 +251,8 @@ fn a_failed_lookup_gets_no_tick() {
     swarm_bundle::each(&fixtures().join("field/firewall-on-each-node.tar.zst"), &mut |bundle| {
         let without_list = judge(&hide(&bundle, FactGroup::Tasks));
         let (mut stopped, _) = judge(&bundle);
-        let server = stopped.services.items().iter().find(|it| it.name == "es_master2").unwrap().id.clone();
+        let server =
+            stopped.services.items().iter().find(|service| service.name == "es_master2").unwrap().id.clone();
         crate::stories::seen(&mut stopped.tasks).retain(|task| task.service != server);
         let run = swarm_diagnosis::judged(&stopped, &bundle.manifest, &Policy::default());
         for (snapshot, run) in [without_list, (stopped, run)] {

@@ -44,7 +44,11 @@ fn no_name_is_left_and_the_same_causes_are_named_on_the_pseudonyms() {
         let mut now = said(&anonymous, &|text| text.to_owned());
         // These judge how a name is written, and say so where a pseudonym hides it.
         for check in ["stack/malformed", "stack/app-address"] {
-            let mut gaps = anonymous.verdicts.iter().filter(|it| it.check == check).flat_map(|it| it.open());
+            let mut gaps = anonymous
+                .verdicts
+                .iter()
+                .filter(|verdict| verdict.check == check)
+                .flat_map(|verdict| verdict.open());
             if gaps.any(|(_, gap)| gap.source.artifact.starts_with("withheld/")) {
                 expected.retain(|line, _| !line.contains(check));
                 now.retain(|line, _| !line.contains(check));

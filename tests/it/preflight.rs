@@ -37,7 +37,7 @@ fn a_stack_in_a_container_is_read_there_and_not_on_the_host() {
     let output = host.output().unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let mut checks = report["checks"].as_array().into_iter().flatten();
-    let is_judged = checks.any(|it| it["id"] == "stack/value-lost" && it["status"] == "healthy");
+    let is_judged = checks.any(|check| check["id"] == "stack/value-lost" && check["status"] == "healthy");
     assert!(is_judged, "{}", String::from_utf8_lossy(&output.stderr));
 }
 

@@ -111,7 +111,7 @@ fn without_events_the_tasks_show_updates() {
         events.value.events.clear();
     }
     let episodes = timeline(&nodes, "16:00:00", "16:36:00").episodes;
-    let changes = episodes.iter().filter(|it| matches!(it.kind, Kind::Update | Kind::Rollback));
+    let changes = episodes.iter().filter(|episode| matches!(episode.kind, Kind::Update | Kind::Rollback));
     let changes: Vec<_> = changes.map(|it| (it.what.as_str(), it.start.strftime("%T").to_string())).collect();
     assert_eq!(
         changes,

@@ -98,7 +98,12 @@ fn a_result_that_depends_on_a_withheld_value_is_unknown() {
     let compose = "services:\n  db:\n    image: postgres:16\n    environment: {A: xreplx9}\n    volumes: [data:/data]\n    deploy: {replicas: 3}\n";
     put_stack(&mut bundle, compose, json!({}));
     let status = |bundle: &Bundle| {
-        diagnose(bundle).verdicts.iter().find(|it| it.check == "stack/database-replicas").unwrap().status
+        diagnose(bundle)
+            .verdicts
+            .iter()
+            .find(|verdict| verdict.check == "stack/database-replicas")
+            .unwrap()
+            .status
     };
     assert_eq!(status(&bundle), Status::Healthy);
     assert_eq!(status(&written(&bundle)), Status::Unknown);

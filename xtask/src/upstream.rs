@@ -83,7 +83,7 @@ fn lost_phrases(sources: &Sources) -> anyhow::Result<Vec<String>> {
         let patterns =
             std::iter::once(row).chain(replaced).flat_map(|row| row.patterns.iter().chain(&row.also));
         let phrases: Vec<&str> =
-            patterns.flat_map(|it| &it.phrases).map(|it| it.trim_matches([' ', ':'])).collect();
+            patterns.flat_map(|pattern| &pattern.phrases).map(|it| it.trim_matches([' ', ':'])).collect();
         // A phrase may span the words of two errors, of which one wraps the other.
         let shares = |piece: &str, phrase: &str| {
             let length = phrase.len().clamp(8, 12);
@@ -115,8 +115,10 @@ fn missing_keys(sources: &Sources) -> anyhow::Result<Vec<String>> {
             _ if path.starts_with("daemon/command/") => vec![&flag, &named],
             _ => continue,
         };
-        let keys =
-            patterns.into_iter().flat_map(|it| it.captures_iter(text)).map(|found| found[1].to_owned());
+        let keys = patterns
+            .into_iter()
+            .flat_map(|pattern| pattern.captures_iter(text))
+            .map(|found| found[1].to_owned());
         missing
             .extend(keys.filter(|key| !swarm_checks::engine::is_daemon_option(key)).map(|key| (key, path)));
     }

@@ -122,7 +122,9 @@ fn shared(host: &str, member: &Member<'_>) -> Option<String> {
         .flat_map(|name| name.dns.clone().unwrap_or_default())
         .collect();
     let virtuals: Vec<IpAddr> = resolved.flat_map(|name| name.vips()).collect();
-    let held = |addr: &IpAddr| member.app.is_some_and(|app| app.addresses.iter().any(|it| it.addr == *addr));
+    let held = |addr: &IpAddr| {
+        member.app.is_some_and(|app| app.addresses.iter().any(|address| address.addr == *addr))
+    };
     let twins: Vec<String> = addrs
         .iter()
         .filter(|addr| !held(addr) && !virtuals.contains(addr))

@@ -84,7 +84,7 @@ fn loopback_only<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<(&'m
 fn only_loopback(member: &Member<'_>, endpoint: &Endpoint, listeners: &[&Listener]) -> bool {
     let mut same = member.bound().filter(|(other, _)| other.what == endpoint.what);
     same.all(|(other, host_setting)| {
-        let mut on_port = listeners.iter().filter(|it| Some(it.port) == other.port).peekable();
+        let mut on_port = listeners.iter().filter(|listener| Some(listener.port) == other.port).peekable();
         if on_port.peek().is_some() {
             on_port.all(|it| it.addr.is_loopback())
         } else {

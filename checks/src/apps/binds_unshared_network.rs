@@ -58,18 +58,22 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// The summary and the socket of the first port that no peer reaches.
 fn unshared(member: &Member<'_>, app: &App, host: &Host) -> Result<Option<(String, Evidence)>, Gap> {
     let containers = host.containers.get()?;
-    let Some(container) = containers.iter().find(|it| it.id == app.container) else { return Ok(None) };
+    let Some(container) = containers.iter().find(|container| container.id == app.container) else {
+        return Ok(None);
+    };
     let netns = container.netns.get()?;
     for Endpoint { what, port, .. } in &member.config.endpoints {
-        let mut sockets =
-            netns.listeners.iter().filter(|it| Some(it.port) == *port && !it.addr.is_loopback());
+        let mut sockets = netns
+            .listeners
+            .iter()
+            .filter(|listener| Some(listener.port) == *port && !listener.addr.is_loopback());
         let Some(socket) = sockets.next().filter(|first| !first.addr.is_unspecified()) else { continue };
         if sockets.any(|other| other.addr != socket.addr) {
             continue;
         }
         // A port that is published with mode: host arrives over docker_gwbridge. A worker does not list the other published ports.
         let is_unpublished =
-            member.spec.is_some_and(|spec| spec.ports.iter().all(|it| it.target != socket.port));
+            member.spec.is_some_and(|spec| spec.ports.iter().all(|port| port.target != socket.port));
         let network = match network_of(socket.addr, container, host)? {
             Some(Unshared::Bridge) if is_unpublished || app.published.is_empty() => {
                 "docker_gwbridge, which is local to each node"
@@ -101,12 +105,12 @@ enum Unshared {
 fn network_of(addr: IpAddr, container: &Container, host: &Host) -> Result<Option<Unshared>, Gap> {
     let networks = host.networks.get()?;
     // The engine does not list docker_gwbridge among the networks of a container.
-    if let Some(attachment) = container.attachments.iter().find(|it| it.addr == Some(addr)) {
-        let is_ingress = networks.iter().any(|it| it.ingress && it.id == attachment.network);
+    if let Some(attachment) = container.attachments.iter().find(|attachment| attachment.addr == Some(addr)) {
+        let is_ingress = networks.iter().any(|network| network.ingress && network.id == attachment.network);
         return Ok(is_ingress.then_some(Unshared::Ingress));
     }
     // A task on the network host may listen at the bridge on purpose, for the tasks of its node.
-    let is_attached = container.attachments.iter().any(|it| it.addr.is_some());
+    let is_attached = container.attachments.iter().any(|attachment| attachment.addr.is_some());
     let is_on_bridge = gateway_subnet_of(addr, networks).is_some();
     Ok((is_attached && is_on_bridge).then_some(Unshared::Bridge))
 }

@@ -115,7 +115,7 @@ fn match_certificate(member: &Member<'_>, name: &str) -> Remedy {
 fn answered(member: &Member<'_>, app: &App, all: &[Member<'_>]) -> Option<(String, String)> {
     // A node that was examined has a verdict of its own. One that starts may still be listed under its former name.
     let examined = || all.iter().filter_map(|it| it.app).filter(|it| it.running && it.program == app.program);
-    let is_examined = |address: &str| examined().any(|it| it.names.iter().any(|it| it.name == address));
+    let is_examined = |address: &str| examined().any(|it| it.names.iter().any(|name| name.name == address));
     let nodes = member.nodes().into_iter().filter(|node| !is_examined(&node.address));
     let away = nodes.filter(|node| ["DISCONNECTED", "OFFLOADED"].contains(&node.status.as_str()));
     let away: Vec<String> = away.map(|it| format!("{}:{} {}", it.address, it.api_port, it.status)).collect();

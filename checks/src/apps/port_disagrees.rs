@@ -31,7 +31,9 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        let Some((endpoint, own)) = member.config.endpoints.iter().find_map(|it| Some((it, it.port?))) else {
+        let Some((endpoint, own)) =
+            member.config.endpoints.iter().find_map(|endpoint| Some((endpoint, endpoint.port?)))
+        else {
             continue;
         };
         let published =
@@ -44,7 +46,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             None if member.app.is_some() || member.program.name != "nifi" => continue,
             None => {
                 let ports: Vec<_> = published.collect();
-                if ports.iter().any(|it| it.target == own) { continue } else { ports }
+                if ports.iter().any(|port| port.target == own) { continue } else { ports }
             }
         };
         let Some(port) = closed.first() else { continue };
@@ -91,7 +93,9 @@ fn netns<'a>(member: &Member<'_>, ctx: &CheckContext<'a>) -> Result<Option<&'a S
     let Some(app) = member.app.filter(|app| app.running) else { return Ok(None) };
     for host in &ctx.snapshot.hosts {
         let containers = host.containers.get()?;
-        if let Some(container) = containers.value.iter().find(|it: &&Container| it.id == app.container) {
+        if let Some(container) =
+            containers.value.iter().find(|container: &&Container| container.id == app.container)
+        {
             return container.netns.get().map(Some);
         }
     }
@@ -99,12 +103,16 @@ fn netns<'a>(member: &Member<'_>, ctx: &CheckContext<'a>) -> Result<Option<&'a S
 }
 
 fn listens(netns: &Netns, port: u16) -> bool {
-    netns.listeners.iter().any(|it| it.protocol == Protocol::Tcp && it.port == port)
+    netns.listeners.iter().any(|listener| listener.protocol == Protocol::Tcp && listener.port == port)
 }
 
 /// The listening sockets, without the engine's DNS server.
 fn sockets(netns: &Sourced<Netns>) -> impl Iterator<Item = Evidence> {
     let own = |addr: IpAddr| addr != IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
-    let tcp = netns.listeners.iter().filter(move |it| it.protocol == Protocol::Tcp && own(it.addr)).take(6);
+    let tcp = netns
+        .listeners
+        .iter()
+        .filter(move |listener| listener.protocol == Protocol::Tcp && own(listener.addr))
+        .take(6);
     tcp.map(|it| Evidence::value(netns, format!("a socket listens at {}:{}/tcp", it.addr, it.port)))
 }

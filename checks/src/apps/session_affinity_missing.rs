@@ -41,7 +41,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
         let Some(spec) = member.spec else { continue };
-        let web = member.config.endpoints.iter().find(|it| it.what == WEB_SERVER).and_then(|it| it.port);
+        let web = member
+            .config
+            .endpoints
+            .iter()
+            .find(|endpoint| endpoint.what == WEB_SERVER)
+            .and_then(|endpoint| endpoint.port);
         let Some(port) = spec.ports.iter().find(|port| port.ingress && Some(port.target) == web) else {
             continue;
         };

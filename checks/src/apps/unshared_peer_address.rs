@@ -83,7 +83,7 @@ fn peer<'a>(
     let Some(host) = member.host(ctx) else { return Ok(None) };
     let networks = host.networks.get()?;
     let tasks = ctx.snapshot.tasks.get();
-    let own = |addr: &IpAddr| app.addresses.iter().any(|it| it.addr == *addr);
+    let own = |addr: &IpAddr| app.addresses.iter().any(|address| address.addr == *addr);
     for line in failed.into_iter().rev() {
         for addr in addresses(line).filter(|addr| !own(addr)) {
             let on_ingress = tasks.as_ref().ok().and_then(|tasks| on_ingress(addr, tasks, ctx));
@@ -102,7 +102,9 @@ fn peer<'a>(
 /// The task that has the address on the ingress network. Other addresses there are those of load balancers, from which
 /// requests of clients come.
 fn on_ingress<'a>(addr: IpAddr, tasks: &Sourced<Vec<Task>>, ctx: &CheckContext<'a>) -> Option<Peer<'a>> {
-    let holds = |task: &&Task| task.attachments.iter().any(|it| it.ingress && it.addresses.contains(&addr));
+    let holds = |task: &&Task| {
+        task.attachments.iter().any(|attachment| attachment.ingress && attachment.addresses.contains(&addr))
+    };
     let task = tasks.iter().filter(|task| task.desired == TaskState::Running).find(holds)?;
     let services = ctx.snapshot.services.get().ok()?;
     let service = services.value.iter().find(|service| service.id == task.service)?;

@@ -79,7 +79,7 @@ struct Waiting<'a> {
     /// The last lines of a killed container, where its node was examined.
     output: Option<(&'a Sourced<Apps>, &'a [String])>,
     /// Its container that still waits, where the output of one was read.
-    caller: Option<ClientService<'a>>,
+    client_service: Option<ClientService<'a>>,
 }
 
 /// Whether the names are what the services wait for: a health check contains one, or each service was killed more than
@@ -119,7 +119,7 @@ impl<'a> Waiting<'a> {
             task,
             killed: killed().count(),
             output,
-            caller: ClientService::called(&service.name, ctx),
+            client_service: ClientService::called(&service.name, ctx),
         })
     }
 
@@ -135,11 +135,14 @@ impl<'a> Waiting<'a> {
 
     /// The same of a container that still runs, and has failed more than once.
     fn keeps_asking_for(&self, name: &str) -> Option<Evidence> {
-        let caller = self.caller.as_ref()?;
-        let named = caller.dependencies.iter().filter(|it| it.host.eq_ignore_ascii_case(name));
+        let client_service = self.client_service.as_ref()?;
+        let named = client_service
+            .dependencies
+            .iter()
+            .filter(|dependency| dependency.host.eq_ignore_ascii_case(name));
         let mut failures = named.filter_map(|it| it.failure.as_ref());
-        let failure = failures.find(|it| it.error == Error::Unresolved && it.earlier > 0)?;
-        Some(caller.evidence(format!("{}: {}", caller.name, failure.line)))
+        let failure = failures.find(|failure| failure.error == Error::Unresolved && failure.earlier > 0)?;
+        Some(client_service.evidence(format!("{}: {}", client_service.name, failure.line)))
     }
 
     /// The first place with a name of the other service, the health check first.

@@ -38,7 +38,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let is_active = |it: &&Service| it.replicas != Some(0) && !it.job;
+    let is_active = |service: &&Service| service.replicas != Some(0) && !service.job;
     let active = || services.iter().filter(is_active);
     let aliases = active().flat_map(|it| &it.network_aliases).filter(|(_, alias)| !alias.contains('{'));
     let candidates: BTreeSet<_> =
@@ -48,17 +48,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             ctx.services_called(name).filter(is_active).filter(|it| it.goes_by(name, network)).collect();
         let Some((first, other)) = unrelated(&owners) else { continue };
         // The answer holds both services, even for a task of the same stack as one of them.
-        let variable_of = |it: &'_ Service| {
-            let attached = it.networks.iter().any(|own| own == network) && !has_host_entry(it, name);
+        let variable_of = |service: &'_ Service| {
+            let attached =
+                service.networks.iter().any(|own| own == network) && !has_host_entry(service, name);
             let (variable, _) =
-                configured_hosts(it).find(|(_, host)| attached && host.eq_ignore_ascii_case(name))?;
+                configured_hosts(service).find(|(_, host)| attached && host.eq_ignore_ascii_case(name))?;
             Some(variable.to_owned())
         };
         let clients: Vec<_> = active().filter_map(|it| Some((it, variable_of(it)?))).collect();
         let on_network = active().filter(|it| it.networks.iter().any(|own| own == network));
         let others = on_network
             .filter(|it| clients.iter().all(|(client, _)| client.id != it.id) && !has_host_entry(it, name));
-        let called = others.filter(|it| report_caller(it, name, &owners, ctx, out)).count();
+        let called = others.filter(|it| report_client(it, name, &owners, ctx, out)).count();
         if clients.is_empty() && called == 0 {
             report(name, network, (first, other), None, services, ctx, out);
         }
@@ -70,30 +71,35 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// Reports a service that has the name in a file or in its command, and belongs to the stack of one owner; returns whether it does.
-fn report_caller<'a>(
+fn report_client<'a>(
     client: &'a Service,
     name: &str,
     owners: &[&Service],
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let Some(caller) = ClientService::of_service(client, ctx) else { return false };
-    let is_set = |it: &&Dependency| matches!(it.origin, Origin::File { .. } | Origin::Argument);
-    let Some(dependency) =
-        caller.dependencies.iter().filter(is_set).find(|it| it.host.eq_ignore_ascii_case(name))
+    let Some(client_service) = ClientService::of_service(client, ctx) else { return false };
+    let is_set =
+        |dependency: &&Dependency| matches!(dependency.origin, Origin::File { .. } | Origin::Argument);
+    let Some(dependency) = client_service
+        .dependencies
+        .iter()
+        .filter(is_set)
+        .find(|dependency| dependency.host.eq_ignore_ascii_case(name))
     else {
         return false;
     };
-    let is_own = |it: &&&Service| it.stack() == client.stack();
-    let Some((own, other)) = owners.iter().find(is_own).zip(owners.iter().find(|it| !is_own(it))) else {
+    let is_own = |service: &&&Service| service.stack() == client.stack();
+    let Some((own, other)) = owners.iter().find(is_own).zip(owners.iter().find(|owner| !is_own(owner)))
+    else {
         return false;
     };
     let summary = format!(
         "{} connects to {name}, and both {} and {} have this name",
         client.name, own.name, other.name
     );
-    let evidence = caller.evidence(format!("{} names {dependency}", client.name));
-    let remedy = readdress(&Trace::of(&caller, dependency, ctx), &own.name, dependency.port, ctx);
+    let evidence = client_service.evidence(format!("{} names {dependency}", client.name));
+    let remedy = readdress(&Trace::of(&client_service, dependency, ctx), &own.name, dependency.port, ctx);
     out.report(Subject::Service(client.name.clone()), summary, evidence)
         .severity(Severity::Error)
         .remedy(remedy);
@@ -131,9 +137,9 @@ fn report(
         ),
         None => format!("both {both} have the name {name} on {network}"),
     };
-    let owner = |it: &Service| {
-        let stack = it.stack().map(|stack| format!(" of the stack {stack}")).unwrap_or_default();
-        format!("{}{stack}, image {}: has the name {name} on {network}", it.name, repository(it))
+    let owner = |service: &Service| {
+        let stack = service.stack().map(|stack| format!(" of the stack {stack}")).unwrap_or_default();
+        format!("{}{stack}, image {}: has the name {name} on {network}", service.name, repository(service))
     };
     let subject = Subject::Service(client.as_ref().map_or(first, |(client, _)| client).name.clone());
     let finding = out.report(subject, summary, Evidence::value(services, owner(first)));

@@ -30,22 +30,22 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for service in services.iter().filter(|it| it.replicas != Some(0) && !it.job) {
+    for service in services.iter().filter(|service| service.replicas != Some(0) && !service.job) {
         // A task with the host's network uses the node's DNS servers.
         let host_network = service.networks.iter().any(|id| network_name(id, ctx) == "host");
         if host_network {
             continue;
         }
         let Some((variable, host, other)) = unreachable_service(service, ctx) else { continue };
-        let names = |it: &Service| {
-            if it.networks.is_empty() { "no overlay".to_owned() } else { network_names(it, ctx) }
+        let names = |service: &Service| {
+            if service.networks.is_empty() { "no overlay".to_owned() } else { network_names(service, ctx) }
         };
         let (own, theirs) = (names(service), names(other));
         let summary = format!(
             "{} is configured with {host} ({variable}), but they share no network ({} is on {own}, {} is on {theirs})",
             service.name, service.name, other.name
         );
-        let networks = |it: &Service| format!("{}: networks {}", it.name, names(it));
+        let networks = |service: &Service| format!("{}: networks {}", service.name, names(service));
         let finding = out
             .report(
                 service,

@@ -66,7 +66,10 @@ fn resolvable<'a>(
     let of_service = expected.settled(host).filter(|task| task.service == service.id);
     let on_own = |task: &'a Task| {
         // Names do not resolve to addresses on the ingress network.
-        let named = task.attachments.iter().filter(|it| own.contains(&it.network) && !it.ingress);
+        let named = task
+            .attachments
+            .iter()
+            .filter(|attachment| own.contains(&attachment.network) && !attachment.ingress);
         let addrs: Vec<IpAddr> =
             named.flat_map(|it| it.addresses.iter().copied()).filter(IpAddr::is_ipv4).collect();
         (!addrs.is_empty()).then_some((task, addrs))

@@ -32,8 +32,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     for container in &containers.value {
         let service = &container.service_name;
         let Some(netns) = out.known(container, container.netns.get()) else { continue };
-        let failed: Vec<_> =
-            netns.servers.iter().filter_map(|it| Some((it.addr, it.result.as_ref().err()?))).collect();
+        let failed: Vec<_> = netns
+            .servers
+            .iter()
+            .filter_map(|server| Some((server.addr, server.result.as_ref().err()?)))
+            .collect();
         let Some((addr, error)) = failed.first() else { continue };
         if !reported.insert(service) {
             continue;

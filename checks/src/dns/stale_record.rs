@@ -55,7 +55,8 @@ fn stale_addresses<'a>(
     }
     let live = || expected.tasks.iter().filter(|task| task.service == service.id && is_live(task));
     let is_unknown = |task: &Task| {
-        task.state == TaskState::Running && task.attachments.iter().any(|it| it.addresses.is_empty())
+        task.state == TaskState::Running
+            && task.attachments.iter().any(|attachment| attachment.addresses.is_empty())
     };
     if live().any(is_unknown) {
         return None;

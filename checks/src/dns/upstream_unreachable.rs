@@ -65,7 +65,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let resolv_conf = host.resolv_conf.get();
     let now = log.now(ctx.snapshot.taken);
-    let lasts = |it: &Failures<'_>| it.count >= FAILURES && it.last.age(now) <= MAX_FAILURE_AGE.as_secs();
+    let lasts = |failures: &Failures<'_>| {
+        failures.count >= FAILURES && failures.last.age(now) <= MAX_FAILURE_AGE.as_secs()
+    };
     let silent: Vec<_> = failures(log, now).into_iter().filter(|(_, it)| lasts(it)).collect();
     let Some((_, example)) = silent.first() else {
         drops_questions(host, log, now, out)?;

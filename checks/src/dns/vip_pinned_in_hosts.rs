@@ -37,7 +37,8 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     // A container with the host's network has the node's hosts file and does not resolve service names.
-    let host_network = |container: &&Container| container.attachments.iter().any(|it| it.name == "host");
+    let host_network =
+        |container: &&Container| container.attachments.iter().any(|attachment| attachment.name == "host");
     for container in containers.value.iter().filter(|it| !host_network(it)) {
         let subject = Subject::Service(container.service_name.clone());
         let Some(hosts) = out.known(container, container.hosts.get()) else { continue };
@@ -64,7 +65,10 @@ fn other_services(
     };
     for service in services.iter().filter(|s| s.name != container.service_name && !s.vips.is_empty()) {
         let own = |name: &&str| {
-            container.attachments.iter().any(|it| it.aliases.iter().any(|alias| alias == name))
+            container
+                .attachments
+                .iter()
+                .any(|attachment| attachment.aliases.iter().any(|alias| alias == name))
                 || *name == container.hostname
         };
         let names = service.names().filter(|name| !own(name));
@@ -104,7 +108,10 @@ fn other_services_by_dns(
     let own = |name: &str| {
         name.eq_ignore_ascii_case(&container.service_name)
             || name.eq_ignore_ascii_case(&container.hostname)
-            || container.attachments.iter().any(|it| it.aliases.iter().any(|alias| alias == name))
+            || container
+                .attachments
+                .iter()
+                .any(|attachment| attachment.aliases.iter().any(|alias| alias == name))
     };
     for answer in
         netns.answers.iter().filter(|answer| !answer.name.starts_with("tasks.") && !own(&answer.name))

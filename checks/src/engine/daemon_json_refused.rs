@@ -202,7 +202,7 @@ fn refusal(
         return refused(what, advice, Reason::Unlisted, edits);
     };
     if let Some(version) =
-        version.filter(|it| Some(*it) < directive.since || directive.is_removed(*it, value))
+        version.filter(|version| Some(*version) < directive.since || directive.is_removed(*version, value))
     {
         let when = match directive.since.filter(|since| version < *since) {
             Some(since) => format!("it was added in {since}"),

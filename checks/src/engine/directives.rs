@@ -24,7 +24,7 @@ pub(super) struct Directive {
     /// The equivalent flag, where it has another name.
     pub(super) flag: Option<String>,
     /// The type of its value.
-    pub(super) kind: Kind,
+    pub(super) kind: ValueType,
     /// The first release with it.
     pub(super) since: Option<EngineVersion>,
     /// The first major version without it.
@@ -48,7 +48,7 @@ impl Directive {
 /// The type of a value. `null` leaves an option unset.
 #[derive(Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Kind {
+pub(super) enum ValueType {
     /// `true` or `false`, without quotes.
     Switch,
     /// A whole number, without quotes.
@@ -71,7 +71,8 @@ pub(super) enum Kind {
 
 /// Whether the value of a key is an object; any other object is a group of keys.
 fn is_whole(key: &str) -> bool {
-    directive(key).is_some_and(|it| matches!(it.kind, Kind::Object | Kind::TextMap | Kind::Switches))
+    directive(key)
+        .is_some_and(|it| matches!(it.kind, ValueType::Object | ValueType::TextMap | ValueType::Switches))
 }
 
 /// The option with this key.
@@ -81,7 +82,7 @@ pub(super) fn directive(key: &str) -> Option<&'static Directive> {
 
 /// Whether dockerd accepts a key: an option, or the name of a flag, which it then ignores.
 pub fn known(key: &str) -> bool {
-    directive(key).is_some() || DIRECTIVES.keys.values().any(|it| it.flag.as_deref() == Some(key))
+    directive(key).is_some() || DIRECTIVES.keys.values().any(|value| value.flag.as_deref() == Some(key))
 }
 
 /// The closest option, if it differs by at most two letters.
@@ -118,7 +119,7 @@ fn is_misspelt(key: &str, group: &serde_json::Map<String, Value>) -> bool {
     !known(key) && closest(key).is_some_and(is_whole) && !group.keys().all(|key| known(key))
 }
 
-impl Kind {
+impl ValueType {
     /// The corrections of a value of the wrong type, each with its pointer below the key; none where several are possible.
     pub(super) fn corrected(self, value: &Value) -> Vec<(String, Value)> {
         let below = |map: &serde_json::Map<String, Value>,

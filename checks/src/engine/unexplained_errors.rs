@@ -141,7 +141,7 @@ fn answers_again(line: &Line, host: &Host, now: Timestamp) -> bool {
         && host
             .probes
             .get()
-            .is_ok_and(|probes| probes.iter().any(|it| it.outcome == Outcome::Open && is_named(it)))
+            .is_ok_and(|probes| probes.iter().any(|probe| probe.outcome == Outcome::Open && is_named(probe)))
 }
 
 fn is_of_task(line: &Line) -> bool {

@@ -106,8 +106,10 @@ fn can_be_pruned(bulk: &Bulk) -> bool {
 
 /// The service that writes a log, or else its container; and whether it is a service.
 fn owner<'a>(log: &'a ContainerLog, host: &'a Host) -> (&'a str, bool) {
-    let mut containers = host.containers.get().into_iter().flat_map(|all| &all.value);
-    match containers.find(|it| it.id.as_str() == log.container && !it.service_name.is_empty()) {
+    let mut containers = host.containers.items().iter();
+    match containers
+        .find(|container| container.id.as_str() == log.container && !container.service_name.is_empty())
+    {
         Some(container) => (&container.service_name, true),
         None => (log.container.get(..12).unwrap_or(&log.container), false),
     }

@@ -75,7 +75,9 @@ fn interfaces_off(host: &Host, sysctls: &Sysctls) -> Vec<(String, String)> {
     let routes = host.routes.items();
     let node_addr = host.info.get().ok().and_then(|info| info.swarm.node_addr);
     let uplink = |device: &str| {
-        let holds = |it: &Interface| it.name == device && node_addr.is_some_and(|addr| it.holds(addr));
+        let holds = |interface: &Interface| {
+            interface.name == device && node_addr.is_some_and(|addr| interface.holds(addr))
+        };
         host.interfaces.get().is_ok_and(|all| all.iter().any(holds))
             || routes.iter().any(|route| route.prefix == 0 && route.interface.as_deref() == Some(device))
     };

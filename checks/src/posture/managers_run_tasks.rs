@@ -40,7 +40,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         // Draining the manager would stop what has to run there.
         let fits_worker = |service: &&&Service| {
-            nodes.iter().any(|it| it.manager.is_none() && has_to_run(service, it))
+            nodes.iter().any(|node| node.manager.is_none() && has_to_run(service, node))
                 && service.mounts.iter().all(|mount| mount.kind == "tmpfs")
         };
         let constrain = |service: &&Service| {

@@ -29,11 +29,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for host in &ctx.snapshot.hosts {
         let networks = host.networks.get()?;
         let Some(public) = public else { continue };
-        for network in networks.iter().filter(|it| it.driver == "overlay" && !it.ingress && !it.encrypted) {
+        for network in networks
+            .iter()
+            .filter(|network| network.driver == "overlay" && !network.ingress && !network.encrypted)
+        {
             let used = |service: &&swarm_facts::service::Service| {
                 service.networks.iter().any(|one| *one == network.id.as_str() || *one == network.name)
             };
-            let users: Vec<&str> = services.iter().filter(used).take(8).map(|it| it.name.as_str()).collect();
+            let users: Vec<&str> =
+                services.iter().filter(used).take(8).map(|service| service.name.as_str()).collect();
             if users.is_empty() {
                 continue;
             }

@@ -4,7 +4,7 @@ use super::serving::name_port_setting;
 use std::collections::BTreeMap;
 use swarm_facts::service::Service;
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{PathFailure, Trace, callers, report};
+use swarm_model::paths::{PathFailure, Trace, client_services, report};
 use swarm_model::vitals::Part;
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Subject};
 
@@ -41,7 +41,7 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
     // A worker has neither list, and judges by service discovery.
     let lists = [ctx.snapshot.services.get().map(drop), ctx.snapshot.tasks.get().map(drop)];
     if let Some(gap) = lists.into_iter().filter_map(Result::err).find(|gap| gap.why.is_inconclusive()) {
@@ -64,7 +64,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             out.inconclusive(Subject::workload(&to.server), gap);
         }
         let Some(severity) = connection.severity else { continue };
-        let Some(trace) = &connection.trace(&callers, ctx) else { continue };
+        let Some(trace) = &connection.trace(&client_services, ctx) else { continue };
         let Some(fault) = &trace.fault else { continue };
         // One finding says that a server is deaf or stopped, however many clients it has.
         let (client, to) = match (fault, &trace.server) {
@@ -72,19 +72,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) | PathFailure::NoTask,
                 Some(server),
             ) => ("", server.name),
-            (_, Some(server)) => (trace.caller.name, server.name),
-            (PathFailure::NoSuchName(None), None) => {
-                (trace.caller.service.and_then(Service::stack).unwrap_or(""), trace.dependency.host.as_str())
-            }
-            (_, None) => (trace.caller.name, trace.dependency.host.as_str()),
+            (_, Some(server)) => (trace.client_service.name, server.name),
+            (PathFailure::NoSuchName(None), None) => (
+                trace.client_service.service.and_then(Service::stack).unwrap_or(""),
+                trace.dependency.host.as_str(),
+            ),
+            (_, None) => (trace.client_service.name, trace.dependency.host.as_str()),
         };
         let at = *reported.entry((client, to)).or_insert(out.found.len());
         if at == out.found.len() {
             complete(report(trace, fault, ctx, out).severity(severity), trace, ctx);
         } else if let Some(first) = out.found.get_mut(at)
-            && client != trace.caller.name
+            && client != trace.client_service.name
         {
-            first.also_affects(Subject::Service(trace.caller.name.to_owned()));
+            first.also_affects(Subject::Service(trace.client_service.name.to_owned()));
         }
         let finding = &mut out.found[at];
         finding.severity = finding.severity.max(severity);

@@ -43,7 +43,7 @@ impl<'a> Exit<'a> {
 
     /// The known cause, with its reason.
     pub(super) fn known(&self) -> Option<String> {
-        let reason = self.reason.as_ref().map(|it| it.clause.clone());
+        let reason = self.reason.as_ref().map(|reason| reason.clause.clone());
         let reason = reason.or_else(|| self.needed.as_ref()?.state());
         let cause = self.cause.as_ref()?;
         // A general row leaves out the details, such as the file or the value.
@@ -66,7 +66,7 @@ impl<'a> Exit<'a> {
 
     /// Whether the exits began with an update that changed only this.
     pub(super) fn began_with(&self, change: &Changed) -> bool {
-        self.update.as_ref().is_some_and(|it| it.is_cause) && self.service.changed.iter().eq([change])
+        self.update.as_ref().is_some_and(|update| update.is_cause) && self.service.changed.iter().eq([change])
     }
 
     /// Adds the last lines to the evidence, and names the service whose fault it may be.
@@ -94,20 +94,24 @@ impl<'a> Exit<'a> {
         let Self { service, container, is_killed, cause, needed, reason, update } = self;
         let name = &service.name;
         // The place in a file says more than a row without a command.
-        let is_vague = cause.as_ref().is_some_and(|it| {
-            it.is_general() || it.error.row.kind.is_none() && it.error.row.commands.is_empty()
+        let is_vague = cause.as_ref().is_some_and(|cause| {
+            cause.is_general() || cause.error.row.kind.is_none() && cause.error.row.commands.is_empty()
         });
-        let way_back = update.as_ref().filter(|it| is_vague && it.is_cause).map(|_| roll_back(service).steps);
+        let way_back =
+            update.as_ref().filter(|update| is_vague && update.is_cause).map(|_| roll_back(service).steps);
         let of_cause = || {
             let remedy =
                 cause?.remedy(format!("Stop {name} from crashing"), name, Some(service), node.clone(), ctx);
             Some(remedy.then(way_back.into_iter().flatten()))
         };
         let of_file = || if is_killed { None } else { correct_file(&container?.1.lines, service, &node) };
-        let of_update =
-            || update.filter(|it| !is_killed && (it.is_cause || it.is_paused)).map(|_| roll_back(service));
+        let of_update = || {
+            update
+                .filter(|update| !is_killed && (update.is_cause || update.is_paused))
+                .map(|_| roll_back(service))
+        };
         reason
-            .map(|it| it.remedy)
+            .map(|reason| reason.remedy)
             .or_else(|| needed?.remedy())
             .or_else(|| if is_vague { of_file() } else { None })
             .or_else(of_cause)

@@ -70,7 +70,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 fn failing_on<'a>(host: &'a Host, ctx: &CheckContext<'a>, all: &mut Vec<Failing<'a>>) -> CheckResult {
     let containers = host.containers.get()?;
-    for container in containers.iter().filter(|it| it.pid != 0) {
+    for container in containers.iter().filter(|container| container.pid != 0) {
         let Some((health, output)) =
             container.health.as_ref().and_then(|it| Some((it, it.failure.as_ref()?)))
         else {

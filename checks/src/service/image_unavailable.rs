@@ -87,8 +87,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         // A name without a registry or an owner that cannot be pulled is that of a local build.
         let is_local = !short.contains('/') && *image == service.image && !stalled;
         let is_new = service.previous_image.as_ref().is_none_or(|old| old == image);
-        let builder =
-            holders.first().cloned().or_else(|| ctx.manager().filter(|it| is_new && !nodes.contains(it)));
+        let builder = holders
+            .first()
+            .cloned()
+            .or_else(|| ctx.manager().filter(|manager| is_new && !nodes.contains(manager)));
         let pushed = own_registry(services).map(|port| push(short, port, service, holders.first()));
         if let Some(remedy) = pushed.or_else(|| Some(copy(short, &builder?, &nodes, ctx)))
             && is_local
@@ -99,7 +101,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         let node = nodes.into_iter().next().map_or(Target::AnyManager, Target::Node);
         // The engine gives an image from a registry its digest, and Docker Hub asks for no login for a name without an owner.
-        let is_refused = reason.as_ref().is_none_or(|it| it.row.id == "pull/denied");
+        let is_refused = reason.as_ref().is_none_or(|reason| reason.row.id == "pull/denied");
         if is_local && is_new && is_refused && short == image {
             finding.remedy(remedy!("service/build-image", node, image = short, name = name_and_tag(short).0));
             continue;
@@ -114,7 +116,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         remedy.asked_way =
             Some(Box::new(step!("service/use-other-image", Target::AnyManager, service = service_name)));
         let runs = |old: &&String| {
-            ctx.tasks_of(service).any(|it| it.state == TaskState::Running && it.image == **old)
+            ctx.tasks_of(service).any(|task| task.state == TaskState::Running && task.image == **old)
         };
         if let Some(old) = service
             .previous_image
@@ -147,8 +149,9 @@ fn passed_over<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
         ctx.age_of(task.since) <= freshness::EVENT
             && there.all(|it| it.created < task.created && it.state != TaskState::Running)
     };
-    let is_running =
-        ctx.tasks_of(service).any(|it| it.state == TaskState::Running && it.template == service.template);
+    let is_running = ctx
+        .tasks_of(service)
+        .any(|task| task.state == TaskState::Running && task.template == service.template);
     if is_running && service.replicas > Some(1) { rejected().filter(is_last).collect() } else { Vec::new() }
 }
 
@@ -222,7 +225,7 @@ fn push(image: &str, port: u16, service: &Service, holder: Option<&NodeName>) ->
 
 /// Copies an image from the node that has it.
 fn copy(image: &str, from: &NodeName, to: &[NodeName], ctx: &CheckContext<'_>) -> Remedy {
-    let nodes = ctx.snapshot.nodes.get().into_iter().flat_map(|nodes| &nodes.value);
+    let nodes = ctx.snapshot.nodes.items().iter();
     let targets = nodes.filter(|node| to.contains(&node.name));
     let load = |node: &Node| {
         let host = node.addr.map_or_else(|| shell_quote(node.name.as_str()), |addr| addr.to_string());

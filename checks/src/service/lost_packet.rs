@@ -27,7 +27,7 @@ pub(super) fn add_reason(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &Che
         (&trace.fault, &trace.server)
         && let Some(lead) = blocking_limit(server.name, ctx)
     {
-        finding.summary = format!("{} cannot connect to {}", trace.caller.name, trace.dependency);
+        finding.summary = format!("{} cannot connect to {}", trace.client_service.name, trace.dependency);
         return lead.complete(finding);
     }
     if !matches!(
@@ -37,18 +37,17 @@ pub(super) fn add_reason(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &Che
         return;
     }
     if let Some(lead) = at_server(trace, ctx) {
-        finding.summary = format!("{} gets no answer from {}", trace.caller.name, trace.dependency);
+        finding.summary = format!("{} gets no answer from {}", trace.client_service.name, trace.dependency);
         return lead.complete(finding);
     }
     if let Some(PathFailure::Outside(_)) = trace.fault
-        && let Some(host) = ctx.snapshot.hosts.iter().find(|host| trace.caller.node().is(&host.name))
+        && let Some(host) = ctx.snapshot.hosts.iter().find(|host| trace.client_service.node().is(&host.name))
         && let Some(detour) = trace.connects().find_map(|probe| Detour::to(probe.addr, host))
     {
         finding.remedy(detour.remedy).summary += &format!("; {}", detour.cause);
         return;
     }
-    let is_of_other =
-        |loss: &Loss| matches!(&loss.origin, Namespace::Task { service, .. } if service != trace.caller.name);
+    let is_of_other = |loss: &Loss| matches!(&loss.origin, Namespace::Task { service, .. } if service != trace.client_service.name);
     let own = losses(ctx).filter(|(_, loss)| {
         !is_of_other(loss) && trace.connects().any(|connect| connect.addr == loss.target.ip())
     });
@@ -66,11 +65,12 @@ pub(super) fn add_reason(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &Che
 /// A reason that lies with the server, and not with the network on the way.
 fn at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
     let (Some(server), Some(PathFailure::Unanswered(task))) =
-        (trace.server.as_ref().map(|it| it.name), &trace.fault)
+        (trace.server.as_ref().map(|server| server.name), &trace.fault)
     else {
         return None;
     };
-    if let Some(lead) = overload(server, trace.caller.service.map(|client| client.name.as_str()), ctx) {
+    if let Some(lead) = overload(server, trace.client_service.service.map(|client| client.name.as_str()), ctx)
+    {
         return Some(lead);
     }
     // The managers list a task as running until its node has finished stopping it.

@@ -23,17 +23,19 @@ impl<'a> Holder<'a> {
     pub(super) fn find(port: u16, nodes: &[NodeName], ctx: &CheckContext<'a>) -> Option<Self> {
         ctx.snapshot.hosts.iter().filter(|host| nodes.contains(&host.name)).find_map(|host| {
             let listeners = host.listeners.get().ok()?;
-            listeners.iter().filter(|it| it.port == port).find_map(|listener| match &listener.owner {
-                // The ports of the swarm itself cannot be freed.
-                Owner::Process { name, .. }
-                    if name == "dockerd" && [MANAGER_PORT, GOSSIP_PORT].contains(&port) =>
-                {
-                    None
+            listeners.iter().filter(|listener| listener.port == port).find_map(|listener| {
+                match &listener.owner {
+                    // The ports of the swarm itself cannot be freed.
+                    Owner::Process { name, .. }
+                        if name == "dockerd" && [MANAGER_PORT, GOSSIP_PORT].contains(&port) =>
+                    {
+                        None
+                    }
+                    Owner::Process { pid, name } => {
+                        Some(Self { node: &host.name, listeners, listener, pid: *pid, name })
+                    }
+                    _ => None,
                 }
-                Owner::Process { pid, name } => {
-                    Some(Self { node: &host.name, listeners, listener, pid: *pid, name })
-                }
-                _ => None,
             })
         })
     }
@@ -76,7 +78,7 @@ impl<'a> Holder<'a> {
             )
         };
         let moved = service.ports.iter().find(|it| it.published == port).map(|own| {
-            let free = port_option::free_port(port, self.listeners.iter().map(|it| it.port));
+            let free = port_option::free_port(port, self.listeners.iter().map(|listener| listener.port));
             let commands = port_option::replace(
                 &service.name,
                 own,

@@ -72,7 +72,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn publish_another_port(port: &PortInMesh<'_>, ports: &[PortInMesh<'_>]) -> Remedy {
-    let free = free_port(port.published, ports.iter().map(|it| it.published));
+    let free = free_port(port.published, ports.iter().map(|port| port.published));
     let all: Vec<_> =
         ports.iter().filter(|other| other.service == port.service).map(PortInMesh::specified).collect();
     let old = port.specified();

@@ -7,7 +7,7 @@ use swarm_facts::connection::request::{Exchange, Reply};
 use swarm_facts::{Gap, GapReason};
 use swarm_model::conditions::State;
 use swarm_model::links::detour::Detour;
-use swarm_model::paths::{ClientService, callers};
+use swarm_model::paths::{ClientService, client_services};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::requests::{Outcome, Visit, describe, unsent, visits};
 use swarm_model::{
@@ -39,7 +39,7 @@ check! {
 /// One URL, with all that is needed to report on it.
 struct Case<'a, 'c> {
     visit: &'c Visit<'a>,
-    callers: &'c [ClientService<'a>],
+    client_services: &'c [ClientService<'a>],
     ctx: &'c CheckContext<'a>,
 }
 
@@ -59,9 +59,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     {
         return Err(host.clients.get()?.not_asked("no request was sent; add --sites or configure urls"));
     }
-    let callers = callers(ctx, |_, _| ());
+    let client_services = client_services(ctx, |_, _| ());
     for visit in &visits {
-        let case = Case { visit, callers: &callers, ctx };
+        let case = Case { visit, client_services: &client_services, ctx };
         public::report(&case, out);
         case.report_certificate(out);
         case.report_answer(out);
@@ -98,8 +98,10 @@ impl<'a, 'c> Case<'a, 'c> {
                 let summary = format!("{} is redirected in a circle", self.request_to(&server));
                 let remedy = remedy!("paths/end-redirect-loop", Target::AnyManager, host = visit.host());
                 let lead = Hypothesis { clause: String::new(), remedy, is_reason: true };
-                let suspects =
-                    backends::named(self).into_iter().chain(self.proxy()).filter_map(|caller| caller.service);
+                let suspects = backends::named(self)
+                    .into_iter()
+                    .chain(self.proxy())
+                    .filter_map(|client_service| client_service.service);
                 let lead = lead.with_update(suspects.max_by_key(|service| service.updated), false, self.ctx);
                 lead.complete(self.report(visit.subject(), summary, &[Condition::Request], out));
             }
@@ -140,7 +142,9 @@ impl<'a, 'c> Case<'a, 'c> {
                 let name = in_front
                     .map_or_else(|| self.visit.server(), |(exchange, _)| exchange.addr.ip().to_string());
                 let mut remedy = remedy!("paths/replace-certificate", Target::AnyManager, name);
-                if let Some(service) = self.caller(&name).and_then(|caller| caller.service) {
+                if let Some(service) =
+                    self.client_service(&name).and_then(|client_service| client_service.service)
+                {
                     remedy = or_roll_back(remedy, service, self.ctx);
                 }
                 let site = if self.visit.sent.is_typed {
@@ -186,13 +190,13 @@ impl<'a, 'c> Case<'a, 'c> {
         }
     }
 
-    fn caller(&self, name: &str) -> Option<&'c ClientService<'a>> {
-        self.callers.iter().find(|caller| caller.name == name)
+    fn client_service(&self, name: &str) -> Option<&'c ClientService<'a>> {
+        self.client_services.iter().find(|client_service| client_service.name == name)
     }
 
     /// The workload that has the published port.
     fn proxy(&self) -> Option<&'c ClientService<'a>> {
-        self.caller(self.visit.workload?)
+        self.client_service(self.visit.workload?)
     }
 
     /// The start of a summary. It names the site unless the user has just typed it.

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::access::Requests;
 use swarm_model::paths::startup::SET_UP_TIME;
-use swarm_model::paths::{ClientService, Server, callers};
+use swarm_model::paths::{ClientService, Server, client_services};
 use swarm_model::tasks::task_slots::seconds_since;
 use swarm_model::{CheckContext, CheckResult, Findings, Severity, Subject};
 
@@ -52,15 +52,18 @@ struct BadRoute<'a, 'c> {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
     let mut reported = BTreeSet::new();
-    for logger in callers.iter().filter(|caller| !caller.is_plain() || caller.is_proxy()) {
-        let Some((client, _)) = logger.read else { continue };
+    for logger in client_services
+        .iter()
+        .filter(|client_service| !client_service.is_plain() || client_service.is_proxy())
+    {
+        let Some((client, _)) = logger.log_source else { continue };
         for requests in &client.requests {
             if requests.streak < 2 || ctx.age_of(requests.at) > MAX_REQUEST_AGE {
                 continue;
             }
-            let Some(route) = follow(requests, logger, &callers, ctx) else { continue };
+            let Some(route) = follow(requests, logger, &client_services, ctx) else { continue };
             if !are_mostly_bad(&route)
                 || route.servers.iter().any(|server| is_being_deployed(server, requests, ctx))
             {
@@ -98,11 +101,11 @@ fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
 fn follow<'a, 'c>(
     requests: &'c Requests,
     logger: &'c ClientService<'a>,
-    callers: &'c [ClientService<'a>],
+    client_services: &'c [ClientService<'a>],
     ctx: &CheckContext<'a>,
 ) -> Option<BadRoute<'a, 'c>> {
-    let chain = match backend(requests, logger, callers, ctx) {
-        Some(backend) => chain(backend, symptom(requests), callers, ctx),
+    let chain = match backend(requests, logger, client_services, ctx) {
+        Some(backend) => chain(backend, symptom(requests), client_services, ctx),
         None => vec![logger],
     };
     let culprit = *chain.last()?;
@@ -117,13 +120,14 @@ fn follow<'a, 'c>(
 fn backend<'a, 'c>(
     requests: &Requests,
     logger: &'c ClientService<'a>,
-    callers: &'c [ClientService<'a>],
+    client_services: &'c [ClientService<'a>],
     ctx: &CheckContext<'a>,
 ) -> Option<&'c ClientService<'a>> {
     if !logger.is_proxy() {
         return Some(logger);
     }
-    let as_caller = |server: Server<'_>| callers.iter().find(|caller| caller.name == server.name);
+    let as_caller =
+        |server: Server<'_>| client_services.iter().find(|client_service| client_service.name == server.name);
     if let Some(addr) = requests.upstream
         && let Some(upstream) = Server::behind(&addr.to_string(), logger, ctx).and_then(as_caller)
     {
@@ -151,11 +155,11 @@ fn backend<'a, 'c>(
 }
 
 fn repeats_error(service: &ClientService<'_>) -> bool {
-    service.read.is_some_and(|(client, _)| !client.repeated.is_empty())
+    service.log_source.is_some_and(|(client, _)| !client.repeated.is_empty())
 }
 
 fn logs_route(service: &ClientService<'_>, route: &str) -> bool {
-    let Some((client, _)) = service.read else { return false };
+    let Some((client, _)) = service.log_source else { return false };
     if client.requests.iter().any(|requests| requests.route == route) {
         return true;
     }
@@ -195,8 +199,8 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
         (summary, counts)
     };
     let finding = out.report(service(culprit.name), summary, logger.evidence(counts));
-    for caller in &bad.chain {
-        finding.also_affects(service(caller.name));
+    for client_service in &bad.chain {
+        finding.also_affects(service(client_service.name));
     }
     finding.also_affects(service(logger.name)).needs_service(culprit.name);
     for server in &bad.servers {

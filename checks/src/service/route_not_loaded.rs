@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::{GapReason, SignedDuration};
-use swarm_model::paths::{ClientService, Platform, Server, callers, place_of, workload_of};
+use swarm_model::paths::{ClientService, Platform, Server, client_services, place_of, workload_of};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Finding, Findings, Remedy, Severity, Subject, Target,
 };
@@ -42,7 +42,7 @@ const LOAD_GRACE: SignedDuration = SignedDuration::from_secs(5);
 const POLL_GRACE: SignedDuration = SignedDuration::from_secs(35);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let mut proxies = callers(ctx, |subject, gap| {
+    let mut proxies = client_services(ctx, |subject, gap| {
         if matches!(subject, Subject::Node(_)) {
             out.inconclusive(subject, gap);
         }

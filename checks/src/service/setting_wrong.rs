@@ -31,8 +31,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for (service, (rule, severity)) in all.iter().flat_map(|it| RULES.map(|rule| (it, rule))) {
         let name = service.name.value;
         for flaw in rule(service, &all) {
-            let mut shown =
-                flaw.settings.iter().map(|it| Evidence::value(services, format!("{name}: {}", it.value)));
+            let mut shown = flaw
+                .settings
+                .iter()
+                .map(|setting| Evidence::value(services, format!("{name}: {}", setting.value)));
             let Some(first) = shown.next() else { continue };
             let (text, options) = flaw.update;
             let step = Step::update_by_hand(

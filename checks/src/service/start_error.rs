@@ -20,19 +20,19 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
             service.networks.iter().map(|id| with("each_network", id.to_string())).collect()
         } else if has_placeholder(command, "each_bind") {
             let access = |mount: &Mount| if mount.read_only { ",readonly" } else { "" };
-            let option = |it: &Mount| {
+            let option = |mount: &Mount| {
                 format!(
                     "type=bind,{},{}{}",
-                    field("source", &it.source),
-                    field("target", &it.target),
-                    access(it)
+                    field("source", &mount.source),
+                    field("target", &mount.target),
+                    access(mount)
                 )
             };
             service
                 .mounts
                 .iter()
-                .filter(|it| it.kind == "bind")
-                .map(|it| with("each_bind", option(it)))
+                .filter(|mount| mount.kind == "bind")
+                .map(|mount| with("each_bind", option(mount)))
                 .collect()
         } else if has_placeholder(command, "each_port") {
             service.ports.iter().map(|port| with("each_port", port_option::removed(port))).collect()

@@ -72,10 +72,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             }
         }
     }
-    let on_overlay =
-        |it: &Attachment| networks.iter().any(|all| all.id == it.network && all.driver == "overlay");
+    let on_overlay = |attachment: &Attachment| {
+        networks.iter().any(|all| all.id == attachment.network && all.driver == "overlay")
+    };
     for clients in host.clients.get().iter() {
-        for client in clients.iter().filter(|it| it.attachments.iter().any(on_overlay)) {
+        for client in clients.iter().filter(|client| client.attachments.iter().any(on_overlay)) {
             judge_plain(host, client, clients, out);
         }
     }
@@ -100,7 +101,7 @@ fn may_open_on_demand(port: &PublishedPort, all: &[PublishedPort], netns: &Netns
 fn judge_plain(host: &Host, client: &Client, clients: &Sourced<Vec<Client>>, out: &mut Findings<'_>) {
     let own: BTreeSet<u16> =
         sockets(&client.listeners).filter(|it| it.addr.is_unspecified()).map(|it| it.port).collect();
-    let is_served = |target: &u16| client.listeners.iter().any(|it| it.port == *target);
+    let is_served = |target: &u16| client.listeners.iter().any(|listener| listener.port == *target);
     if own.is_empty() || client.published.is_empty() || client.published.values().any(is_served) {
         return;
     }
@@ -119,9 +120,9 @@ fn judge_plain(host: &Host, client: &Client, clients: &Sourced<Vec<Client>>, out
 
 /// The address to which a port in host mode leads: that on docker_gwbridge, which is no attachment, else that on the bridge.
 fn gateway_address(container: &Container, netns: &Netns) -> Option<IpAddr> {
-    let own = netns.interfaces.iter().flat_map(|it| &it.addresses).map(|it| it.addr);
+    let own = netns.interfaces.iter().flat_map(|interface| &interface.addresses).map(|it| it.addr);
     let own = own.filter(|addr| addr.is_ipv4() && !addr.is_loopback());
-    own.min_by_key(|addr| container.attachments.iter().any(|it| it.addr == Some(*addr)))
+    own.min_by_key(|addr| container.attachments.iter().any(|attachment| attachment.addr == Some(*addr)))
 }
 
 fn has_failed_to_connect(container: &Container, ctx: &CheckContext<'_>) -> bool {
@@ -162,14 +163,14 @@ fn judge(
         Some(ListenerMismatch::OtherPorts(ports))
             if !port.ingress
                 && serves_another
-                && ports.iter().all(|own| container.ports.iter().any(|it| it.target == *own)) =>
+                && ports.iter().all(|own| container.ports.iter().any(|port| port.target == *own)) =>
         {
             return false;
         }
         Some(ListenerMismatch::OtherPorts(ports)) => {
             // Of several ports, one that nothing is published to is the likely one.
             let is_taken =
-                |own: &u16| specification().is_some_and(|it| it.ports.iter().any(|it| it.target == *own));
+                |own: &u16| specification().is_some_and(|it| it.ports.iter().any(|port| port.target == *own));
             let to = ports.iter().copied().min_by_key(is_taken).unwrap_or(*target);
             let all = if port.ingress { ports_of(service, ctx) } else { container.ports.clone() };
             let change = ServiceChange::retarget(port, to, &all);

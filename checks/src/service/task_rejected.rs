@@ -102,9 +102,9 @@ fn has_other_device(service: &Service, failure: &ErrorMatch, error: &str) -> boo
     let is_address =
         |it: &&str| it["addr=".len()..].parse::<std::net::IpAddr>().is_ok() && error.contains("addr=");
     let device = options.get("device").filter(|it| it.starts_with(['/', ':']) && error.contains("mount "));
-    device
-        .is_some_and(|it| !it.starts_with("//") && !error.contains(&format!("{it}:")) && error.contains(":/"))
-        || server.filter(is_address).is_some_and(|it| !error.contains(it))
+    device.is_some_and(|device| {
+        !device.starts_with("//") && !error.contains(&format!("{device}:")) && error.contains(":/")
+    }) || server.filter(is_address).is_some_and(|server| !error.contains(server))
 }
 
 /// Whether the node of the task was examined, and its engine is a snap.

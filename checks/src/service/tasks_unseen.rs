@@ -38,8 +38,9 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let reads_swarm = |it: &Service| Traefik::find(it, ctx)?.provider().map(|provider| provider.swarm);
-    let has_swarm_provider = services.iter().any(|it| reads_swarm(it) == Some(true));
+    let reads_swarm =
+        |service: &Service| Traefik::find(service, ctx)?.provider().map(|provider| provider.swarm);
+    let has_swarm_provider = services.iter().any(|service| reads_swarm(service) == Some(true));
     for service in services.iter().filter(|service| service.replicas != Some(0)) {
         match base_name(&service.image) {
             "prometheus" => {
@@ -49,13 +50,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 gaps.for_each(|gap| out.inconclusive(Subject::Service(service.name.clone()), gap));
             }
             "nginx-proxy" => {
-                let routed = services.iter().filter(|it| it.env.contains_key("VIRTUAL_HOST"));
+                let routed = services.iter().filter(|service| service.env.contains_key("VIRTUAL_HOST"));
                 routed.for_each(|it| out_of_reach(service, it, services, ctx, out));
                 names_are_known(ctx)?;
             }
             "traefik" if !has_swarm_provider && reads_swarm(service) == Some(false) => {
-                let asks = |it: &&Service| {
-                    is_routed(it.container_labels.iter().map(|(k, v)| (k.as_str(), v.as_str())))
+                let asks = |service: &&Service| {
+                    is_routed(service.container_labels.iter().map(|(k, v)| (k.as_str(), v.as_str())))
                 };
                 services.iter().filter(asks).for_each(|it| out_of_reach(service, it, services, ctx, out));
                 names_are_known(ctx)?;
@@ -114,15 +115,15 @@ fn out_of_reach<'a>(
 
 /// Reports the static targets of a Prometheus behind which several tasks run.
 fn static_targets<'a>(prometheus: &'a Service, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
-    let Some(caller) = ClientService::called(&prometheus.name, ctx) else { return };
-    for target in caller.dependencies.iter().filter(|it| it.is_polled()) {
-        let server = Server::behind(&target.host, &caller, ctx)
+    let Some(client_service) = ClientService::called(&prometheus.name, ctx) else { return };
+    for target in client_service.dependencies.iter().filter(|dependency| dependency.is_polled()) {
+        let server = Server::behind(&target.host, &client_service, ctx)
             .filter(|it| it.instances.len() > 1 && it.network.is_some());
         let (Some(server), Origin::File { at, .. }, Some(port)) = (server, &target.origin, target.port)
         else {
             continue;
         };
-        let (name, host) = (caller.name, target.host.trim_start_matches("tasks."));
+        let (name, host) = (client_service.name, target.host.trim_start_matches("tasks."));
         let summary = format!(
             "{name} scrapes {target} as one target, and so sees one of the {} tasks of {} at a time",
             server.instances.len(),
@@ -131,7 +132,7 @@ fn static_targets<'a>(prometheus: &'a Service, ctx: &CheckContext<'a>, out: &mut
         out.report(
             Subject::Service(server.name.to_owned()),
             summary,
-            caller.evidence(format!("{}:{}: {target}", at.path, at.line)),
+            client_service.evidence(format!("{}:{}: {target}", at.path, at.line)),
         )
         .severity(Severity::Warning)
         .remedy(remedy!(

@@ -24,10 +24,10 @@ pub(super) struct Traefik<'a> {
 impl<'a> Traefik<'a> {
     /// `None` for another image.
     pub(super) fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
-        let caller =
+        let client_service =
             (base_name(&service.image) == "traefik").then(|| ClientService::called(&service.name, ctx))?;
         let (name, image) = (service.name.as_str(), service.image.as_str());
-        Some(match caller.and_then(|it| it.read?.0.traefik.as_ref()) {
+        Some(match client_service.and_then(|client_service| client_service.log_source?.0.traefik.as_ref()) {
             Some((file, options)) => Self {
                 name,
                 image,

@@ -31,7 +31,7 @@ struct Wrong {
 impl Defined {
     /// `None` unless there is one Traefik: with several, a route may be for another.
     pub(super) fn find(proxies: &[Traefik<'_>], services: &[Service]) -> Option<Self> {
-        let proxies = proxies.iter().filter(|it| !it.is_scaled_down()).filter_map(Traefik::settings);
+        let proxies = proxies.iter().filter(|proxy| !proxy.is_scaled_down()).filter_map(Traefik::settings);
         let options = only(proxies)?;
         let below = |prefix: &str| {
             let names = options.iter().filter_map(|(name, _)| name.strip_prefix(prefix)?.split('.').next());
@@ -41,7 +41,8 @@ impl Defined {
             let [_, _, kind, name] = *name.split('.').take(4).collect::<Vec<_>>() else { return None };
             Some(format!("{kind}.{name}").to_ascii_lowercase())
         };
-        let labels = services.iter().flat_map(|it| it.labels.keys().chain(it.container_labels.keys()));
+        let labels =
+            services.iter().flat_map(|service| service.labels.keys().chain(service.container_labels.keys()));
         Some(Self {
             entry_points: below("entrypoints."),
             providers: below("providers."),
@@ -120,7 +121,7 @@ impl Defined {
         let is_defined =
             |name: &str| self.in_labels.contains(&format!("{kind}s.{name}").to_ascii_lowercase());
         let replaced = |old: &str, new: &str| {
-            names.iter().map(|it| if *it == old { new } else { it }).collect::<Vec<_>>().join(",")
+            names.iter().map(|name| if *name == old { new } else { name }).collect::<Vec<_>>().join(",")
         };
         names.iter().find_map(|written| match written.split_once('@') {
             Some((name, provider @ ("docker" | "swarm"))) if !self.providers.contains(provider) => Some((

@@ -21,7 +21,8 @@ pub(super) fn remedy<'a>(
 ) -> Remedy {
     let (name, advice) = (&service.name, found.advice().unwrap_or_default());
     let of_proxies = |text: String, options: fn(&Service) -> Option<String>| {
-        let commands = proxies.iter().filter_map(|it| Some(update_command(options(it.service?)?, it.name)));
+        let commands =
+            proxies.iter().filter_map(|proxy| Some(update_command(options(proxy.service?)?, proxy.name)));
         remedy!("service/correct-proxy", Target::AnyManager, name).then([Step::manual(
             Target::AnyManager,
             Effect::RestartsTasks,

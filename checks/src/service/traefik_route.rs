@@ -209,7 +209,7 @@ fn report_option(
     let mount =
         format!(" --mount-add type=bind,src={SOCKET},dst={SOCKET},ro --constraint-add node.role==manager");
     let mount = if proxy.mounts_engine_socket() { "" } else { &mount };
-    let options = if file.is_none() { change.map(|it| it + mount) } else { None };
+    let options = if file.is_none() { change.map(|change| change + mount) } else { None };
     let summary = format!("{name} is configured with {}, {}", wrong.name, wrong.effect);
     let step = Step::update_by_hand(
         name,

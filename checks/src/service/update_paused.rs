@@ -55,7 +55,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             UpdateState::Paused
                 if ctx
                     .tasks_of(service)
-                    .any(|it| it.state == TaskState::Running && it.template != service.template) =>
+                    .any(|task| task.state == TaskState::Running && task.template != service.template) =>
             {
                 "is paused, so old and new tasks run side by side"
             }
@@ -89,7 +89,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             finding.with(line);
         }
         let name = &service.name;
-        let first = cause.as_ref().map(|it| it.error.clone().with("service", name).remedy());
+        let first = cause.as_ref().map(|cause| cause.error.clone().with("service", name).remedy());
         let first = first
             .filter(|advice| !advice.is_empty())
             .unwrap_or_else(|| "make sure that the reason for the failure is gone".to_owned());

@@ -7,7 +7,7 @@ use swarm_catalogue::{Kind, shows};
 use swarm_facts::Sourced;
 use swarm_facts::hidden::is_password;
 use swarm_facts::service::Service;
-use swarm_model::paths::{ClientService, callers};
+use swarm_model::paths::{ClientService, client_services};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step, Target};
 
 check! {
@@ -46,15 +46,17 @@ struct Candidate<'a> {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let callers = LazyCell::new(|| callers(ctx, |_, _| ()));
+    let client_services = LazyCell::new(|| client_services(ctx, |_, _| ()));
     for service in services.iter().filter(|service| service.replicas != Some(0)) {
         let values = wrong_values(service);
         if values.is_empty() {
             continue;
         }
         let mut errors = Vec::new();
-        for caller in callers.iter().filter(|caller| caller.name == service.name) {
-            errors.extend(logged_errors(caller, ctx));
+        for client_service in
+            client_services.iter().filter(|client_service| client_service.name == service.name)
+        {
+            errors.extend(logged_errors(client_service, ctx));
         }
         // A file tends to repeat its mistake, so a service gets one finding.
         if let Some(worst) = most_serious(&values, &errors) {
@@ -112,16 +114,16 @@ fn have_same_remedy(one: Defect<'_>, other: Defect<'_>) -> bool {
 }
 
 /// Collects the errors of the running container, and the last lines of those that exited.
-fn logged_errors<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<&'a str> {
+fn logged_errors<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<&'a str> {
     let mut errors = Vec::new();
-    if let Some((client, _)) = caller.read {
+    if let Some((client, _)) = client_service.log_source {
         errors.extend(client.repeated.iter().map(String::as_str));
         for failure in client.dependencies.iter().flat_map(|dependency| &dependency.failure) {
             errors.push(&failure.line);
         }
     }
-    if let Some(service) = caller.service
-        && caller.exits
+    if let Some(service) = client_service.service
+        && client_service.exits
     {
         for apps in ctx.snapshot.hosts.iter().flat_map(|host| host.apps.get()) {
             for exited in apps.exited.iter().filter(|exited| exited.service == service.id) {

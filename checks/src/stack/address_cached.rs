@@ -73,9 +73,9 @@ fn kept<'a>(
     let words = rest.split([' ', ';', '/']).map(|word| word.split(':').next().unwrap_or_default());
     words.into_iter().find_map(|host| {
         let of_tasks = host.strip_prefix("tasks.");
-        let tasks = compose.services.iter().find(|it| match of_tasks {
-            Some(name) => it.is_called(name),
-            None => it.dnsrr && it.is_called(host),
+        let tasks = compose.services.iter().find(|service| match of_tasks {
+            Some(name) => service.is_called(name),
+            None => service.dnsrr && service.is_called(host),
         });
         Some((host, tasks?))
     })

@@ -269,7 +269,7 @@ fn repeated(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
         (false, false) => format!("set {}: \"{}-{{{{.Task.Slot}}}}\"", setting.name, setting.value),
     };
     let voters =
-        member.settings.entries.iter().find(|it| it.name.to_uppercase().contains("QUORUM") && number);
+        member.settings.entries.iter().find(|entry| entry.name.to_uppercase().contains("QUORUM") && number);
     let text = match voters {
         Some(voters) => format!("{text}, and list each of them in {}", voters.name),
         None => text,

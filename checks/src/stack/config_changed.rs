@@ -26,7 +26,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
-    let configs = compose.resources.iter().filter(|it| it.kind == Kind::Config && !it.external);
+    let configs =
+        compose.resources.iter().filter(|resource| resource.kind == Kind::Config && !resource.external);
     for config in configs {
         let Some(name) = config.name_in(stack.name.as_deref()) else { continue };
         let Some(file) = config.file.as_ref() else {

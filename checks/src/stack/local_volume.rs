@@ -121,7 +121,10 @@ fn are_apart(one: &StackService, other: &StackService) -> bool {
 
 /// The definition of the named volume of a mount.
 fn volume_of<'a>(mount: &StackMount, compose: &'a Compose) -> Option<&'a StackResource> {
-    compose.resources.iter().find(|it| !mount.bind && it.kind == Kind::Volume && it.key.value == mount.source)
+    compose
+        .resources
+        .iter()
+        .find(|resource| !mount.bind && resource.kind == Kind::Volume && resource.key.value == mount.source)
 }
 
 /// The name that the volume of a mount has on the nodes, if it is external.

@@ -139,7 +139,7 @@ fn by_version(compose: &Compose, major: u32) -> Vec<Problem> {
         repeated.iter().map(|key| problem(key.line, format!("the key {:?} appears twice", key.value)));
     let refused = compose.refused_from.iter().filter(|it| major >= it.value.0);
     let before = compose.refused_before.iter().filter(|it| major < it.value.0);
-    let refused = refused.chain(before).map(|it| problem(it.line, it.value.1.clone()));
+    let refused = refused.chain(before).map(|chain| problem(chain.line, chain.value.1.clone()));
     version(compose, major).into_iter().chain(repeated).chain(refused).collect()
 }
 
@@ -156,8 +156,8 @@ fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<Missing<'a>> {
     let Ok(known) = surroundings(stack) else { return Vec::new() };
     let env_files = compose.services.iter().flat_map(|service| &service.env_files);
     let env_files = env_files.map(|file| Missing { file, what: "the env_file", may_be_elsewhere: false });
-    let resources = compose.resources.iter().filter(|it| !it.external).filter_map(|it| {
-        let (file, is_secret) = (it.file.as_ref()?, it.kind == Kind::Secret);
+    let resources = compose.resources.iter().filter(|resource| !resource.external).filter_map(|resource| {
+        let (file, is_secret) = (resource.file.as_ref()?, resource.kind == Kind::Secret);
         let what = if is_secret { "the secret file" } else { "the config file" };
         Some(Missing { file, what, may_be_elsewhere: is_secret || file.value.starts_with('/') })
     });
@@ -165,7 +165,7 @@ fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<Missing<'a>> {
     let is_missing = |path: String| known.paths.get(&path) == Some(&false);
     env_files
         .chain(resources)
-        .filter(|it| is_missing(stack.path(&it.file.value)) && named.insert(&it.file.value))
+        .filter(|chain| is_missing(stack.path(&chain.file.value)) && named.insert(&chain.file.value))
         .collect()
 }
 
@@ -215,11 +215,13 @@ fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     // Without the name of the stack it counts as one letter.
     let full = |key: &str| format!("{}_{key}", stack.name.as_deref().unwrap_or("x"));
     let services = compose.services.iter().map(|it| ("service", it.name.clone(), full(&it.name.value)));
-    let networks = compose.resources.iter().filter(|it| it.kind == Kind::Network && !it.external);
+    let networks =
+        compose.resources.iter().filter(|resource| resource.kind == Kind::Network && !resource.external);
     let networks = networks
         .map(|it| ("network", it.key.clone(), it.name.clone().unwrap_or_else(|| full(&it.key.value))));
-    let names = services.chain(networks).map(|it| (MAX_NAME_BYTES, it));
-    let files = compose.resources.iter().filter(|it| matches!(it.kind, Kind::Secret | Kind::Config));
+    let names = services.chain(networks).map(|chain| (MAX_NAME_BYTES, chain));
+    let files =
+        compose.resources.iter().filter(|resource| matches!(resource.kind, Kind::Secret | Kind::Config));
     // A name of its own is judged without that of the stack.
     let files = files.filter(|it| !it.external && it.name.is_none());
     let files = files.map(|it| (MAX_FILE_BYTES, (it.kind.as_str(), it.key.clone(), full(&it.key.value))));
@@ -239,7 +241,7 @@ fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
 /// The files of secrets and configs that the managers refuse because they are empty or too large.
 fn refused_sizes(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     let Ok(known) = surroundings(stack) else { return Vec::new() };
-    let created = compose.resources.iter().filter(|it| !it.external);
+    let created = compose.resources.iter().filter(|resource| !resource.external);
     let refused = created.filter_map(|it| {
         let file = it.file.as_ref()?;
         let size = *known.sizes.get(&stack.path(&file.value))?;
@@ -277,8 +279,9 @@ fn advice(refused: &Refused, compose: &Compose) -> Option<&'static str> {
     if matches!(&refused.path[..], [section, key] if section != "services" && key.contains('$')) {
         return Some("use a plain key here and in the services, and put the variable in `name:` below it");
     }
-    let service = compose.services.iter().find(|it| refused.is_below(&["services", &it.name.value]));
-    let lacks_image = service.is_some_and(|it| it.image.is_none());
+    let service =
+        compose.services.iter().find(|service| refused.is_below(&["services", &service.name.value]));
+    let lacks_image = service.is_some_and(|service| service.image.is_none());
     let mut rows = PROGRAMS.refused_keys.iter().filter(|row| lacks_image || !row.without_image);
     rows.find(|row| row.is_about(&refused.path)).map(|row| row.advice.as_str())
 }

@@ -202,9 +202,9 @@ fn deployed<'a>(
 /// Whether the service is on the network of the node.
 fn is_on_host(service: &StackService, compose: &Compose) -> bool {
     service.networks().any(|key| {
-        compose.resources.iter().any(|it| {
-            let name = it.name.as_deref().unwrap_or(&it.key.value);
-            it.kind == Kind::Network && it.external && it.key.value == key && name == "host"
+        compose.resources.iter().any(|resource| {
+            let name = resource.name.as_deref().unwrap_or(&resource.key.value);
+            resource.kind == Kind::Network && resource.external && resource.key.value == key && name == "host"
         })
     })
 }

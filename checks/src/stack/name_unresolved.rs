@@ -189,7 +189,9 @@ fn shares_volume(one: &StackService, other: &StackService) -> bool {
 /// Whether only services of this stack are on its networks.
 fn is_closed(service: &StackService, compose: &Compose) -> bool {
     let external = |key: &&str| {
-        compose.resources.iter().any(|it| it.kind == Kind::Network && it.external && it.key.value == **key)
+        compose.resources.iter().any(|resource| {
+            resource.kind == Kind::Network && resource.external && resource.key.value == **key
+        })
     };
     !networks(service).iter().any(external)
 }

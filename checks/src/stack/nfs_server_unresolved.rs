@@ -28,7 +28,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
-    for volume in compose.resources.iter().filter(|it| it.kind == Kind::Volume && !it.external) {
+    for volume in
+        compose.resources.iter().filter(|resource| resource.kind == Kind::Volume && !resource.external)
+    {
         let Some((server, number)) = volume.server() else { continue };
         if server.parse::<IpAddr>().is_ok() || server.is_empty() || server.contains("***") {
             continue;

@@ -112,12 +112,14 @@ fn deployed_holder<'a>(
 fn program(listeners: &[Listener], protocol: Option<Protocol>, port: u16) -> Option<Holder<'_>> {
     let is_engine =
         |owner: &Owner| matches!(owner, Owner::Process { name, .. } if name.starts_with("dockerd"));
-    let holds = |it: &&Listener| Some(it.protocol) == protocol && it.port == port && !it.addr.is_loopback();
+    let holds = |listener: &&Listener| {
+        Some(listener.protocol) == protocol && listener.port == port && !listener.addr.is_loopback()
+    };
     listeners
         .iter()
         .filter(holds)
-        .find(|it| !is_engine(&it.owner))
-        .map(|it| Holder::Program(&it.owner, it.addr))
+        .find(|listener| !is_engine(&listener.owner))
+        .map(|listener| Holder::Program(&listener.owner, listener.addr))
 }
 
 fn report(

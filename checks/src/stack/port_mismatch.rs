@@ -67,8 +67,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             member.program.name == "nifi"
                 || member.settings.entries.iter().any(|setting| names(&setting.value))
         };
-        let configured: Vec<(u16, _)> =
-            member.config.endpoints.iter().filter_map(|it| Some((it.port?, it.what.as_str()))).collect();
+        let configured: Vec<(u16, _)> = member
+            .config
+            .endpoints
+            .iter()
+            .filter_map(|endpoint| Some((endpoint.port?, endpoint.what.as_str())))
+            .collect();
         if !configured.iter().any(|(port, _)| is_set(*port)) {
             continue;
         }

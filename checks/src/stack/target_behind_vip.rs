@@ -60,8 +60,10 @@ fn target<'a>(line: &'a str, compose: &'a Compose) -> Option<(&'a str, &'a str, 
     value.split(is_separator).find_map(|word| {
         let (host, port) = word.split_once(':')?;
         let is_port = !port.is_empty() && port.chars().all(|char| char.is_ascii_digit());
-        let behind =
-            compose.services.iter().find(|it| it.is_called(host) && !it.dnsrr && it.has_several_tasks());
+        let behind = compose
+            .services
+            .iter()
+            .find(|service| service.is_called(host) && !service.dnsrr && service.has_several_tasks());
         if !is_port {
             return None;
         }

@@ -110,7 +110,9 @@ fn stack_name(compose: &Compose, stack: &Stack) -> String {
             .map(|(_, at)| at.value.as_str())
             .chain(service.command.iter().filter_map(|word| Some(word.split_once('=')?.1)))
     });
-    let networks = || compose.resources.iter().filter(|it| it.kind == Kind::Network && it.name.is_none());
+    let networks = || {
+        compose.resources.iter().filter(|resource| resource.kind == Kind::Network && resource.name.is_none())
+    };
     let named = values.filter_map(|value| {
         networks().find_map(|network| value.strip_suffix(network.key.value.as_str())?.strip_suffix('_'))
     });
@@ -122,10 +124,14 @@ fn networks(service: &StackService, compose: &Compose, stack: &Stack) -> Vec<Str
     let named: Vec<&str> = service.networks().collect();
     let keys = if named.is_empty() { vec!["default"] } else { named };
     let name = |key: &str| {
-        let resource = compose.resources.iter().find(|it| it.kind == Kind::Network && it.key.value == key);
-        let external =
-            resource.filter(|it| it.external).map(|it| it.name.clone().unwrap_or_else(|| key.to_owned()));
-        let given = resource.and_then(|it| it.name.clone());
+        let resource = compose
+            .resources
+            .iter()
+            .find(|resource| resource.kind == Kind::Network && resource.key.value == key);
+        let external = resource
+            .filter(|resource| resource.external)
+            .map(|resource| resource.name.clone().unwrap_or_else(|| key.to_owned()));
+        let given = resource.and_then(|resource| resource.name.clone());
         external.or(given).unwrap_or_else(|| format!("{}_{key}", stack_name(compose, stack)))
     };
     keys.into_iter().map(name).collect()

@@ -54,7 +54,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let prefixes = volume_lines(compose);
     let others = others.into_iter().filter(|it| !(it.is_prefix && prefixes.contains(&it.line)));
     // An author who gives other variables a default leaves one without it to pass a setting on only where the user has one.
-    let has_defaults = compose.variables.iter().any(|it| it.has_default);
+    let has_defaults = compose.variables.iter().any(|variable| variable.has_default);
     let values = compose.services.iter().flat_map(|service| service.env.values());
     let passed_on: BTreeSet<u32> =
         values.filter(|it| it.value.replace("***", "").is_empty()).map(|it| it.line).collect();
@@ -78,7 +78,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// The lines that mount a volume which the file defines. `${PREFIX}data:/data` there is a bind mount for those who set the prefix.
 fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
-    let volumes = compose.resources.iter().filter(|it| it.kind == Kind::Volume);
+    let volumes = compose.resources.iter().filter(|resource| resource.kind == Kind::Volume);
     let volumes: BTreeSet<&str> = volumes.map(|it| it.key.value.as_str()).collect();
     let mounts = compose.services.iter().flat_map(|service| &service.mounts);
     let mounts = mounts.filter(|it| volumes.contains(it.value.source.as_str())).map(|it| it.line);

@@ -29,7 +29,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let is_local = |driver: &str| matches!(driver, "" | "local");
     let before: Vec<_> = deployed(stack, compose, services).map(|(_, service)| service).collect();
-    for volume in compose.resources.iter().filter(|it| it.kind == Kind::Volume && !it.external) {
+    for volume in
+        compose.resources.iter().filter(|resource| resource.kind == Kind::Volume && !resource.external)
+    {
         let namespace = before.first().and_then(|service| service.stack());
         let Some(name) = volume.name_in(namespace) else { continue };
         let mounts =

@@ -44,7 +44,11 @@ struct Obstacle {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let version = host.version.get().ok().and_then(|version| EngineVersion::parse(&version.engine));
-    for volume in compose(stack)?.resources.iter().filter(|it| it.kind == Kind::Volume && !it.external) {
+    for volume in compose(stack)?
+        .resources
+        .iter()
+        .filter(|resource| resource.kind == Kind::Volume && !resource.external)
+    {
         if volume.driver.as_deref().is_some_and(|driver| driver != "local") {
             continue;
         }

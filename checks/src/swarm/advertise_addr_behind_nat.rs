@@ -107,11 +107,11 @@ fn private_side(
     let is_far =
         |addr: IpAddr| addr.is_ipv4() && !addr.is_unspecified() && !is_private(addr) && !is_near(addr);
     let managers = &info.swarm.managers;
-    let Some(manager) = managers.first().map(|it| it.addr.ip()) else { return Ok(()) };
+    let Some(manager) = managers.first().map(|manager| manager.addr.ip()) else { return Ok(()) };
     // A manager's list has the address from which the session comes, and `swarm/stale-advertise-addr` compares it.
     if !is_private(advertised)
         || ctx.snapshot.nodes.get().is_ok()
-        || !managers.iter().all(|it| is_far(it.addr.ip()))
+        || !managers.iter().all(|manager| is_far(manager.addr.ip()))
     {
         return Ok(());
     }

@@ -69,11 +69,13 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         advice = seen.standing.advice(&node.name);
         // A hint only, which the run on that node confirms or refutes.
-        if let Ok(Some(caller)) = unlisted_caller(host, ctx) {
-            let shown =
-                format!("{} is connected to 2377/tcp of {} and is no listed node", caller.value, host.name);
-            finding.with(Evidence::value(&caller, shown));
-            finding.suspect(format!("it may have moved to {}", caller.value));
+        if let Ok(Some(client_service)) = unlisted_caller(host, ctx) {
+            let shown = format!(
+                "{} is connected to 2377/tcp of {} and is no listed node",
+                client_service.value, host.name
+            );
+            finding.with(Evidence::value(&client_service, shown));
+            finding.suspect(format!("it may have moved to {}", client_service.value));
             advice = step!("swarm/compare-raft-address", &node.name);
         }
     }

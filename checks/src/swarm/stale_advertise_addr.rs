@@ -233,8 +233,8 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "All tasks on this node restart. Make the address permanent in the network configuration.".into();
     }
     // A new lease or a new network gives each host another address.
-    let has_others =
-        info.is_ok_and(|info| info.swarm.managers.iter().any(|it| it.node_id != info.swarm.node_id));
+    let has_others = info
+        .is_ok_and(|info| info.swarm.managers.iter().any(|manager| manager.node_id != info.swarm.node_id));
     if only_manager && ctx.snapshot.nodes.get().is_ok() && finding.confidence == Confidence::High {
         offer_move(&mut repair, &roster);
     }
@@ -313,7 +313,7 @@ fn another_manager_answers(host: &Host, is_manager: bool, ctx: &CheckContext<'_>
 
 /// NAT translates no address of the host's own network; any other may be its work.
 fn is_in_own_network(addr: IpAddr, interfaces: &[Interface]) -> bool {
-    interfaces.iter().flat_map(|it| &it.addresses).any(|own| own.covers(addr))
+    interfaces.iter().flat_map(|interface| &interface.addresses).any(|own| own.covers(addr))
 }
 
 fn remedy(
@@ -338,7 +338,7 @@ fn remedy(
 
 /// The addresses of all interfaces but the loopback one.
 fn held_addresses(interfaces: &[Interface]) -> String {
-    let all = interfaces.iter().filter(|it| it.name != "lo");
+    let all = interfaces.iter().filter(|interface| interface.name != "lo");
     let all =
         joined(all.flat_map(|it| {
             it.addresses.iter().map(|own| format!("{} {}/{}", it.name, own.addr, own.prefix))

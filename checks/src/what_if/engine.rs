@@ -55,7 +55,8 @@ pub(super) static BREAKS: Hazard = Hazard {
 
 fn quorum(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let answers = |node: &&Node| node.manager.as_ref().is_some_and(|it| it.leader || it.reachable);
+    let answers =
+        |node: &&Node| node.manager.as_ref().is_some_and(|manager| manager.leader || manager.reachable);
     let managers = || nodes.iter().filter(|node| node.manager.is_some());
     let (all, up) = (managers().count(), managers().filter(answers).count());
     let needed = all / 2 + 1;

@@ -11,7 +11,9 @@ use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
 pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>, Gap> {
     let mut nodes = change.nodes(ctx)?;
     // Managers before workers, and the leader last of them, so that there is one election.
-    nodes.sort_by_cached_key(|node| (node.manager.as_ref().map_or(2, |it| u8::from(it.leader)), &node.name));
+    nodes.sort_by_cached_key(|node| {
+        (node.manager.as_ref().map_or(2, |manager| u8::from(manager.leader)), &node.name)
+    });
     let Some(node) = nodes.first() else { return Ok(Vec::new()) };
     Ok(match change {
         Change::Drain(_) => vec![drain(node, ctx)?],

@@ -143,10 +143,10 @@ impl ErrorMatch {
 
     /// Its meanings.
     pub fn meanings(&self) -> Vec<Meaning> {
-        let filled = |it: &Meaning| Meaning {
-            cause: self.filled(&it.cause),
-            commands: it.commands.iter().map(|command| self.command(command)).collect(),
-            remedy: it.remedy.as_ref().map(|remedy| self.filled(remedy)),
+        let filled = |meaning: &Meaning| Meaning {
+            cause: self.filled(&meaning.cause),
+            commands: meaning.commands.iter().map(|command| self.command(command)).collect(),
+            remedy: meaning.remedy.as_ref().map(|remedy| self.filled(remedy)),
             shown_by: None,
         };
         self.row.meanings.iter().map(filled).collect()
@@ -155,7 +155,13 @@ impl ErrorMatch {
     /// How many characters of the text its patterns demand. The more, the less likely another program wrote it.
     pub fn weight(&self) -> usize {
         let text = Text::of(&self.text);
-        let longest = self.row.patterns.iter().filter(|it| it.is_in(&text)).map(|it| it.length).max();
+        let longest = self
+            .row
+            .patterns
+            .iter()
+            .filter(|pattern| pattern.is_in(&text))
+            .map(|pattern| pattern.length)
+            .max();
         longest.unwrap_or(0) + self.row.also.iter().map(|it| it.length).sum::<usize>()
     }
 

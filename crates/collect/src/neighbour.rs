@@ -27,7 +27,7 @@ pub(super) async fn neighbours(session: &Session) -> Vec<Artifact> {
         wanted.extend(lines.filter_map(|line| Some(line.dialled()?.0.ip())).take(8));
     }
     let routes = session.fact::<artifact::Routes>().await;
-    wanted.extend(routes.get().iter().flat_map(|routes| routes.iter()).filter_map(|route| route.gateway));
+    wanted.extend(routes.items().iter().filter_map(|route| route.gateway));
     let read = move || table(&wanted).map_err(|error| netlink::gap(&error));
     session.read_here::<artifact::Neighbours>("netlink: RTM_GETNEIGH", read).await
 }

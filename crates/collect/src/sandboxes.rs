@@ -148,7 +148,11 @@ fn published(sandbox: &Sandbox, ingress: &Network) -> Vec<SocketAddr> {
         ingress.ports.iter().filter(|port| is_tcp(port.published) && !is_shared(port)).collect();
     ports.dedup_by_key(|port| port.published);
     let targets = ports.into_iter().flat_map(|port| {
-        let tasks = ingress.servers.iter().filter(|it| it.service == port.service).flat_map(|it| &it.tasks);
+        let tasks = ingress
+            .servers
+            .iter()
+            .filter(|server| server.service == port.service)
+            .flat_map(|server| &server.tasks);
         tasks.take(CONNECTS.1).map(|addr| SocketAddr::new(*addr, port.published))
     });
     targets.take(CONNECTS.0).collect()

@@ -101,7 +101,7 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
         );
     }
     if is_node {
-        let volumes = compose.resources.iter().filter_map(|it| it.server());
+        let volumes = compose.resources.iter().filter_map(|resource| resource.server());
         let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
         surroundings.servers = resolved_servers(names).await;
     }
@@ -202,7 +202,8 @@ fn changed(
     directory: &str,
     existing: Option<&BTreeMap<String, String>>,
 ) -> Vec<String> {
-    let configs = compose.resources.iter().filter(|it| it.kind == Kind::Config && !it.external);
+    let configs =
+        compose.resources.iter().filter(|resource| resource.kind == Kind::Config && !resource.external);
     let differs = |config: &StackResource| {
         let name = config.name_in(stack.as_deref())?;
         let data = existing?.get(&name).filter(|data| !data.is_empty())?;

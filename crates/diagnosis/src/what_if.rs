@@ -41,7 +41,7 @@ pub fn predict(
 fn node_id(name: &str, snapshot: &Snapshot) -> Result<NodeId, ExpectedError> {
     let Ok(nodes) = snapshot.nodes.get() else { return Ok(NodeId::default()) };
     let named: Vec<_> =
-        nodes.iter().filter(|it| it.name.as_str() == name || it.id.as_str() == name).collect();
+        nodes.iter().filter(|node| node.name.as_str() == name || node.id.as_str() == name).collect();
     match named.as_slice() {
         [node] => Ok(node.id.clone()),
         [] => {

@@ -127,7 +127,7 @@ impl Sandbox {
     pub fn differences<'a>(&self, network: &'a Network) -> Vec<Difference<'a>> {
         let Some(backends) = &self.backends else { return Vec::new() };
         // While its ports change, a service has tasks under two marks.
-        let known: BTreeSet<IpAddr> = backends.iter().map(|it| it.addr).collect();
+        let known: BTreeSet<IpAddr> = backends.iter().map(|backend| backend.addr).collect();
         let compare = |server: &'a VirtualServer| {
             let active = self.backends_of(server).filter(|it| it.weight > 0).map(|it| it.addr);
             let stale = active.filter(|addr| !server.tasks.contains(addr)).collect();

@@ -22,7 +22,7 @@ pub fn peers_of(snapshot: &Snapshot) -> Vec<Peer> {
         peer.name = peer.name.take().or(name.filter(|name| !name.as_str().is_empty()).cloned());
         peer.manager_port = peer.manager_port.or(port);
     };
-    for node in snapshot.nodes.get().iter().flat_map(|nodes| nodes.iter()) {
+    for node in snapshot.nodes.items() {
         // Raft's address is what the managers dial; the other is where the connection came from.
         let manager: Option<SocketAddr> = node.manager.as_ref().and_then(|manager| manager.addr);
         let addr = manager.map(|addr| addr.ip()).or(node.addr);
@@ -46,7 +46,7 @@ pub fn peers_of(snapshot: &Snapshot) -> Vec<Peer> {
         {
             add(manager.ip(), None, None, Some(manager.port()));
         }
-        for network in host.networks.get().iter().flat_map(|networks| networks.iter()) {
+        for network in host.networks.items() {
             for peer in network.peers.iter().flatten() {
                 add(peer.addr, None, None, None);
             }
@@ -116,7 +116,7 @@ fn self_addresses(snapshot: &Snapshot) -> Vec<IpAddr> {
         let interfaces = host.interfaces.get();
         own.extend(interfaces.iter().flat_map(|i| i.iter()).flat_map(|i| i.addresses.iter().map(|a| a.addr)));
     }
-    for node in snapshot.nodes.get().iter().flat_map(|nodes| nodes.iter()) {
+    for node in snapshot.nodes.items() {
         if Some(&node.id) == own_id.as_ref() {
             own.extend(node.addr);
         }

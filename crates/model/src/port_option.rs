@@ -89,7 +89,7 @@ pub fn free_port(taken: u16, in_use: impl Iterator<Item = u16> + Clone) -> u16 {
 
 /// The ports that services publish.
 pub fn published(services: &[swarm_facts::service::Service]) -> impl Iterator<Item = u16> + Clone {
-    services.iter().flat_map(|it| &it.ports).map(|it| it.published)
+    services.iter().flat_map(|service| &service.ports).map(|it| it.published)
 }
 
 #[cfg(test)]

@@ -112,17 +112,17 @@ fn go<'a>(ruleset: &'a Ruleset, packet_state: &mut PacketState<'_>, layer: Layer
             }
             let end = walk.base(chain, base);
             let may = std::mem::take(&mut walk.may);
-            let ends = |end: &End<'_>| matches!(end.kind, Kind::Drop | Kind::Reject(_));
+            let ends = |end: &End<'_>| matches!(end.kind, Ending::Drop | Ending::Reject(_));
             if ends(&end) && may.iter().all(|(other, _)| ends(other)) {
                 let before = open.is_some() || unordered || !may.is_empty();
                 return end.outcome(before);
             }
             // Later chains see another packet.
-            if layer == Layer::BeforeRouting && matches!(end.kind, Kind::Redirect(_)) && may.is_empty() {
+            if layer == Layer::BeforeRouting && matches!(end.kind, Ending::Redirect(_)) && may.is_empty() {
                 return open.unwrap_or_else(|| end.outcome(false));
             }
             // A packet that certainly passes is not undetermined, whichever rule accepts it.
-            let passes = |end: &End<'_>| end.kind == Kind::Accept;
+            let passes = |end: &End<'_>| end.kind == Ending::Accept;
             if passes(&end) && may.iter().all(|(other, _)| passes(other)) {
                 continue;
             }
@@ -217,12 +217,12 @@ fn marks(table: &Table) -> bool {
 
 /// The end of the path through a base chain.
 struct End<'a> {
-    kind: Kind<'a>,
+    kind: Ending<'a>,
     location: Location<'a>,
 }
 
 #[derive(Clone, PartialEq, Eq)]
-enum Kind<'a> {
+enum Ending<'a> {
     Accept,
     Drop,
     Reject(&'a str),
@@ -235,13 +235,15 @@ enum Kind<'a> {
 impl<'a> End<'a> {
     fn outcome(self, maybe_dropped_earlier: bool) -> Outcome<'a> {
         match self.kind {
-            Kind::Accept => Outcome::Passes,
-            Kind::Drop => Outcome::Blocked { location: self.location, rejected: None, maybe_dropped_earlier },
-            Kind::Reject(with) => {
+            Ending::Accept => Outcome::Passes,
+            Ending::Drop => {
+                Outcome::Blocked { location: self.location, rejected: None, maybe_dropped_earlier }
+            }
+            Ending::Reject(with) => {
                 Outcome::Blocked { location: self.location, rejected: Some(with), maybe_dropped_earlier }
             }
-            Kind::Redirect(how) => Outcome::Redirected { location: self.location, how },
-            Kind::Other(on) => {
+            Ending::Redirect(how) => Outcome::Redirected { location: self.location, how },
+            Ending::Other(on) => {
                 Outcome::Undetermined { location: self.location, depends_on: on, blocked_at: None }
             }
         }
@@ -261,7 +263,7 @@ struct Walk<'a, 'j, 'p> {
 impl<'a> Walk<'a, '_, '_> {
     fn base(&mut self, chain: &'a Chain, base: &'a Base) -> End<'a> {
         self.chain(chain, true, 0).unwrap_or_else(|| {
-            let kind = if base.drops { Kind::Drop } else { Kind::Accept };
+            let kind = if base.drops { Ending::Drop } else { Ending::Accept };
             End { kind, location: self.location(chain, None) }
         })
     }
@@ -281,11 +283,12 @@ impl<'a> Walk<'a, '_, '_> {
         for (number, rule) in (1..).zip(&chain.rules) {
             *self.left = self.left.saturating_sub(1);
             if depth > JUMP_LIMIT || *self.left == 0 {
-                let kind = Kind::Other("rules beyond the evaluation limit".to_owned());
+                let kind = Ending::Other("rules beyond the evaluation limit".to_owned());
                 return Some(End { kind, location: self.location(chain, Some((number, rule))) });
             }
             // A packet that an earlier rule may have accepted may not reach this rule.
-            let passed = self.may.iter().any(|(end, _)| !matches!(end.kind, Kind::Drop | Kind::Reject(_)));
+            let passed =
+                self.may.iter().any(|(end, _)| !matches!(end.kind, Ending::Drop | Ending::Reject(_)));
             let step = self.packet_state.ask(self.table, rule, sure && gone.is_none() && !passed);
             for act in step.acts {
                 let here = sure && gone.is_none() && step.doubt.is_none();
@@ -316,25 +319,25 @@ impl<'a> Walk<'a, '_, '_> {
         let (name, goes) = match act {
             Act::Verdict(Verdict::Continue) => return Out::Next,
             Act::Verdict(Verdict::Return) => return Out::Leaves,
-            Act::Verdict(Verdict::Accept) => return Out::Ends(Kind::Accept),
-            Act::Verdict(Verdict::Drop) => return Out::Ends(Kind::Drop),
-            Act::Reject(with) => return Out::Ends(Kind::Reject(with)),
+            Act::Verdict(Verdict::Accept) => return Out::Ends(Ending::Accept),
+            Act::Verdict(Verdict::Drop) => return Out::Ends(Ending::Drop),
+            Act::Reject(with) => return Out::Ends(Ending::Reject(with)),
             Act::Verdict(Verdict::Queue) => {
-                return Out::Ends(Kind::Other("a userspace program (NFQUEUE)".to_owned()));
+                return Out::Ends(Ending::Other("a userspace program (NFQUEUE)".to_owned()));
             }
             Act::Redirect(name @ ("dnat" | "redirect" | "netmap")) => {
-                return Out::Ends(Kind::Redirect(name));
+                return Out::Ends(Ending::Redirect(name));
             }
             // A proxy may still deliver it.
             Act::Redirect(name) => {
-                return Out::Ends(Kind::Other(format!("`{name}`, which redirects it")));
+                return Out::Ends(Ending::Other(format!("`{name}`, which redirects it")));
             }
-            Act::Unknown(name) => return Out::Ends(Kind::Other(format!("`{name}`"))),
+            Act::Unknown(name) => return Out::Ends(Ending::Other(format!("`{name}`"))),
             Act::Verdict(Verdict::Jump(name)) => (name, false),
             Act::Verdict(Verdict::Goto(name)) => (name, true),
         };
         let Some(target) = self.table.chains.iter().find(|chain| chain.name == *name) else {
-            return Out::Ends(Kind::Other(format!("the chain {name}, which is missing")));
+            return Out::Ends(Ending::Other(format!("the chain {name}, which is missing")));
         };
         match self.chain(target, here, depth + 1) {
             Some(end) => Out::EndsAt(Box::new(end)),
@@ -351,7 +354,7 @@ enum Out<'a> {
     /// The packet leaves the chain.
     Leaves,
     /// The path ends at the rule.
-    Ends(Kind<'a>),
+    Ends(Ending<'a>),
     /// The path ends in a chain that it jumps to.
     EndsAt(Box<End<'a>>),
 }

@@ -182,7 +182,7 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     writeln!(out, "<br>Square: manager, ★ leader. Round: worker.</p>")?;
     let unhealthy: Vec<String> = picture
         .unhealthy()
-        .map(|(spot, paths)| format!("<bdi>{}</bdi>{paths}", markup(&spot.label)))
+        .map(|(map_node, paths)| format!("<bdi>{}</bdi>{paths}", markup(&map_node.label)))
         .collect();
     if !unhealthy.is_empty() {
         let more = unhealthy.len().saturating_sub(MAX_LISTED);

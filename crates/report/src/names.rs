@@ -19,9 +19,9 @@ pub(super) fn named(diagnosis: &Diagnosis) -> Cow<'_, Diagnosis> {
     for cause in &mut named.findings {
         std::iter::once(&mut cause.finding).chain(&mut cause.consequences).for_each(|it| rename(it, &names));
     }
-    for spot in &mut named.map.spots {
-        if let Some(name) = names.get(spot.label.as_str()) {
-            spot.label = (*name).to_owned();
+    for map_node in &mut named.map.spots {
+        if let Some(name) = names.get(map_node.label.as_str()) {
+            map_node.label = (*name).to_owned();
         }
     }
     Cow::Owned(named)

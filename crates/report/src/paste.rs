@@ -32,7 +32,9 @@ pub fn paste(explained: &Explained, terminal: Terminal, out: &mut dyn Write) -> 
     }
     for (follows, title) in [(true, "Possible consequences:"), (false, "Also in the text:")] {
         let others = answers.iter().skip(1).filter(|answer| answer.follows == follows);
-        let line = |it: &ExplainedError| format!("line {}: {} ({})", it.line, it.summary, it.id());
+        let line = |explained_error: &ExplainedError| {
+            format!("line {}: {} ({})", explained_error.line, explained_error.summary, explained_error.id())
+        };
         list(writer, title, &others.map(line).collect::<Vec<_>>())?;
     }
     list(writer, "Errors that the doctor does not know:", unknown)?;

@@ -100,14 +100,17 @@ fn findings(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
 fn peers(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
     let map = &diagnosis.map;
     let host = diagnosis.header.host.as_str();
-    let here = map.spots.iter().position(|spot| spot.looked_at && spot.label == host);
+    let here = map.spots.iter().position(|map_node| map_node.looked_at && map_node.label == host);
     let mut links: Vec<(&Link, [(&str, &str); 2])> = map
         .links
         .iter()
         .filter(|link| Some(link.from) == here)
         .filter_map(|link| {
-            let spot = map.spots.get(link.to)?;
-            Some((link, [("peer", spot.label.as_str()), ("addr", spot.addr.as_deref().unwrap_or_default())]))
+            let map_node = map.spots.get(link.to)?;
+            Some((
+                link,
+                [("peer", map_node.label.as_str()), ("addr", map_node.addr.as_deref().unwrap_or_default())],
+            ))
         })
         .collect();
     links.dedup_by(|(_, one), (_, other)| one == other);

@@ -39,12 +39,12 @@ impl Tally {
             (self.infos, format!("{} info", self.infos)),
             (self.ignored, format!("{} ignored", self.ignored)),
         ];
-        listed(&parts)
+        join_nonzero(&parts)
     }
 
     /// The checks, such as `76 checks passed, 2 skipped`.
     pub(super) fn checks(&self) -> String {
-        let others = listed(&[
+        let others = join_nonzero(&[
             (self.incomplete, format!("{} incomplete", self.incomplete)),
             (self.skipped, format!("{} skipped", self.skipped)),
         ]);
@@ -59,7 +59,7 @@ impl Tally {
     }
 }
 
-fn listed(parts: &[(usize, String)]) -> String {
+fn join_nonzero(parts: &[(usize, String)]) -> String {
     let there: Vec<&str> =
         parts.iter().filter(|(number, _)| *number > 0).map(|(_, text)| text.as_str()).collect();
     there.join(", ")

@@ -54,7 +54,7 @@ pub(super) fn count(node: &mut IdedExpr, reads_values: bool) {
                 it.args.splice(0..0, it.target.take().map(|target| *target));
             }
             // A withheld value is not empty.
-            let is_empty = |it: &IdedExpr| matches!(&it.expr, Expr::Literal(LiteralValue::String(text)) if text.inner().is_empty());
+            let is_empty = |ided_expr: &IdedExpr| matches!(&ided_expr.expr, Expr::Literal(LiteralValue::String(text)) if text.inner().is_empty());
             let is_exact = reads_values && !it.args.iter().any(is_empty);
             let operands = it.target.iter_mut().map(AsMut::as_mut).chain(&mut it.args);
             operands.for_each(|operand| wrap(if is_exact { READ_STORED } else { READ }, operand));
@@ -147,7 +147,7 @@ fn measuring(counter: Arc<Counter>, must_be_stored: bool) -> Function {
 fn matching(read: Arc<Counter>) -> Function {
     let compiled: Mutex<BTreeMap<String, Regex>> = Mutex::default();
     Box::new(move |call| {
-        let texts: Vec<_> = call.args.iter().map(|it| values::text(it.as_ref())).collect();
+        let texts: Vec<_> = call.args.iter().map(|arg| values::text(arg.as_ref())).collect();
         let [Some(text), Some(pattern)] = texts[..] else {
             return Err(ExecutionError::function_error(MATCHES, "matches takes a text and a pattern"));
         };

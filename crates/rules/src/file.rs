@@ -135,10 +135,10 @@ pub fn read(path: &Path, taken: &dyn Fn(&str) -> bool) -> Result<Declared, Vec<R
 /// Whether a file has a `[program]` table.
 fn names_program(text: &str) -> bool {
     #[derive(Deserialize)]
-    struct Kind {
+    struct RuleKind {
         program: Option<IgnoredAny>,
     }
-    toml::from_str::<Kind>(text).is_ok_and(|kind| kind.program.is_some())
+    toml::from_str::<RuleKind>(text).is_ok_and(|kind| kind.program.is_some())
 }
 
 pub(super) fn parse(text: &str, file: &str, taken: &dyn Fn(&str) -> bool) -> Result<Rule, Vec<RuleError>> {

@@ -455,8 +455,8 @@ struct Names<'a> {
 
 impl<'a> Names<'a> {
     fn of(snapshot: &'a Snapshot) -> Self {
-        let services = snapshot.services.get().into_iter().flat_map(|seen| &seen.value);
-        let nodes = snapshot.nodes.get().into_iter().flat_map(|seen| &seen.value);
+        let services = snapshot.services.items().iter();
+        let nodes = snapshot.nodes.items().iter();
         Self {
             services: services.map(|service| (service.id.as_str(), service.name.as_str())).collect(),
             nodes: nodes.map(|node| (node.id.as_str(), &node.name)).collect(),

@@ -83,7 +83,8 @@ fn judged(path: &Path, rule: &str, policy: &Policy, fires: bool) -> Result<(), S
     let bundle = [path.to_owned()];
     let (_, diagnosis) = swarm_examine::offline(&bundle, policy).map_err(|error| error.to_string())?;
     let mut found = diagnosis.all_findings().filter(|finding| finding.check == rule);
-    let unknown = diagnosis.verdicts.iter().filter(|verdict| verdict.check == rule).flat_map(|it| it.open());
+    let unknown =
+        diagnosis.verdicts.iter().filter(|verdict| verdict.check == rule).flat_map(|verdict| verdict.open());
     match (found.next(), fires) {
         (Some(_), true) => Ok(()),
         (Some(finding), false) => Err(format!("finds {}: {}", finding.subject, finding.summary)),

@@ -218,10 +218,12 @@ fn trouble(from: &Node, members: &[&Node], typed: &[Typed]) -> Result<()> {
         let output = node.command(&["sh", "-ec", WORKS])?.timeout(Duration::from_secs(20)).run()?;
         ensure!(output.success(), "{} does not work: {}{}", node.name(), output.stdout, output.stderr);
     }
-    for node in std::iter::once(from).chain(members.iter().copied().filter(|it| it.name() != from.name())) {
+    for node in
+        std::iter::once(from).chain(members.iter().copied().filter(|member| member.name() != from.name()))
+    {
         let report = Report::of(node, &[])?;
-        let remains = |it: &&Value| {
-            it["severity"] == "error" || typed.iter().any(|step| step.finding == subject_and_check(it))
+        let remains = |value: &&Value| {
+            value["severity"] == "error" || typed.iter().any(|step| step.finding == subject_and_check(value))
         };
         if let Some(finding) = report.findings().find(remains) {
             let text = format!("{} reports {}", node.name(), crate::report::line(finding));

@@ -49,7 +49,7 @@ impl Check for Blocked {
     }
 }
 
-fn spot(at: usize) -> MapNode {
+fn map_node(at: usize) -> MapNode {
     MapNode {
         label: format!("node{at}"),
         addr: Some(format!("10.0.{}.{}", at / 250, at % 250)),
@@ -103,7 +103,7 @@ pub(crate) fn diagnosis() -> Diagnosis {
     let (one, two) =
         (blocked("network/cause", Severity::Error, &[]), blocked("network/felt", Severity::Warning, &CAUSE));
     let mut diagnosis = super::judged(&[&one, &two], "node1");
-    diagnosis.map.spots = (1..=NODES).map(spot).collect();
+    diagnosis.map.spots = (1..=NODES).map(map_node).collect();
     let ways =
         (1..=NODES).flat_map(|from| (1..=NODES).filter(move |to| *to != from).map(move |to| (from, to)));
     diagnosis.map.links = ways.map(|(from, to)| link(from, to)).collect();

@@ -30,7 +30,9 @@ pub(in crate::host) fn report_dropped_arp(
     let (probes, neighbours) = (host.probes.get()?, host.neighbours.get()?);
     let own: Vec<IpAddr> =
         host.interfaces.get()?.iter().flat_map(|one| &one.addresses).map(|address| address.addr).collect();
-    let fails = |addr| neighbours.iter().any(|it| it.addr == addr && it.state == NeighbourState::Failed);
+    let fails = |addr| {
+        neighbours.iter().any(|neighbour| neighbour.addr == addr && neighbour.state == NeighbourState::Failed)
+    };
     let silent: Vec<Reach<'_>> =
         by_peer(probes).into_iter().filter(|it| !it.host_answers() && fails(it.peer.addr)).collect();
     let Some((first, dropped)) = silent.iter().find_map(|reach| {

@@ -245,10 +245,11 @@ fn report<'out>(
 /// Opens the ports on the other nodes too, where a default closes them here: the hosts of a swarm are usually set up alike, and
 /// this firewall hides theirs.
 fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Option<Step> {
-    let is_for_all =
-        |it: &Location<'_>| it.rule.is_none_or(|(_, rule)| conditions(it.table, rule).0.is_empty());
+    let is_for_all = |location: &Location<'_>| {
+        location.rule.is_none_or(|(_, rule)| conditions(location.table, rule).0.is_empty())
+    };
     let is_default = matches!(owner, RuleOwner::Firewalld { panic: false, .. })
-        || blocked.rules.iter().any(|it| is_for_all(&it.location));
+        || blocked.rules.iter().any(|rule| is_for_all(&rule.location));
     let inbound =
         blocked.flows.keys().filter(|(kind, _)| *kind == FlowKind::InboundRequest).map(|(_, port)| port);
     let ports: Vec<_> =
@@ -256,9 +257,9 @@ fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Opti
     let probes = (is_default && !ports.is_empty()).then(|| host.probes.get().ok())??;
     // An open port there shows another firewall.
     let may_be_closed = |reach: &Reach<'_>| {
-        ports
-            .iter()
-            .all(|it| it.protocol != Protocol::Tcp || reach.tcp(it.number) != Some(&link::Outcome::Open))
+        ports.iter().all(|port| {
+            port.protocol != Protocol::Tcp || reach.tcp(port.number) != Some(&link::Outcome::Open)
+        })
     };
     by_peer(probes)
         .iter()

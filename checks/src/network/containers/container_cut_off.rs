@@ -31,7 +31,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     // A container on the network of the host has the interfaces and routes of the host.
-    let on_host = |container: &Container| container.attachments.iter().any(|it| it.name == "host");
+    let on_host =
+        |container: &Container| container.attachments.iter().any(|attachment| attachment.name == "host");
     for container in containers.iter().filter(|container| container.pid != 0 && !on_host(container)) {
         let (name, service) = (&container.name, &container.service_name);
         let Some(netns) = out.known(container, container.netns.get()) else { continue };
@@ -72,7 +73,10 @@ fn lost_address<'a>(container: &'a Container, interfaces: &[Interface]) -> Optio
     interfaces
         .iter()
         .find(|one| one.kind == "veth" && !one.addresses.iter().any(|own| own.addr.is_ipv4()))?;
-    let mut assigned = container.attachments.iter().filter_map(|it| Some((it.addr?, it.name.as_str())));
+    let mut assigned = container
+        .attachments
+        .iter()
+        .filter_map(|attachment| Some((attachment.addr?, attachment.name.as_str())));
     assigned.find(|(addr, _)| !interfaces.iter().any(|one| one.holds(*addr)))
 }
 
@@ -104,7 +108,10 @@ fn network_of<'a>(
     container: &'a Container,
     networks: &'a [Network],
 ) -> Option<&'a str> {
-    let attached = container.attachments.iter().find(|it| it.addr.is_some_and(|addr| interface.holds(addr)));
+    let attached = container
+        .attachments
+        .iter()
+        .find(|attachment| attachment.addr.is_some_and(|addr| interface.holds(addr)));
     let gateway =
         || networks.iter().find(|network| is_on(interface, network)).map(|network| network.name.as_str());
     attached.map(|it| it.name.as_str()).or_else(gateway)

@@ -6,7 +6,7 @@ use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use swarm_facts::host::{Protocol, Route};
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::paths::listening::deaf;
-use swarm_model::paths::{ClientService, Server, callers};
+use swarm_model::paths::{ClientService, Server, client_services};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
@@ -39,11 +39,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
         let Some(firewall) = &netns.firewall else { continue };
-        let callers = all.get_or_insert_with(|| callers(ctx, |_, _| {}));
-        let blocked = expected(container, netns, callers, ctx).into_iter().find_map(|(what, packet)| {
-            let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) else { return None };
-            Some((what, location))
-        });
+        let client_services = all.get_or_insert_with(|| client_services(ctx, |_, _| {}));
+        let blocked =
+            expected(container, netns, client_services, ctx).into_iter().find_map(|(what, packet)| {
+                let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) else { return None };
+                Some((what, location))
+            });
         let Some((what, location)) = blocked else { continue };
         let (name, rule) = (&container.name, render(&location));
         let summary = format!("a firewall rule inside {name} on {} blocks {what}: {rule}", host.name);
@@ -65,14 +66,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn expected(
     container: &Container,
     netns: &Netns,
-    callers: &[ClientService<'_>],
+    client_services: &[ClientService<'_>],
     ctx: &CheckContext<'_>,
 ) -> Vec<(String, Packet)> {
     let mut flows = Vec::new();
     let mut add = |what: String, direction, other: IpAddr, port| {
         let packet = packet(netns, direction, other, port);
-        let listens = |it: &Packet| {
-            direction == Direction::Out || deaf(&netns.listeners, &[it.destination], port).is_none()
+        let listens = |packet: &Packet| {
+            direction == Direction::Out || deaf(&netns.listeners, &[packet.destination], port).is_none()
         };
         flows.extend(packet.filter(listens).map(|packet| (what, packet)));
     };
@@ -84,24 +85,30 @@ fn expected(
             port.target,
         );
     }
-    for caller in callers {
-        for (dependency, port) in caller.dependencies.iter().filter_map(|it| Some((it, it.port?))) {
-            let Some(server) = Server::behind(&dependency.host, caller, ctx) else { continue };
+    for client_service in client_services {
+        for (dependency, port) in
+            client_service.dependencies.iter().filter_map(|dependency| Some((dependency, dependency.port?)))
+        {
+            let Some(server) = Server::behind(&dependency.host, client_service, ctx) else { continue };
             let Some(network) = server.network else { continue };
             if server.name == container.service_name {
-                let attachments = caller.container.iter().flat_map(|(client, _)| &client.attachments);
-                let of_tasks =
-                    caller.service.into_iter().flat_map(|it| Server::of(it, &[network], ctx).instances);
-                let own = attachments.filter(|it| it.network.as_str() == network).filter_map(|it| it.addr);
+                let attachments = client_service.container.iter().flat_map(|(client, _)| &client.attachments);
+                let of_tasks = client_service
+                    .service
+                    .into_iter()
+                    .flat_map(|it| Server::of(it, &[network], ctx).instances);
+                let own = attachments
+                    .filter(|it| it.network.as_str() == network)
+                    .filter_map(|attachment| attachment.addr);
                 if let Some(addr) = own.chain(of_tasks.flat_map(|it| it.addrs)).next() {
                     add(
-                        format!("connections from {} to port {port}", caller.name),
+                        format!("connections from {} to port {port}", client_service.name),
                         Direction::In,
                         addr,
                         port,
                     );
                 }
-            } else if caller.name == container.service_name
+            } else if client_service.name == container.service_name
                 && let Some(addr) = server.instances.iter().flat_map(|it| &it.addrs).next()
             {
                 add(format!("connections to {dependency}"), Direction::Out, *addr, port);

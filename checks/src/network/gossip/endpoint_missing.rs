@@ -90,14 +90,14 @@ fn report(
         "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {on})",
         tasks.len()
     );
-    let absent = |it: &Missing<'_>| {
-        let addrs = joined(it.task.addresses_on(&it.network.id));
-        let node = node(it, expected).map(|node| format!(" on {}", node.name)).unwrap_or_default();
+    let absent = |missing: &Missing<'_>| {
+        let addrs = joined(missing.task.addresses_on(&missing.network.id));
+        let node = node(missing, expected).map(|node| format!(" on {}", node.name)).unwrap_or_default();
         let what = format!(
             "{}: record of task {}{node}, {addrs}, in Services.{service}.Tasks of {}",
-            it.host.name, it.task.id, it.network.name
+            missing.host.name, missing.task.id, missing.network.name
         );
-        Evidence::absent(it.networks, what)
+        Evidence::absent(missing.networks, what)
     };
     let shown = missing.iter().take(MAX_SHOWN).map(absent);
     let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else { return };

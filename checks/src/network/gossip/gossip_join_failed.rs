@@ -135,7 +135,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Whether the address is that of no node any more, and gossip knows each node at its present one.
 fn is_former(addr: IpAddr, host: &Host, ctx: &CheckContext<'_>) -> bool {
     let (Ok(nodes), Ok(networks)) = (ctx.snapshot.nodes.get(), host.networks.get()) else { return false };
-    let peers = || networks.iter().flat_map(|it| it.peers.iter().flatten()).map(|peer| peer.addr);
+    let peers = || networks.iter().flat_map(|network| network.peers.iter().flatten()).map(|peer| peer.addr);
     let is_known = |node: &Node| node.addresses().any(|own| peers().any(|peer| peer == own));
     nodes.iter().all(|node| is_known(node) && node.addresses().all(|own| own != addr))
 }

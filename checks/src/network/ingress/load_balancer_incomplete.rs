@@ -41,7 +41,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let (mut lacks, mut outages) = (Vec::new(), Vec::new());
         let for_all = of_answers(sandbox, network, rules);
         let ports = if network.ingress { published(host, ctx)? } else { Vec::new() };
-        for server in network.servers.iter().filter(|it| sandbox.backends_of(it).next().is_some()) {
+        for server in network.servers.iter().filter(|server| sandbox.backends_of(server).next().is_some()) {
             let own = if network.ingress {
                 of_ports(server, &ports, rules)
             } else {
@@ -76,8 +76,10 @@ fn of_vip(
     sandbox: &Sandbox,
     rules: &Rules,
 ) -> Vec<Lack> {
-    let holder =
-        sandbox.interfaces.iter().find(|it| it.up && it.addresses.iter().any(|own| own.covers(*vip)));
+    let holder = sandbox
+        .interfaces
+        .iter()
+        .find(|interface| interface.up && interface.addresses.iter().any(|own| own.covers(*vip)));
     let address = holder.filter(|it| it.addresses.iter().all(|own| own.addr != *vip)).map(|interface| Lack {
         what: format!("the VIP {vip} of {service}"),
         command: format!("ip address add {vip}/32 dev {}", shell_quote(&interface.name)),
@@ -112,8 +114,9 @@ fn of_ports(server: &VirtualServer, ports: &[PortInMesh<'_>], rules: &Rules) -> 
 
 /// What makes the answers of the tasks return through the load balancer.
 fn of_answers(sandbox: &Sandbox, network: &Network, rules: &Rules) -> Vec<Lack> {
-    let mut addresses = sandbox.interfaces.iter().flat_map(|it| &it.addresses).filter(|it| it.prefix < 32);
-    let own = addresses.find_map(|it| Some((it.addr, network.subnet_of(it.addr)?)));
+    let mut addresses =
+        sandbox.interfaces.iter().flat_map(|interface| &interface.addresses).filter(|it| it.prefix < 32);
+    let own = addresses.find_map(|address| Some((address.addr, network.subnet_of(address.addr)?)));
     let snat = if rules.snat {
         None
     } else {

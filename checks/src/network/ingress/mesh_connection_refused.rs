@@ -73,11 +73,12 @@ fn refused<'a>(
     sandbox: &'a Sandbox,
     ports: &[PortInMesh<'a>],
 ) -> impl Iterator<Item = (PortInMesh<'a>, &'a Connect)> {
-    let refused = sandbox
-        .connects
-        .iter()
-        .filter(move |it| matches!(it.outcome, Outcome::Refused { .. }) && !super::is_unused(sandbox, it));
-    refused.filter_map(move |connect| Some((*ports.iter().find(|it| it.published == connect.port)?, connect)))
+    let refused = sandbox.connects.iter().filter(move |connect| {
+        matches!(connect.outcome, Outcome::Refused { .. }) && !super::is_unused(sandbox, connect)
+    });
+    refused.filter_map(move |connect| {
+        Some((*ports.iter().find(|port| port.published == connect.port)?, connect))
+    })
 }
 
 /// Whether something was reported.
@@ -106,7 +107,7 @@ fn judge(
         return Ok(false);
     }
     let subject = Subject::Service(service.to_owned());
-    let Some(examined) = ctx.snapshot.hosts.iter().find(|it| it.name == node.name) else {
+    let Some(examined) = ctx.snapshot.hosts.iter().find(|host| host.name == node.name) else {
         let summary = format!(
             "the task of {service} on {} refuses connections to port {target}, the target of its published port {published}",
             node.name
@@ -119,7 +120,9 @@ fn judge(
         return Ok(true);
     };
     let containers = examined.containers.get()?;
-    let Some(container) = containers.iter().find(|it| it.task == task.id) else { return Ok(false) };
+    let Some(container) = containers.iter().find(|container| container.task == task.id) else {
+        return Ok(false);
+    };
     let netns = container.netns.get()?;
     match deaf(&netns.listeners, &[addr], target) {
         None => {}

@@ -228,8 +228,9 @@ fn unknown_endpoints(
         .into_iter()
         .filter(|(_, (count, last))| *count >= MISSES && age(last) <= MAX_LAST_MISS_AGE.as_secs());
     for (addr, (_, last)) in lasting {
-        let network =
-            networks.iter().find(|it| it.driver == "overlay" && it.subnet_of(addr.into()).is_some());
+        let network = networks
+            .iter()
+            .find(|network| network.driver == "overlay" && network.subnet_of(addr.into()).is_some());
         let Some(network) = network else { continue };
         let record = network.records.iter().flatten().find(|record| record.addr == IpAddr::V4(addr));
         let owner = match record {

@@ -185,7 +185,7 @@ fn named(network: &Network) -> String {
 
 /// Each overlay that overlaps a bridge network, with the first such bridge.
 fn clashes(networks: &[Network]) -> impl Iterator<Item = (&Network, &Network)> {
-    let of = |driver: &'static str| networks.iter().filter(move |it| it.driver == driver);
+    let of = |driver: &'static str| networks.iter().filter(move |network| network.driver == driver);
     let overlap = |one: &Network, other: &Network| {
         one.cidrs().into_iter().any(|subnet| other.cidrs().into_iter().any(|it| it.overlaps(&subnet)))
     };
@@ -210,8 +210,9 @@ fn move_overlays(networks: &[Network], ctx: &CheckContext<'_>) -> Option<Remedy>
 /// Two overlays with addresses in common. Engines 27.0.0 to 27.0.2 give a subnet out twice (moby#48069).
 fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
     let overlays = networks.iter().filter(|network| network.driver == "overlay");
-    let subnets =
-        overlays.flat_map(|it| it.subnets.iter().filter_map(move |subnet| Some((it, subnet.parse().ok()?))));
+    let subnets = overlays.flat_map(|overlay| {
+        overlay.subnets.iter().filter_map(move |subnet| Some((overlay, subnet.parse().ok()?)))
+    });
     let mut subnets: Vec<(&Network, Address)> = subnets.collect();
     subnets.sort_by_key(|(network, subnet)| (subnet.addr, subnet.prefix, !network.ingress, network.created));
     subnets.windows(2).find_map(|pair| match pair {

@@ -123,18 +123,17 @@ fn assigned_by_nodes<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out:
         let Some((containers, networks)) = out.known(host, seen) else { continue };
         for container in containers.value.iter().filter(|container| container.pid != 0) {
             for attachment in &container.attachments {
-                let by_node = |it: &&Network| {
-                    it.id == attachment.network
-                        && it.scope == "swarm"
-                        && !matches!(it.driver.as_str(), "" | "overlay")
+                let by_node = |network: &&Network| {
+                    network.id == attachment.network
+                        && network.scope == "swarm"
+                        && !matches!(network.driver.as_str(), "" | "overlay")
                 };
                 let (Some(network), Some(addr)) = (networks.value.iter().find(by_node), attachment.addr)
                 else {
                     continue;
                 };
                 let holders = holders.entry((network.id.clone(), addr)).or_default();
-                let is_same =
-                    |it: &Holder<'_>| matches!(it, Holder::Task(task, _) if task.id == container.task);
+                let is_same = |holder: &Holder<'_>| matches!(holder, Holder::Task(task, _) if task.id == container.task);
                 if holders.iter().any(is_same) {
                     continue;
                 }
@@ -246,7 +245,8 @@ fn new_vip(service: &Service) -> Remedy {
 
 /// The subnets and IP ranges from which a node assigns addresses: those of its config-only network, if it has one.
 fn assigned_from<'a>(network: &'a Network, networks: &'a [Network]) -> (&'a [String], &'a [String]) {
-    let config = network.config_from.as_ref().and_then(|name| networks.iter().find(|it| it.name == *name));
+    let config =
+        network.config_from.as_ref().and_then(|name| networks.iter().find(|network| network.name == *name));
     let source = config.unwrap_or(network);
     (&source.subnets, &source.ip_ranges)
 }

@@ -30,7 +30,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let info = host.info.get()?;
         let networks = host.networks.get()?;
         let several = !info.swarm.control_available || info.swarm.node_count > 1;
-        for network in networks.iter().filter(|it| it.driver == "overlay" && it.scope == "swarm" && several) {
+        for network in networks
+            .iter()
+            .filter(|network| network.driver == "overlay" && network.scope == "swarm" && several)
+        {
             let Some(subnet) = ipv6_subnet(network) else {
                 continue;
             };

@@ -52,7 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let around: Vec<_> =
         interfaces.iter().filter(|interface| !is_docker_bridge(interface, networks)).collect();
     let mut known: Vec<(IpAddr, String)> = Vec::new();
-    for node in ctx.snapshot.nodes.get().iter().flat_map(|nodes| nodes.iter()) {
+    for node in ctx.snapshot.nodes.items() {
         known.extend(node.addr.map(|addr| (addr, format!("{} has {addr}", node.name))));
     }
     for addr in info.swarm.managers.iter().map(|manager| manager.addr.ip()) {

@@ -56,7 +56,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn finish_join(mut remedy: Remedy, host: &Host) -> Remedy {
     let has_given_up = host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Error);
     let state = host.swarm_state.get().ok().and_then(|it| it.value.as_ref());
-    let Some(join) = state.filter(|it| has_given_up && it.join_in_progress) else { return remedy };
+    let Some(join) = state.filter(|state| has_given_up && state.join_in_progress) else { return remedy };
     remedy.impact = format!("Leaving deletes the swarm state of the failed join on {}.", host.name).into();
     remedy.then(join_again(host, true, join.remote_addr.parse().ok(), was_manager(host)))
 }

@@ -133,7 +133,7 @@ fn by_rule<'a>(reach: &Reach<'_>, rule: &PolicyRule, interfaces: &[Interface]) -
 /// The selector of a rule as `ip rule` takes it.
 fn selector(rule: &PolicyRule) -> String {
     let part = |name: &str, address: &Option<Address>| {
-        address.as_ref().map(|it| format!("{name} {}/{}", it.addr, it.prefix))
+        address.as_ref().map(|address| format!("{name} {}/{}", address.addr, address.prefix))
     };
     [part("from", &rule.from), part("to", &rule.to)].into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
@@ -191,7 +191,8 @@ fn reason<'a>(
                 return Some(Reason::Elsewhere { route: shown(route), direct: &direct.name, replaced });
             }
             let takes_packets = |one: &&Interface| matches!(one.kind.as_str(), "bridge" | "bond");
-            let master = interface.and_then(|one| interfaces.iter().find(|it| Some(it.index) == one.master));
+            let master = interface
+                .and_then(|one| interfaces.iter().find(|interface| Some(interface.index) == one.master));
             if let Some((one, master)) = interface.zip(master.filter(takes_packets)) {
                 return Some(Reason::Port { name: &one.name, of: &master.name });
             }

@@ -58,7 +58,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
         let to = ctx.name_of_peer(reach.peer);
-        let known = |it: &&Neighbour| it.addr == reach.peer.addr && it.state != NeighbourState::Stale;
+        let known = |neighbour: &&Neighbour| {
+            neighbour.addr == reach.peer.addr && neighbour.state != NeighbourState::Stale
+        };
         let entry =
             if refused { None } else { neighbours.as_ref().ok().and_then(|all| all.iter().find(known)) };
         let through = if entry.is_none() && !refused { joined_through(host, &reach) } else { None };

@@ -42,9 +42,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .filter(|path| interface.addresses.iter().any(|own| own.covers(path.reach.peer.addr)))
             .collect();
         let answers_arp = |path: &&Path| {
-            neighbours
-                .iter()
-                .any(|it| it.addr == path.reach.peer.addr && it.state == NeighbourState::Reachable)
+            neighbours.iter().any(|neighbour| {
+                neighbour.addr == path.reach.peer.addr && neighbour.state == NeighbourState::Reachable
+            })
         };
         // A host that answers ARP runs, although nothing else arrives.
         let is_seen =

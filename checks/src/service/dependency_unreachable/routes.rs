@@ -7,9 +7,9 @@ use swarm_model::{Confidence, Finding, Target};
 /// Says which site the finding is about, and who writes its route.
 pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
     let Some(route) = trace.routes().next() else { return };
-    finding.with(trace.caller.evidence(format!("the route {route} in {} needs it", place_of(route))));
+    finding.with(trace.client_service.evidence(format!("the route {route} in {} needs it", place_of(route))));
     if let (Some(PathFailure::NoSharedNetwork), Some(server), Some((proxy, node))) =
-        (&trace.fault, &trace.server, trace.caller.container)
+        (&trace.fault, &trace.server, trace.client_service.container)
         && server.service.is_none()
         && !trace.joins_labelled_container()
         && let Some(shared) =
@@ -18,7 +18,7 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
         let (client, network) = (server.name, &shared.name);
         finding.summary = format!(
             "{} cannot reach the container {client} because that is not on the network {network}",
-            trace.caller.name
+            trace.client_service.name
         );
         let attach = step!("paths/attach-container", node, client, network);
         finding.remedy(remedy!("paths/attach-running-client", node, client, network).then([attach]));
@@ -28,14 +28,19 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
         && network.driver == "overlay"
         && trace.dependency.host.parse() == Ok(*addr)
     {
-        let (proxy, network) = (trace.caller.name, &network.name);
+        let (proxy, network) = (trace.client_service.name, &network.name);
         finding.summary =
             format!("{proxy} routes {route} to {addr}, which no container on the network {network} has");
         let advice = format!(
             "if {addr} is a host outside the swarm, {network} needs another subnet; otherwise write the name of the service"
         );
-        let remedy =
-            remedy!("paths/correct-route", trace.caller.node(), route, advice, place = place_of(route));
+        let remedy = remedy!(
+            "paths/correct-route",
+            trace.client_service.node(),
+            route,
+            advice,
+            place = place_of(route)
+        );
         finding.confidence(Confidence::Medium).remedy(remedy);
     }
     let changes_route = matches!(
@@ -43,7 +48,7 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
         Some(PathFailure::NoSuchName(_) | PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_))))
     );
     if changes_route
-        && let Some(platform) = Platform::with_proxy(trace.caller.name)
+        && let Some(platform) = Platform::with_proxy(trace.client_service.name)
         && let Some(remedy) = &mut finding.remedy
     {
         remedy.steps.push(step!(

@@ -20,7 +20,7 @@ pub(super) fn name_last_change(finding: &mut Finding, failure: &Failure<'_>, ctx
     if failure.ended.is_none() {
         return;
     }
-    if let Some(edit) = edited_file(&failure.caller, ctx) {
+    if let Some(edit) = edited_file(&failure.client_service, ctx) {
         finding.summary += &format!("; {edit}");
     } else if let Some((update, edits)) = SuspectUpdate::of(service, ctx).zip(main_edits(service, ctx)) {
         if update.is_cause {
@@ -62,18 +62,18 @@ pub(super) fn recent_update(service: &Service, ctx: &CheckContext<'_>) -> Option
 }
 
 /// A mounted file that was edited after the last deployment.
-pub(super) fn edited_file(caller: &ClientService<'_>, ctx: &CheckContext<'_>) -> Option<String> {
-    let (client, node) = caller.read?;
+pub(super) fn edited_file(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+    let (client, node) = client_service.log_source?;
     let EditedFile { source, at } = client.edited_file.as_ref()?;
-    let is_last =
-        ctx.age_of(Some(*at)) <= MAX_AGE && caller.service.is_none_or(|service| service.updated < Some(*at));
+    let is_last = ctx.age_of(Some(*at)) <= MAX_AGE
+        && client_service.service.is_none_or(|service| service.updated < Some(*at));
     is_last.then(|| format!("{source} on {node} was edited at {}", minute(*at)))
 }
 
 /// A boot of its node after the last deployment.
-pub(super) fn boot(caller: &ClientService<'_>, ctx: &CheckContext<'_>) -> Option<String> {
-    let (_, node) = caller.read?;
+pub(super) fn boot(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+    let (_, node) = client_service.log_source?;
     let booted = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?.engine.peek()?.booted?;
-    let is_last = ctx.age_of(Some(booted)) <= MAX_AGE && caller.service?.updated < Some(booted);
+    let is_last = ctx.age_of(Some(booted)) <= MAX_AGE && client_service.service?.updated < Some(booted);
     is_last.then(|| format!("{node} booted at {}", minute(booted)))
 }

@@ -14,7 +14,7 @@ const MAX_ERRORS: usize = 3;
 
 pub(super) struct Failure<'a> {
     pub(super) service: &'a Service,
-    pub(super) caller: ClientService<'a>,
+    pub(super) client_service: ClientService<'a>,
     /// The last task that ended, unless the program keeps running.
     pub(super) ended: Option<&'a Task>,
     /// The newest first.
@@ -31,14 +31,14 @@ impl<'a> Failure<'a> {
         } else {
             ended_tasks(service, ctx).max_by_key(|task| task.since)
         };
-        let caller = match ended {
+        let client_service = match ended {
             Some(_) => {
                 ClientService::find(|client| client.service == name && client.elsewhere.is_some(), ctx)
             }
             None => ClientService::failing_replica(name, ctx),
         };
-        let caller = caller.or_else(|| ClientService::of_service(service, ctx))?;
-        let (mut errors, node) = match (ended, caller.read) {
+        let client_service = client_service.or_else(|| ClientService::of_service(service, ctx))?;
+        let (mut errors, node) = match (ended, client_service.log_source) {
             (Some(task), _) => (last_words(task, ctx), nodes_of([task], ctx).pop()),
             (None, Some((client, node))) => {
                 let before_halt = if client.silent_since.is_some() { &client.errors[..] } else { &[] };
@@ -48,7 +48,7 @@ impl<'a> Failure<'a> {
             (None, None) => (Vec::new(), None),
         };
         errors.truncate(MAX_ERRORS);
-        Some(Self { service, caller, ended, errors, node })
+        Some(Self { service, client_service, ended, errors, node })
     }
 
     /// Replaces the remedy. A rollback stays, and comes first, because any other update would overwrite the way back.

@@ -26,7 +26,10 @@ pub fn leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> 
     if !headline.is_empty() {
         leads.extend(peers::client_differences(&first, ctx));
         leads.extend(
-            [&first].into_iter().chain(&behind).filter_map(|caller| overrides::unusual(caller.service?, ctx)),
+            [&first]
+                .into_iter()
+                .chain(&behind)
+                .filter_map(|client_service| overrides::unusual(client_service.service?, ctx)),
         );
         leads.extend(changes::boot(&first, ctx));
     }
@@ -35,21 +38,21 @@ pub fn leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> 
 }
 
 /// What has happened to one workload.
-fn events(caller: &ClientService<'_>, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> {
-    let (name, is_new) = (caller.name, |text: &str| !headline.contains(text));
+fn events(client_service: &ClientService<'_>, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> {
+    let (name, is_new) = (client_service.name, |text: &str| !headline.contains(text));
     let mut events = Vec::new();
     if let Some(gauge) =
         usage_of(name, ctx).flat_map(|(_, usage)| &usage.gauges).find(|gauge| gauge.was_reached())
     {
         events.push(format!("{name} has hit a limit: {}", describe_gauge(gauge)));
     }
-    if let Some(edits) = caller.service.and_then(|service| changes::recent_update(service, ctx))
+    if let Some(edits) = client_service.service.and_then(|service| changes::recent_update(service, ctx))
         && is_new(&edits)
     {
         events.push(format!("the last update of {name} {edits}"));
     }
-    events.extend(changes::edited_file(caller, ctx).filter(|edit| is_new(edit)));
-    if let Some((client, _)) = caller.read
+    events.extend(changes::edited_file(client_service, ctx).filter(|edit| is_new(edit)));
+    if let Some((client, _)) = client_service.log_source
         && let Some(error) =
             client.present_errors().chain(client.errors.iter().rev()).find(|line| is_error(line))
         && is_new(without_time(error).trim())
@@ -57,16 +60,16 @@ fn events(caller: &ClientService<'_>, headline: &str, ctx: &CheckContext<'_>) ->
         events.push(format!(
             "{name} has logged: {}{}",
             client.whole_message(error),
-            meaning(error, caller, ctx).unwrap_or_default()
+            meaning(error, client_service, ctx).unwrap_or_default()
         ));
     }
     events
 }
 
 /// What the catalogue knows about a line, as further sentences.
-fn meaning(line: &String, caller: &ClientService<'_>, ctx: &CheckContext<'_>) -> Option<String> {
-    let known =
-        known_cause(std::slice::from_ref(line), caller, ctx).filter(|known| !known.error.row.ambiguous)?;
-    let advice = remedy_for(&known, caller, ctx).steps.first()?.text();
+fn meaning(line: &String, client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+    let known = known_cause(std::slice::from_ref(line), client_service, ctx)
+        .filter(|known| !known.error.row.ambiguous)?;
+    let advice = remedy_for(&known, client_service, ctx).steps.first()?.text();
     Some(format!(". This means that {}. To fix it, {advice}", known.error.cause()))
 }

@@ -47,7 +47,8 @@ pub fn inquire(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
 
 /// Names the setting whose value an error repeats.
 fn follow_names(finding: &mut Finding, failure: &Failure<'_>) {
-    let Some(suspect) = failure.errors.iter().find_map(|error| quoted_by(error, &failure.caller)) else {
+    let Some(suspect) = failure.errors.iter().find_map(|error| quoted_by(error, &failure.client_service))
+    else {
         return;
     };
     if !finding.summary.contains(&suspect.name) && !has_repair(finding) {

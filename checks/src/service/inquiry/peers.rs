@@ -84,14 +84,17 @@ fn differences(failing: &BTreeMap<String, String>, working: &BTreeMap<String, St
 }
 
 /// Compares the variables for a server with those of another of its clients, which logs no error.
-pub(super) fn client_differences<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<String> {
-    let service = caller.service?;
-    caller.dependencies.iter().find_map(|dependency| {
+pub(super) fn client_differences<'a>(
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<String> {
+    let service = client_service.service?;
+    client_service.dependencies.iter().find_map(|dependency| {
         let Origin::Variable { variable, .. } = &dependency.origin else { return None };
-        let server = Server::behind(&dependency.host, caller, ctx)?.name;
+        let server = Server::behind(&dependency.host, client_service, ctx)?.name;
         let works = |other: &&Service| {
             let Some(other) = ClientService::called(&other.name, ctx) else { return false };
-            let is_quiet = other.read.is_some_and(|(log, _)| log.present_errors().next().is_none());
+            let is_quiet = other.log_source.is_some_and(|(log, _)| log.present_errors().next().is_none());
             is_quiet && !other.exits && servers(&other, ctx).iter().any(|own| own.name == server)
         };
         let peer = ctx

@@ -12,7 +12,9 @@ const OF_ENGINE: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/var/run"];
 /// A config in the line that only its owner may read, who is not the user of the service.
 pub(super) fn closed_config(line: &str, service: &Service) -> Option<Reason> {
     let user = service.user.split(':').next().unwrap_or_default();
-    let is_closed = |it: &&ConfigFile| it.mode & 0o004 == 0 && it.uid != user && line.contains(&it.path);
+    let is_closed = |config_file: &&ConfigFile| {
+        config_file.mode & 0o004 == 0 && config_file.uid != user && line.contains(&config_file.path)
+    };
     let config = service.configs.iter().find(is_closed)?;
     let opened = match user.parse::<u32>() {
         Ok(_) => ConfigFile { uid: user.to_owned(), ..config.clone() },
@@ -35,8 +37,8 @@ pub(super) fn closed_config(line: &str, service: &Service) -> Option<Reason> {
 
 pub(super) fn reason(path: Claim<'_>, service: &Service) -> Option<Reason> {
     let path = path.unconfirmed();
-    let mounted = service.mounts.iter().map(|it| it.target.as_str());
-    let configs = service.configs.iter().map(|it| it.path.as_str());
+    let mounted = service.mounts.iter().map(|mount| mount.target.as_str());
+    let configs = service.configs.iter().map(|config| config.path.as_str());
     let secrets = service.secrets.iter().map(|(_, file)| file.as_str());
     let mut given = mounted.chain(configs).chain(secrets).chain(OF_ENGINE);
     let is_root = ["root", "0"].contains(&service.user.split(':').next().unwrap_or_default());

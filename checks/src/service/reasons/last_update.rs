@@ -8,8 +8,8 @@ use swarm_model::tasks::last_update::SuspectUpdate;
 
 /// The update that took away the file or the variable which the program misses.
 pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {
-    let configs = service.configs.iter().map(|it| &it.path);
-    let present = configs.chain(service.mounts.iter().map(|it| &it.target));
+    let configs = service.configs.iter().map(|config| &config.path);
+    let present = configs.chain(service.mounts.iter().map(|mount| &mount.target));
     let has_secret = |path: &str| service.secrets.iter().any(|(_, file)| path.ends_with(file.as_str()));
     let relative = missing.trim_start_matches('.');
     let gone = service.changed.iter().find(|changed| match changed {

@@ -83,8 +83,8 @@ fn meant<'a>(path: &str, given: &'a [Given]) -> Option<&'a Given> {
         name.replace(['-', '.'], "_")
     };
     let wanted = plain(path);
-    let is_alike = |it: &&Given| {
-        let own = plain(&it.path);
+    let is_alike = |given: &&Given| {
+        let own = plain(&given.path);
         own.ends_with(&format!("_{wanted}"))
             || wanted.ends_with(&format!("_{own}"))
             || wanted.starts_with(&format!("{own}_"))
@@ -109,8 +109,10 @@ fn given(service: &Service) -> Vec<Given> {
         file.moved.1 += &rights(config);
         file
     });
-    let files =
-        service.mounts.iter().filter(|it| it.kind == "bind" && Path::new(&it.target).extension().is_some());
+    let files = service
+        .mounts
+        .iter()
+        .filter(|mount| mount.kind == "bind" && Path::new(&mount.target).extension().is_some());
     let files = files.map(|it| Given {
         path: it.target.clone(),
         moved: (

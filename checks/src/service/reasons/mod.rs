@@ -76,9 +76,9 @@ pub(super) fn refusing<'a>(
     service: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a str> {
-    let caller = ClientService::of_service(service, ctx)?;
+    let client_service = ClientService::of_service(service, ctx)?;
     if !cause.error.is(Kind::RefusedLogin) {
         return None;
     }
-    Some(refused_login::server(cause, &caller, ctx)?.name)
+    Some(refused_login::server(cause, &client_service, ctx)?.name)
 }

@@ -15,22 +15,23 @@ use swarm_model::{CheckContext, Target};
 /// The database that refuses the login. `None` also where its name leads to several services.
 pub(super) fn server<'a>(
     cause: &Explained<'_>,
-    caller: &ClientService<'a>,
+    client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Server<'a>> {
-    let own = caller.networks();
+    let own = client_service.networks();
     let is_unique = |host: &str| {
         ctx.services_called(host).filter(|it| own.iter().any(|id| it.goes_by(host, id))).nth(1).is_none()
     };
-    let configured = caller.dependencies.iter().filter(|dependency| dependency.origin != Origin::Output);
+    let configured =
+        client_service.dependencies.iter().filter(|dependency| dependency.origin != Origin::Output);
     let hosts = configured.map(|it| it.host.as_str()).filter(|host| is_unique(host));
-    let servers = hosts.filter_map(|host| Server::behind(host, caller, ctx));
-    let databases = servers.filter(|it| it.service.is_some_and(|it| is_stateful(&it.image)));
+    let servers = hosts.filter_map(|host| Server::behind(host, client_service, ctx));
+    let databases = servers.filter(|it| it.service.is_some_and(|service| is_stateful(&service.image)));
     // Of several, the one that the line names.
-    let is_named = |it: &Service| it.names().any(|name| cause.line.contains(name));
+    let is_named = |service: &Service| service.names().any(|name| cause.line.contains(name));
     let found = databases
         .min_by_key(|it| !it.service.is_some_and(is_named))
-        .or_else(|| sharing_a_secret(caller, ctx));
+        .or_else(|| sharing_a_secret(client_service, ctx));
     if cause.error.row.ambiguous {
         return None;
     }
@@ -38,13 +39,13 @@ pub(super) fn server<'a>(
 }
 
 /// The only database that has a secret of the client, whose image may have the address.
-fn sharing_a_secret<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Server<'a>> {
-    let client = caller.service?;
+fn sharing_a_secret<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Server<'a>> {
+    let client = client_service.service?;
     let databases = ctx.known_services().iter().filter(|other| {
         other.id != client.id && is_stateful(&other.image) && shared_secret(client, other).is_some()
     });
     let only = only(databases)?;
-    Some(Server::of(only, &caller.networks(), ctx))
+    Some(Server::of(only, &client_service.networks(), ctx))
 }
 
 fn shared_secret<'a>(client: &'a Service, database: &Service) -> Option<&'a String> {
@@ -79,16 +80,17 @@ pub(super) fn reason<'a>(
     client: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Reason> {
-    let caller = ClientService::of_service(client, ctx)?;
-    let server = server(cause, &caller, ctx);
-    let database = server.as_ref().and_then(|it| it.service);
+    let client_service = ClientService::of_service(client, ctx)?;
+    let server = server(cause, &client_service, ctx);
+    let database = server.as_ref().and_then(|server| server.service);
     let is_shared =
         |secret: &String| database.is_some_and(|it| it.secrets.iter().any(|(own, _)| own == secret));
-    let has_break = |file: &String| caller.read.is_some_and(|(it, _)| it.with_line_break.contains(file));
+    let has_break =
+        |file: &String| client_service.log_source.is_some_and(|(it, _)| it.with_line_break.contains(file));
     let suspect =
         |(secret, file): &&(String, String)| has_break(file) && (database.is_none() || is_shared(secret));
     if let Some((secret, file)) = client.secrets.iter().find(suspect) {
-        return Some(line_break(&caller, secret, file));
+        return Some(line_break(&client_service, secret, file));
     }
     // It sends the path of the secret, and not its content.
     let sends_path = client.env.iter().any(|(name, value)| {
@@ -140,7 +142,7 @@ fn line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
 }
 
 fn lacks_user<'a>(database: &'a Service, ctx: &CheckContext<'a>) -> bool {
-    let log = ClientService::of_service(database, ctx).and_then(|server| server.read);
+    let log = ClientService::of_service(database, ctx).and_then(|server| server.log_source);
     log.is_some_and(|(log, _)| {
         log.present_errors().any(|line| line.contains("Role \"") && line.contains("does not exist"))
     })

@@ -123,11 +123,12 @@ fn report_disagreement<'a>(
     summary: String,
     out: &mut Findings<'_>,
 ) {
-    let behind = Server::behind(&working.host, proxy, case.ctx).and_then(|server| case.caller(server.name));
+    let behind =
+        Server::behind(&working.host, proxy, case.ctx).and_then(|server| case.client_service(server.name));
     // A proxy only passes a 500 on, so a backend that logs errors fails some of its requests.
     if case.visit.sent.request.front.reply == Reply::Status(500)
         && let Some(backend) = behind
-        && let Some((client, _)) = backend.read
+        && let Some((client, _)) = backend.log_source
         && (client.present_errors().next().is_some()
             || client.dependencies.iter().any(|known| known.failure.is_some()))
     {
@@ -154,9 +155,9 @@ pub(super) fn report_delay(case: &Case<'_, '_>, out: &mut Findings<'_>) {
         .iter()
         .copied()
         .chain([proxy])
-        .find(|caller| serving::lead(caller, Symptom::Delay, case.ctx).is_reason);
+        .find(|client_service| serving::lead(client_service, Symptom::Delay, case.ctx).is_reason);
     let first = with_reason.unwrap_or(if let [only] = backends[..] { only } else { proxy });
-    let last = serving::chain(first, Symptom::Delay, case.callers, case.ctx).pop().unwrap_or(first);
+    let last = serving::chain(first, Symptom::Delay, case.client_services, case.ctx).pop().unwrap_or(first);
     let summary =
         format!("{} is slow: it {}", case.request_to(first.name), describe(&case.visit.sent.request.front));
     let finding =
@@ -173,7 +174,10 @@ pub(super) fn report_behind_login(case: &Case<'_, '_>, out: &mut Findings<'_>) -
     let backend = request.first_backends.first().or(request.backends.first())?;
     let application = ClientService::failing_replica(Server::behind(&backend.host, proxy, ctx)?.name, ctx)?;
     let (name, route) = (application.name, access::route(&ctx.interest.url.as_ref()?.path));
-    let logs = [proxy.read, application.read].into_iter().flatten().flat_map(|(client, _)| &client.requests);
+    let logs = [proxy.log_source, application.log_source]
+        .into_iter()
+        .flatten()
+        .flat_map(|(client, _)| &client.requests);
     let last = logs
         .filter(|logged| logged.route == route && !logged.omits_successes)
         .max_by_key(|logged| logged.at)?;
@@ -189,13 +193,15 @@ pub(super) fn report_behind_login(case: &Case<'_, '_>, out: &mut Findings<'_>) -
 /// The workloads behind the backends of the route.
 pub(super) fn named<'a, 'c>(case: &Case<'a, 'c>) -> Vec<&'c ClientService<'a>> {
     let workload =
-        |backend: &Backend| case.caller(Server::behind(&backend.host, case.proxy()?, case.ctx)?.name);
+        |backend: &Backend| case.client_service(Server::behind(&backend.host, case.proxy()?, case.ctx)?.name);
     case.visit.sent.request.backends.iter().filter_map(workload).collect()
 }
 
 /// Reports at the last workload behind this one whose log or limits show it to fail too.
 fn report_application(case: &Case<'_, '_>, name: &str, summary: String, out: &mut Findings<'_>) {
-    let chain = case.caller(name).map(|first| serving::chain(first, symptom(case), case.callers, case.ctx));
+    let chain = case
+        .client_service(name)
+        .map(|first| serving::chain(first, symptom(case), case.client_services, case.ctx));
     match chain.unwrap_or_default()[..] {
         [_, .., last] => {
             let summary = format!("{summary}, and {name} depends on {}", last.name);
@@ -218,7 +224,7 @@ fn report_at<'f>(
     may_relay: bool,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let (request, ctx, caller) = (case.visit.sent.request, case.ctx, case.caller(name));
+    let (request, ctx, client_service) = (case.visit.sent.request, case.ctx, case.client_service(name));
     let mut asked = request.backends.iter().flat_map(|backend| &backend.tasks);
     // A prompt answer shows that packets pass.
     let may_lose_packets =
@@ -230,8 +236,11 @@ fn report_at<'f>(
             (false, true) => &[Request, Delivery],
             (false, false) => &[Request],
         };
-    let mut involved = caller.map(|caller| serving::servers(caller, ctx)).unwrap_or_default();
-    involved.extend(caller.and_then(|caller| Some(Server::of(caller.service?, &[], ctx))));
+    let mut involved =
+        client_service.map(|client_service| serving::servers(client_service, ctx)).unwrap_or_default();
+    involved.extend(
+        client_service.and_then(|client_service| Some(Server::of(client_service.service?, &[], ctx))),
+    );
     let finding = case.report(Subject::workload(name), summary, shows, out).needs_service(name);
     let nodes = involved.iter().flat_map(|server| &server.instances).filter_map(|task| task.node.clone());
     finding.on_nodes(std::collections::BTreeSet::from_iter(nodes.chain([case.visit.node.clone()])));
@@ -244,10 +253,11 @@ fn report_at<'f>(
             return finding;
         }
     }
-    let Some(caller) = caller.or(case.proxy()) else { return finding };
-    let mut lead = serving::lead(caller, symptom(case), ctx);
+    let Some(client_service) = client_service.or(case.proxy()) else { return finding };
+    let mut lead = serving::lead(client_service, symptom(case), ctx);
     // The proxy itself goes wrong, and its config is new.
-    if let Some(proxy) = caller.service.filter(|service| Some(service.name.as_str()) == case.visit.workload)
+    if let Some(proxy) =
+        client_service.service.filter(|service| Some(service.name.as_str()) == case.visit.workload)
         && proxy.was_just_updated(ctx.snapshot.taken)
         && !proxy.replaced_configs.is_empty()
         && !lead.is_reason
@@ -261,7 +271,7 @@ fn report_at<'f>(
 
 /// The limit that keeps a workload from listening. One that listens somewhere else has another reason to refuse a request.
 fn blocking_limit(case: &Case<'_, '_>, name: &str, answer: &Exchange) -> Option<Hypothesis> {
-    let inside = case.caller(name).and_then(|caller| caller.container);
+    let inside = case.client_service(name).and_then(|client_service| client_service.container);
     match (
         answer.reply,
         inside.and_then(|(task, _)| deaf(&task.listeners, &[answer.addr.ip()], answer.addr.port())),

@@ -111,18 +111,18 @@ pub(super) fn without_workload(case: &Case<'_, '_>) -> Hypothesis {
         is_reason: true,
     };
     // A proxy that has lost its port still has the route.
-    let has_site = |caller: &&swarm_model::paths::ClientService<'_>| {
-        let mut routes = caller.routing().into_iter().flat_map(|table| &table.routes);
+    let has_site = |client_service: &&swarm_model::paths::ClientService<'_>| {
+        let mut routes = client_service.routing().into_iter().flat_map(|table| &table.routes);
         routes.any(|route| visit.url.as_ref().is_some_and(|url| route.names_host(url)))
     };
-    let moved = |caller: &swarm_model::paths::ClientService<'_>| {
-        caller.published().into_iter().find(|(_, inside)| *inside == port)
+    let moved = |client_service: &swarm_model::paths::ClientService<'_>| {
+        client_service.published().into_iter().find(|(_, inside)| *inside == port)
     };
     let Some(proxy) = case
-        .callers
+        .client_services
         .iter()
         .find(has_site)
-        .or_else(|| case.callers.iter().find(|caller| moved(caller).is_some()))
+        .or_else(|| case.client_services.iter().find(|client_service| moved(client_service).is_some()))
     else {
         return lead;
     };

@@ -13,12 +13,14 @@ const LONGEST: usize = 5;
 pub(super) const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// The other services that one connects to.
-pub fn servers<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<Server<'a>> {
+pub fn servers<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<Server<'a>> {
     let mut servers: Vec<Server<'a>> = Vec::new();
-    for server in
-        caller.dependencies.iter().filter_map(|dependency| Server::behind(&dependency.host, caller, ctx))
+    for server in client_service
+        .dependencies
+        .iter()
+        .filter_map(|dependency| Server::behind(&dependency.host, client_service, ctx))
     {
-        if server.name != caller.name && servers.iter().all(|known| known.name != server.name) {
+        if server.name != client_service.name && servers.iter().all(|known| known.name != server.name) {
             servers.push(server);
         }
     }
@@ -29,14 +31,14 @@ pub fn servers<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<Se
 pub fn chain<'a, 'c>(
     first: &'c ClientService<'a>,
     symptom: Symptom,
-    callers: &'c [ClientService<'a>],
+    client_services: &'c [ClientService<'a>],
     ctx: &CheckContext<'a>,
 ) -> Vec<&'c ClientService<'a>> {
     let (mut chain, mut last) = (vec![first], first);
     while chain.len() < LONGEST {
-        let behind = servers(last, ctx)
-            .into_iter()
-            .filter_map(|server| callers.iter().find(|caller| caller.name == server.name));
+        let behind = servers(last, ctx).into_iter().filter_map(|server| {
+            client_services.iter().find(|client_service| client_service.name == server.name)
+        });
         let mut new = behind.filter(|server| chain.iter().all(|passed| passed.name != server.name));
         // A proxy in front of this service only repeats its failures.
         let calls_back =
@@ -62,7 +64,7 @@ fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'
     if is_database {
         return false;
     }
-    let Some((client, _)) = server.read else { return false };
+    let Some((client, _)) = server.log_source else { return false };
     let failed_requests =
         client.requests.iter().filter(|requests| requests.streak >= 2).map(|requests| requests.at);
     let failed_connections = server.dependencies.iter().filter_map(|known| Some(known.failure.as_ref()?.at));

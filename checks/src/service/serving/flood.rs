@@ -3,7 +3,7 @@
 use super::Hypothesis;
 use swarm_facts::connection::access::Requests;
 use swarm_facts::{SignedDuration, TaskState};
-use swarm_model::paths::{Server, callers};
+use swarm_model::paths::{Server, client_services};
 use swarm_model::{CheckContext, Target};
 
 /// Fewer requests in a second overload no server.
@@ -14,11 +14,12 @@ const MAX_CLIENT_AGE: SignedDuration = SignedDuration::from_mins(30);
 
 /// Looks for such a client in the access logs of the proxies in front of a server.
 pub(super) fn flood(server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
-    callers(ctx, |_, _| ()).iter().find_map(|proxy| {
+    client_services(ctx, |_, _| ()).iter().find_map(|proxy| {
         let backend = |requests: &Requests| {
             Some(Server::behind(proxy.only_backend(&requests.route)?, proxy, ctx)?.name)
         };
-        let mut routes = proxy.read?.0.requests.iter().filter(|requests| backend(requests) == Some(server));
+        let mut routes =
+            proxy.log_source?.0.requests.iter().filter(|requests| backend(requests) == Some(server));
         routes.find_map(|requests| new_client(requests, server, ctx))
     })
 }

@@ -91,16 +91,16 @@ impl Hypothesis {
 }
 
 /// The best lead at the service where requests fail. What the kernel shows comes before what the program says.
-pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext<'a>) -> Hypothesis {
+pub fn lead<'a>(client_service: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext<'a>) -> Hypothesis {
     // Another replica may have got the request.
-    let other = ClientService::failing_replica(caller.name, ctx);
-    let caller = other.as_ref().unwrap_or(caller);
-    let (name, client) = (caller.name, caller.read.map(|(client, _)| client));
+    let other = ClientService::failing_replica(client_service.name, ctx);
+    let client_service = other.as_ref().unwrap_or(client_service);
+    let (name, client) = (client_service.name, client_service.log_source.map(|(client, _)| client));
     let errors = client.into_iter().flat_map(|client| {
         if symptom == Symptom::Delay { &[][..] } else { &client.repeated }.iter().chain(&client.meanwhile)
     });
     let error = errors.rev().find(|line| is_error(line));
-    let known = error.and_then(|line| known_cause(std::slice::from_ref(line), caller, ctx));
+    let known = error.and_then(|line| known_cause(std::slice::from_ref(line), client_service, ctx));
     if let Some(lead) = limits::lead(name, symptom, error.map(String::as_str), ctx) {
         return lead;
     }
@@ -111,24 +111,24 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
     }
     let mut lead = Hypothesis {
         clause: String::new(),
-        remedy: if caller.is_plain() {
-            remedy!("service/read-container-output", caller.node(), name)
+        remedy: if client_service.is_plain() {
+            remedy!("service/read-container-output", client_service.node(), name)
         } else {
             remedy!("paths/read-request-log", Target::AnyManager, name)
         },
         is_reason: false,
     };
     let Some(error) = error else {
-        lead.clause = timing_out(caller, ctx)
-            .or_else(|| if symptom == Symptom::Delay { waiting(caller, ctx) } else { None })
+        lead.clause = timing_out(client_service, ctx)
+            .or_else(|| if symptom == Symptom::Delay { waiting(client_service, ctx) } else { None })
             .unwrap_or_default();
-        return lead.with_update(updated_last(caller, ctx), false, ctx);
+        return lead.with_update(updated_last(client_service, ctx), false, ctx);
     };
     let message = client.map_or_else(|| error.clone(), |client| client.whole_message(error));
     lead.clause = format!("; {name} logs: {}", without_time(&message).trim());
-    let suspect = setting::quoted_by(error, caller);
+    let suspect = setting::quoted_by(error, client_service);
     if let Some(found) =
-        known.as_ref().zip(caller.service).and_then(|(cause, service)| reason(cause, service, ctx))
+        known.as_ref().zip(client_service.service).and_then(|(cause, service)| reason(cause, service, ctx))
     {
         lead = Hypothesis::reason(format!("{}, because {}", lead.clause, found.clause), found.remedy);
     } else if let Some(suspect) = &suspect {
@@ -142,17 +142,19 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
     }
     if let Some(cause) = known.filter(|cause| !cause.error.row.ambiguous && !lead.is_reason) {
         lead.clause = format!("{}{}", because(&cause.error.cause()), lead.clause);
-        lead.remedy = remedy_for(&cause, caller, ctx);
+        lead.remedy = remedy_for(&cause, client_service, ctx);
     }
-    let of_server = if lead.is_reason { None } else { Relayed::find(error, caller, ctx) };
+    let of_server = if lead.is_reason { None } else { Relayed::find(error, client_service, ctx) };
     // Of two updates, the later one is the suspect.
     let is_server_newer = of_server.as_ref().is_some_and(|relayed| {
-        relayed.is_newer_than(caller) && relayed.lead(lead.remedy.clone(), ctx).is_reason
+        relayed.is_newer_than(client_service) && relayed.lead(lead.remedy.clone(), ctx).is_reason
     });
     let is_tied = client.is_some_and(|client| client.fails_since_start)
-        || caller.service.is_some_and(|service| setting::was_edited(error, suspect.as_ref(), service, ctx));
+        || client_service
+            .service
+            .is_some_and(|service| setting::was_edited(error, suspect.as_ref(), service, ctx));
     if !is_server_newer {
-        lead = lead.with_update(caller.service, is_tied, ctx);
+        lead = lead.with_update(client_service.service, is_tied, ctx);
     }
     if lead.is_reason {
         return lead;
@@ -163,8 +165,11 @@ pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext
 }
 
 /// Of a service and its servers, the one with the latest update.
-fn updated_last<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
-    let on_path = servers(caller, ctx).into_iter().filter_map(|server| server.service).chain(caller.service);
+fn updated_last<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+    let on_path = servers(client_service, ctx)
+        .into_iter()
+        .filter_map(|server| server.service)
+        .chain(client_service.service);
     // A deployment also touches the services that it does not change.
     let changed = on_path
         .filter(|service| service.was_just_updated(ctx.snapshot.taken) && main_edits(service, ctx).is_some());
@@ -174,34 +179,38 @@ fn updated_last<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Optio
 /// What to do about a known error of a service or a plain container that keeps running.
 pub(super) fn remedy_for(
     cause: &Explained<'_>,
-    caller: &ClientService<'_>,
+    client_service: &ClientService<'_>,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    let title = format!("Fix the error that {} logs", caller.name);
-    if caller.is_plain() {
-        return cause.container_remedy(title, caller.name, caller.node());
+    let title = format!("Fix the error that {} logs", client_service.name);
+    if client_service.is_plain() {
+        return cause.container_remedy(title, client_service.name, client_service.node());
     }
-    cause.remedy(title, caller.name, caller.service, caller.node(), ctx)
+    cause.remedy(title, client_service.name, client_service.service, client_service.node(), ctx)
 }
 
 /// The known error in the lines of a running program, unless its specification rules that out.
 pub(super) fn known_cause<'l>(
     lines: &'l [String],
-    caller: &ClientService<'_>,
+    client_service: &ClientService<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<Explained<'l>> {
     explained(lines, Writer::Running, ctx.errors)
-        .filter(|cause| !caller.service.is_some_and(|service| cause.is_contradicted_by(service)))
+        .filter(|cause| !client_service.service.is_some_and(|service| cause.is_contradicted_by(service)))
 }
 
 /// The server that an error names by its host or its program.
-fn answering<'a>(error: &str, caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+fn answering<'a>(
+    error: &str,
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Service> {
     let has = |name: &str| {
         error
             .split(|char: char| !char.is_alphanumeric() && char != '_')
             .any(|word| word.eq_ignore_ascii_case(name))
     };
-    servers(caller, ctx)
+    servers(client_service, ctx)
         .into_iter()
         .filter_map(|server| server.service)
         .find(|server| has(base_name(&server.image)) || server.names().any(has))

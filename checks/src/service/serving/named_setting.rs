@@ -11,16 +11,17 @@ use swarm_model::{CheckContext, Finding, Risk};
 /// Names the setting or the server that the error of the service points to, and the values that its last update changed.
 pub(in crate::service) fn name_quoted_setting<'a>(
     finding: &mut Finding,
-    caller: &ClientService<'a>,
+    client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) {
-    if let Some((name, text)) = of_error(caller, ctx)
+    if let Some((name, text)) = of_error(client_service, ctx)
         && !finding.summary.contains(&name)
     {
         finding.summary += &format!(" ({text})");
     }
 
-    let Some(service) = caller.service.filter(|service| service.was_just_updated(ctx.snapshot.taken)) else {
+    let Some(service) = client_service.service.filter(|service| service.was_just_updated(ctx.snapshot.taken))
+    else {
         return;
     };
     if finding.named_update.as_ref() == Some(&service.name) {
@@ -29,10 +30,12 @@ pub(in crate::service) fn name_quoted_setting<'a>(
     let Some(edits) = main_edits(service, ctx) else { return };
     let Some(remedy) = finding.remedy.take() else { return };
     // The error quotes a value that the update brought in.
-    let is_tied =
-        caller.read.and_then(|(client, _)| client.present_errors().find(|line| is_error(line))).is_some_and(
-            |error| setting::was_edited(error, setting::quoted_by(error, caller).as_ref(), service, ctx),
-        );
+    let is_tied = client_service
+        .log_source
+        .and_then(|(client, _)| client.present_errors().find(|line| is_error(line)))
+        .is_some_and(|error| {
+            setting::was_edited(error, setting::quoted_by(error, client_service).as_ref(), service, ctx)
+        });
     let is_only_advice = remedy.risk() == Risk::Manual;
     let remedy = if is_tied && is_only_advice && has_way_back(service, ctx) {
         roll_back(service)
@@ -54,12 +57,12 @@ pub(in crate::service) fn name_port_setting(finding: &mut Finding, server: &Serv
     }
 }
 
-fn of_error<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<(String, String)> {
-    let (client, _) = caller.read?;
+fn of_error<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<(String, String)> {
+    let (client, _) = client_service.log_source?;
     let error = client.present_errors().find(|line| is_error(line))?;
-    if let Some(suspect) = setting::quoted_by(error, caller) {
+    if let Some(suspect) = setting::quoted_by(error, client_service) {
         return Some((suspect.name, suspect.text));
     }
-    let server = &answering(error, caller, ctx)?.name;
+    let server = &answering(error, client_service, ctx)?.name;
     Some((server.clone(), format!("the server is {server}")))
 }

@@ -32,20 +32,20 @@ impl<'a> Relayed<'a> {
     /// A database that logs the same message, else the server that the error names, else the only database of the client.
     pub(in crate::service) fn find(
         error: &str,
-        caller: &ClientService<'a>,
+        client_service: &ClientService<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
         let known = ctx.errors.find(ErrorSource::Program, error).or_else(|| ctx.errors.find_as_pasted(error));
         let kind = known.and_then(|known| known.row.kind);
         let lacks_data = kind == Some(Kind::MissingData);
-        let networks = caller.networks();
+        let networks = client_service.networks();
         for server in ctx.snapshot.services.items() {
-            let is_neighbour = server.name != caller.name
+            let is_neighbour = server.name != client_service.name
                 && server.networks.iter().any(|id| networks.contains(&id.as_str()));
             if is_neighbour
                 && is_stateful(&server.image)
                 && let Some((logged, _)) =
-                    ClientService::called(&server.name, ctx).and_then(|server| server.read)
+                    ClientService::called(&server.name, ctx).and_then(|server| server.log_source)
                 && let Some(echo) = logged.present_errors().find(|line| is_same_message(line, error))
             {
                 return Some(Self {
@@ -56,9 +56,12 @@ impl<'a> Relayed<'a> {
                 });
             }
         }
-        let database =
-            if lacks_data || kind == Some(Kind::DatabaseRefusal) { only_database(caller, ctx) } else { None };
-        let server = database.or_else(|| answering(error, caller, ctx))?;
+        let database = if lacks_data || kind == Some(Kind::DatabaseRefusal) {
+            only_database(client_service, ctx)
+        } else {
+            None
+        };
+        let server = database.or_else(|| answering(error, client_service, ctx))?;
         Some(Self { server, echo: None, fails_since_start: false, lacks_data })
     }
 
@@ -68,8 +71,10 @@ impl<'a> Relayed<'a> {
     }
 
     /// Whether the server was changed after the client.
-    pub(in crate::service) fn is_newer_than(&self, caller: &ClientService<'_>) -> bool {
-        caller.service.is_none_or(|client| client.changed.is_empty() || client.updated < self.server.updated)
+    pub(in crate::service) fn is_newer_than(&self, client_service: &ClientService<'_>) -> bool {
+        client_service
+            .service
+            .is_none_or(|client| client.changed.is_empty() || client.updated < self.server.updated)
     }
 
     /// Names the server and its last change. `remedy` is what the error alone suggests.
@@ -120,12 +125,12 @@ fn words(line: &str) -> Vec<&str> {
     line.split(|char: char| !char.is_alphabetic() && char != '_').filter(|word| word.len() > 1).collect()
 }
 
-fn only_database<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
-    let named = caller
+fn only_database<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+    let named = client_service
         .dependencies
         .iter()
         .filter(|named| named.port.is_some_and(|port| DATABASE_PORTS.contains(&port)));
-    let mut databases = named.filter_map(|named| Server::behind(&named.host, caller, ctx)?.service);
+    let mut databases = named.filter_map(|named| Server::behind(&named.host, client_service, ctx)?.service);
     databases.next().filter(|first| databases.all(|other| other.id == first.id))
 }
 

@@ -210,7 +210,7 @@ fn meant<'a>(url: &Url, services: &'a [Service]) -> Option<&'a Service> {
 
 /// A label that the service has, and that Traefik logs as unknown.
 fn rejected(proxy: &ClientService<'_>, service: &Service) -> Option<Hypothesis> {
-    let (client, name) = (proxy.read?.0, &service.name);
+    let (client, name) = (proxy.log_source?.0, &service.name);
     let mut errors = client
         .present_errors()
         .chain(client.errors.iter().rev())

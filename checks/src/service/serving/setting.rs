@@ -19,14 +19,14 @@ pub(in crate::service) struct Suspect {
     pub(in crate::service) text: String,
 }
 
-pub(in crate::service) fn quoted_by(error: &str, caller: &ClientService<'_>) -> Option<Suspect> {
-    let (service, client) = (caller.service?, caller.read.map(|(client, _)| client));
+pub(in crate::service) fn quoted_by(error: &str, client_service: &ClientService<'_>) -> Option<Suspect> {
+    let (service, client) = (client_service.service?, client_service.log_source.map(|(client, _)| client));
     let mut words = quoted(error);
     let in_mount = words.first().and_then(|word| mount(word, service));
     words.extend(distinct_words(error));
     // An error also says which server answered, and which file was read.
     words.retain(|word| {
-        caller.dependencies.iter().all(|known| known.host != *word && known.to_string() != *word)
+        client_service.dependencies.iter().all(|known| known.host != *word && known.to_string() != *word)
             && service.configs.iter().all(|config| config.path != *word)
     });
     let in_file = || client?.quoted_setting.as_ref().map(|at| (at.path.clone(), source(at, error)));

@@ -7,17 +7,21 @@ use swarm_model::CheckContext;
 use swarm_model::paths::{ClientService, Server};
 
 /// The server to which a slow service has the most connections open.
-fn busiest<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<(&'a str, &'a Connections)> {
-    let open =
-        usage_of(caller.name, ctx).flat_map(|(_, usage)| &usage.connections).filter(|open| !open.is_inbound);
+fn busiest<'a>(
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a str, &'a Connections)> {
+    let open = usage_of(client_service.name, ctx)
+        .flat_map(|(_, usage)| &usage.connections)
+        .filter(|open| !open.is_inbound);
     let most = open.max_by_key(|open| open.count)?;
-    Some((Server::behind(&most.peer.to_string(), caller, ctx)?.name, most))
+    Some((Server::behind(&most.peer.to_string(), client_service, ctx)?.name, most))
 }
 
 /// A server that accepts the connections of a service, but answers later than that service is willing to wait.
-pub(super) fn timing_out<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<String> {
-    let (server, open) = busiest(caller, ctx)?;
-    let failure = caller
+pub(super) fn timing_out<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<String> {
+    let (server, open) = busiest(client_service, ctx)?;
+    let failure = client_service
         .dependencies
         .iter()
         .filter(|known| known.port == Some(open.port))
@@ -29,8 +33,8 @@ pub(super) fn timing_out<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>)
 }
 
 /// The connections that it has open, and the locks that they wait for.
-pub(super) fn waiting<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<String> {
-    let (server, most) = busiest(caller, ctx)?;
+pub(super) fn waiting<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<String> {
+    let (server, most) = busiest(client_service, ctx)?;
     let sessions = usage_of(server, ctx).flat_map(|(_, usage)| &usage.processes);
     let locked = match sessions
         .filter(|session| session.line.ends_with(" waiting"))

@@ -155,7 +155,9 @@ impl Scheduling<'_> {
         let others: Vec<String> =
             self.service.placement.constraints.iter().filter(|it| *it != lacking).cloned().collect();
         let ran = |node: &&Node| {
-            self.tasks.iter().any(|it| it.service == self.service.id && it.node.as_ref() == Some(&node.id))
+            self.tasks
+                .iter()
+                .any(|task| task.service == self.service.id && task.node.as_ref() == Some(&node.id))
         };
         let fitting = self.nodes.iter().filter(|node| is_open(node) && satisfies(&others, node));
         fitting.min_by_key(|node| {
@@ -267,7 +269,7 @@ impl Scheduling<'_> {
         let text = "let updates stop the old task before they start the new one";
         let step = match holder {
             Some(_) => step!("scheduling/other-host-port", Target::AnyManager)
-                .running(self.service.ports.iter().filter(|it| !it.ingress).flat_map(moved)),
+                .running(self.service.ports.iter().filter(|port| !port.ingress).flat_map(moved)),
             None if fewer.is_empty() => Step::update(name, text, [ServiceChange::StopFirst]),
             None => Step::update_by_hand(
                 name,

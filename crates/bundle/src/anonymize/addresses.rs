@@ -21,10 +21,10 @@ pub(super) struct Addresses {
 impl Addresses {
     pub(super) fn learn(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
         for host in &snapshot.hosts {
-            for interface in host.interfaces.get().iter().flat_map(|it| it.iter()) {
-                interface.addresses.iter().for_each(|it| self.subnet(it.addr, it.prefix));
+            for interface in host.interfaces.items() {
+                interface.addresses.iter().for_each(|address| self.subnet(address.addr, address.prefix));
             }
-            for route in host.routes.get().iter().flat_map(|it| it.iter()) {
+            for route in host.routes.items() {
                 self.subnet(route.network, route.prefix);
             }
         }

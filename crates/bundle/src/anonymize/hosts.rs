@@ -29,7 +29,7 @@ const BEFORE: [&str; 2] = ["://", "lookup "];
 pub(super) fn named_in(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String> {
     let mut hosts = BTreeSet::new();
     let of_line = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-    for service in snapshot.services.get().iter().flat_map(|all| all.iter()) {
+    for service in snapshot.services.items() {
         hosts.extend(service.hosts.iter().chain(&service.hostname).flat_map(|line| of_line(line)));
     }
     for (name, content) in bundle.artifacts.iter().filter(|(name, _)| !name.ends_with(".crt")) {

@@ -81,7 +81,7 @@ impl Names {
         for container in host.containers.items() {
             self.service(&container.service_name);
             self.image(&container.image);
-            self.networks.extend(container.attachments.iter().map(|it| it.name.clone()));
+            self.networks.extend(container.attachments.iter().map(|attachment| attachment.name.clone()));
         }
         for client in host.clients.items() {
             self.client(client);
@@ -104,7 +104,7 @@ impl Names {
         if let Some(image) = &client.image {
             self.image(image);
         }
-        self.networks.extend(client.attachments.iter().map(|it| it.name.clone()));
+        self.networks.extend(client.attachments.iter().map(|attachment| attachment.name.clone()));
         for route in client.routing.iter().flat_map(|table| &table.routes) {
             let without_provider = route.name.split('@').next();
             self.others.extend(without_provider.filter(|name| !name.is_empty()).map(str::to_owned));

@@ -102,21 +102,19 @@ pub(super) fn names(snapshot: &Snapshot) -> Vec<String> {
     let mut names: Vec<String> = PROGRAMS.iter().map(|program| program.name.to_owned()).collect();
     // A constraint is compared with the labels of nodes.
     let wanted = |constraint: &str| constraint.rsplit('=').next().unwrap_or_default().trim().to_owned();
-    for service in snapshot.services.get().iter().flat_map(|all| all.iter()) {
+    for service in snapshot.services.items() {
         names.extend(service.names().chain(service.stack()).chain([service.id.as_str()]).map(str::to_owned));
         names.extend(service.hostname.clone());
         names.extend(service.hosts.iter().flat_map(|line| line.split_whitespace()).map(str::to_owned));
         names.extend(service.placement.constraints.iter().map(|it| wanted(it)));
     }
-    for node in snapshot.nodes.get().iter().flat_map(|all| all.iter()) {
+    for node in snapshot.nodes.items() {
         names.extend([node.name.to_string(), node.id.to_string()]);
     }
     for host in &snapshot.hosts {
         names.push(host.name.to_string());
-        names.extend(
-            host.networks.get().iter().flat_map(|all| all.iter()).map(|network| network.name.clone()),
-        );
-        for container in host.containers.get().iter().flat_map(|all| all.iter()) {
+        names.extend(host.networks.items().iter().map(|network| network.name.clone()));
+        for container in host.containers.items() {
             names.extend([container.service_name.clone(), container.hostname.clone()]);
         }
     }
@@ -126,7 +124,13 @@ pub(super) fn names(snapshot: &Snapshot) -> Vec<String> {
             names.extend(service.hostname.iter().map(|hostname| hostname.value.clone()));
             names.extend(service.constraints.iter().map(|it| wanted(&it.value)));
         }
-        names.extend(compose.resources.iter().flat_map(|it| it.name.iter().chain([&it.key.value])).cloned());
+        names.extend(
+            compose
+                .resources
+                .iter()
+                .flat_map(|resource| resource.name.iter().chain([&resource.key.value]))
+                .cloned(),
+        );
     }
     names
 }

@@ -17,11 +17,11 @@ pub(super) async fn elsewhere(session: &Session, here: &[App]) -> BTreeMap<Servi
     let services = session.fact::<artifact::Services>().await;
     let Ok(services) = services.get() else { return BTreeMap::new() };
     let is_shown = |service: &ServiceId| here.iter().any(|app| app.running && app.service == *service);
-    let others = services.iter().filter(|it| !it.configs.is_empty() && !is_shown(&it.id));
+    let others = services.iter().filter(|service| !service.configs.is_empty() && !is_shown(&service.id));
     let known = others.filter_map(|it| Some((it, Program::of_service(it, &session.options.apps)?)));
     let read = known.take(MAX_SERVICES).map(|(service, program)| async move {
         let mut settings = Settings::default();
-        for file in service.configs.iter().filter(|it| program.reads(&it.path)).take(MAX_FILES) {
+        for file in service.configs.iter().filter(|config| program.reads(&config.path)).take(MAX_FILES) {
             let (path, text) = config(session, file).await?;
             settings.add_file(&path, &text, &|name| program.wants(name));
         }

@@ -109,9 +109,11 @@ fn targets(container: &Container, config: &Config, names: &[Resolved]) -> Vec<Ta
         add("the address of its task", addr.to_string(), Some(addr));
     }
     let inside =
-        |name: &str| names.iter().find(|it| it.name == name).and_then(|it| it.inside().first().copied());
+        |name: &str| names.iter().find(|it| it.name == name).and_then(|name| name.inside().first().copied());
     add("its hostname", container.hostname.clone(), inside(&container.hostname));
-    for host_setting in config.endpoints.iter().flat_map(|it| it.bind.iter().chain(&it.advertise)) {
+    for host_setting in
+        config.endpoints.iter().flat_map(|endpoint| endpoint.bind.iter().chain(&endpoint.advertise))
+    {
         let is_address = host_setting.host.parse::<IpAddr>().is_ok();
         if !is_address && host_setting.host != "localhost" {
             add("the host in its settings", host_setting.host.clone(), inside(&host_setting.host));
@@ -121,7 +123,7 @@ fn targets(container: &Container, config: &Config, names: &[Resolved]) -> Vec<Ta
     if !container.service_name.contains('_') {
         add("its service's name", container.service_name.clone(), inside(&container.service_name));
     }
-    for addr in names.iter().filter(|it| it.name == container.service_name).flat_map(Resolved::vips) {
+    for addr in names.iter().filter(|name| name.name == container.service_name).flat_map(Resolved::vips) {
         add("the VIP of its service", addr.to_string(), Some(addr));
     }
     add("localhost", "localhost".into(), Some(Ipv4Addr::LOCALHOST.into()));

@@ -121,7 +121,7 @@ pub(super) async fn inspected(
     if let Some(ArtifactStatus::Failed { why }) = containers.first().map(|list| &list.entry.status) {
         return Err(why.clone());
     }
-    let details = containers.iter().skip(1).filter_map(|it| it.content.as_ref());
+    let details = containers.iter().skip(1).filter_map(|container| container.content.as_ref());
     found.extend(details.filter_map(|it| serde_json::from_slice::<Inspected>(it).ok()));
     found.extend(exited.into_iter().filter(|it| it.failed_lately(session.taken, named)));
     let of = |inspected: Inspected| Some((inspected.program(named)?, inspected));
@@ -134,7 +134,7 @@ pub(super) async fn inspected(
 pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReason> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
-    struct Listed {
+    struct ExitedContainer {
         id: String,
         #[serde(default)]
         created: i64,
@@ -143,12 +143,12 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReaso
     }
     let ended = filters(&[("label", &["com.docker.swarm.task.id"]), ("status", &["exited", "dead"])]);
     let engine = session.engine().await?;
-    let mut listed: Vec<Listed> = engine.read(&format!("/containers/json?all=true&{ended}")).await?;
+    let mut listed: Vec<ExitedContainer> = engine.read(&format!("/containers/json?all=true&{ended}")).await?;
     listed.sort_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
     let mut services = BTreeSet::new();
     listed.retain(|it| services.insert(it.labels.get("com.docker.swarm.service.id").cloned()));
     let mut ended = Vec::new();
-    for Listed { id, .. } in listed.into_iter().take(MAX_ENDED) {
+    for ExitedContainer { id, .. } in listed.into_iter().take(MAX_ENDED) {
         let inspected: Inspected = match session.inspect_as(&id).await {
             Err(why) if is_removed(&why) => continue,
             inspected => inspected?,
@@ -187,7 +187,8 @@ impl Inspected {
 
     /// Whether it failed just before. NiFi 2.x exits with 0 after a start that failed.
     fn failed_lately(&self, taken: Timestamp, named: &BTreeMap<String, String>) -> bool {
-        let failed = self.state.exit_code != 0 || self.program(named).is_some_and(|it| it.name == "nifi");
+        let failed =
+            self.state.exit_code != 0 || self.program(named).is_some_and(|program| program.name == "nifi");
         failed && self.seconds_since_exit(taken).is_some_and(|it| it < MAX_CRASH_AGE.as_secs())
     }
 

@@ -100,7 +100,8 @@ async fn examine(
     }
     let Some(container) = container else { return app };
     if let Ok(netns) = container.netns.get() {
-        app.addresses = netns.interfaces.iter().flat_map(|it| it.addresses.iter().copied()).collect();
+        app.addresses =
+            netns.interfaces.iter().flat_map(|interface| interface.addresses.iter().copied()).collect();
     }
     let config = program.config(&app.settings, version(&app.image), &app.service_name);
     let published = published(session, &app).await;
@@ -202,8 +203,11 @@ fn inside(
 
 /// The names in the settings and the container's own, resolved from the hosts file and by the engine.
 fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, GapReason> {
-    let host_settings =
-        config.endpoints.iter().flat_map(|it| it.bind.iter().chain(&it.advertise)).map(|it| it.host.clone());
+    let host_settings = config
+        .endpoints
+        .iter()
+        .flat_map(|endpoint| endpoint.bind.iter().chain(&endpoint.advertise))
+        .map(|it| it.host.clone());
     let own = [container.service_name.clone(), container.hostname.clone()];
     let mut names: Vec<String> = own
         .into_iter()

@@ -123,8 +123,10 @@ impl Directory {
         own: &'a [Attachment],
     ) -> impl Iterator<Item = &'a EndpointRecord> {
         let name = host.strip_prefix("tasks.").unwrap_or(host);
-        let shared =
-            self.networks.iter().filter(|it| !it.ingress && own.iter().any(|own| own.network == it.id));
+        let shared = self
+            .networks
+            .iter()
+            .filter(|network| !network.ingress && own.iter().any(|own| own.network == network.id));
         shared.flat_map(move |network| {
             network.records.iter().flatten().filter(move |record| match self.service(&record.service) {
                 Some(service) => service.goes_by(name, network.id.as_str()) || service.has_hostname(host),

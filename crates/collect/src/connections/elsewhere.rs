@@ -49,7 +49,7 @@ pub(super) async fn clients(
     here: &BTreeSet<String>,
     may_have_failed: bool,
 ) -> Vec<Client> {
-    let others = directory.services().iter().filter(|it| !it.job);
+    let others = directory.services().iter().filter(|service| !service.job);
     let others: HashMap<_, _> = others.map(|service| (&service.id, service)).collect();
     if others.is_empty() {
         return Vec::new();
@@ -61,7 +61,7 @@ pub(super) async fn clients(
     );
     let (Ok(tasks), Ok(nodes), Ok(info)) = (tasks.get(), nodes.get(), info.get()) else { return Vec::new() };
     let ready: BTreeSet<&NodeId> =
-        nodes.iter().filter(|it| it.state == NodeState::Ready).map(|node| &node.id).collect();
+        nodes.iter().filter(|node| node.state == NodeState::Ready).map(|node| &node.id).collect();
     let mut chosen: Vec<&Task> =
         tasks.iter().filter(|task| task.node.as_ref().is_some_and(|node| ready.contains(node))).collect();
     chosen.retain(|task| others.contains_key(&task.service) && rank(task, session.taken).is_some());
@@ -234,10 +234,11 @@ async fn client(
             || Proxy::of_path(path).is_some()
             || Proxy::in_image(&service.image).is_some()
     };
-    let configs = service.configs.iter().filter(|it| is_wanted(&it.path)).take(MAX_CONFIGS);
+    let configs = service.configs.iter().filter(|config| is_wanted(&config.path)).take(MAX_CONFIGS);
     let mut texts: Vec<_> =
         join_all(configs.map(|it| config(session, it))).await.into_iter().flatten().collect();
-    let binds = service.mounts.iter().filter(|it| is_here && it.kind == "bind" && is_wanted(&it.target));
+    let binds =
+        service.mounts.iter().filter(|mount| is_here && mount.kind == "bind" && is_wanted(&mount.target));
     let binds: Vec<_> = binds
         .map(|it| Mount {
             r#type: it.kind.clone(),
@@ -270,31 +271,34 @@ async fn client(
     client.loopback = if local.is_empty() { None } else { loopback_line(&texts, &local) };
     files::add_sources(&mut client, &binds, |path| Some(path.into()));
     add_failures(&mut client.dependencies, failures(&output, session.taken), |host| {
-        let called = directory.services().iter().filter(|it| it.is_called(host.trim_start_matches("tasks.")));
+        let called = directory
+            .services()
+            .iter()
+            .filter(|service| service.is_called(host.trim_start_matches("tasks.")));
         let of_tasks = |service: &Service| {
             let own = tasks
                 .iter()
-                .filter(|it| it.service == service.id)
-                .flat_map(|it| it.addresses.iter().copied());
+                .filter(|task| task.service == service.id)
+                .flat_map(|task| task.addresses.iter().copied());
             own.chain(service.vips.iter().map(|(_, vip)| *vip)).collect::<Vec<_>>()
         };
         called.flat_map(of_tasks).collect()
     });
     proxy.remove_unused(&mut client.dependencies);
     // What only looks like a host may be a secret.
-    client.dependencies.retain(|it| {
-        it.failure.is_some()
-            || it.is_polled()
-            || it.is_inner_database()
-            || directory.knows(&it.host, &[])
-            || is_inner_backend(it, client.routing.as_ref())
+    client.dependencies.retain(|dependency| {
+        dependency.failure.is_some()
+            || dependency.is_polled()
+            || dependency.is_inner_database()
+            || directory.knows(&dependency.host, &[])
+            || is_inner_backend(dependency, client.routing.as_ref())
     });
     Some(client)
 }
 
 /// The path and the text of a file of this node that a container had mounted.
 fn bound((source, target): (String, String)) -> Option<(String, String)> {
-    let is_small = |it: &std::fs::Metadata| it.is_file() && it.len() <= MAX_BYTES as u64;
+    let is_small = |metadata: &std::fs::Metadata| metadata.is_file() && metadata.len() <= MAX_BYTES as u64;
     Path::new(&source).metadata().ok().filter(is_small)?;
     Some((target, std::fs::read_to_string(source).ok()?))
 }

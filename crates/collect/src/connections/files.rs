@@ -30,7 +30,7 @@ pub(super) fn anonymous_volume(process: &Process, inspected: &Inspected) -> Opti
             .find(|it| path.starts_with(&it.destination) && asking(volume).is_none());
         let is_wanted = asking(volume).is_some() || volumes().any(|it| is_named(&it));
         let files = process.list(path, MAX_FILES);
-        let is_database = is_wanted && files.iter().any(|it| OF_DATABASES.contains(&it.as_str()));
+        let is_database = is_wanted && files.iter().any(|file| OF_DATABASES.contains(&file.as_str()));
         (is_database || above.is_some() && !files.is_empty()).then(|| AnonymousVolume {
             path: volume.destination.clone(),
             source: volume.source.clone(),

@@ -95,9 +95,10 @@ pub(super) fn probe(
     let addresses = |host: &str| addresses(host, hosts, directory, attachments);
     for addr in unanswered(&process.tcp_table()).into_iter().take(MAX_ADDRESSES) {
         let failure = Failure::new(Error::Unanswered, format!("a socket in SYN_SENT to {addr}"));
-        let is_it = |it: &&mut Dependency| {
-            it.port == Some(addr.port())
-                && (it.host == addr.ip().to_string() || addresses(&it.host).contains(&addr.ip()))
+        let is_it = |dependency: &&mut Dependency| {
+            dependency.port == Some(addr.port())
+                && (dependency.host == addr.ip().to_string()
+                    || addresses(&dependency.host).contains(&addr.ip()))
         };
         match dependencies.iter_mut().find(is_it) {
             Some(known) => drop(known.failure.get_or_insert(failure)),
@@ -107,21 +108,27 @@ pub(super) fn probe(
             }),
         }
     }
-    let is_tried = |it: &Dependency| it.failure.is_some() || it.origin == Origin::Asked || it.is_polled();
-    dependencies.sort_by_cached_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
+    let is_tried = |dependency: &Dependency| {
+        dependency.failure.is_some() || dependency.origin == Origin::Asked || dependency.is_polled()
+    };
+    dependencies.sort_by_cached_key(|dependency| (dependency.origin != Origin::Asked, !is_tried(dependency)));
     // What only looks like a host may be a secret, such as `admin:1234`.
-    let is_backend = |it: &Dependency| is_inner_backend(it, routing.as_ref()) || it.is_inner_database();
-    dependencies.retain(|it| is_tried(it) || is_backend(it) || directory.knows(&it.host, attachments));
-    let is_probed = |it: &&mut Dependency| {
+    let is_backend = |dependency: &Dependency| {
+        is_inner_backend(dependency, routing.as_ref()) || dependency.is_inner_database()
+    };
+    dependencies.retain(|dependency| {
+        is_tried(dependency) || is_backend(dependency) || directory.knows(&dependency.host, attachments)
+    });
+    let is_probed = |dependency: &&mut Dependency| {
         // The name of a service without tasks would be passed on to the DNS servers of the node.
-        is_tried(it)
-            || !directory.tasks(&it.host, attachments).is_empty()
-            || is_backend(it) && !directory.knows(&it.host, attachments)
+        is_tried(dependency)
+            || !directory.tasks(&dependency.host, attachments).is_empty()
+            || is_backend(dependency) && !directory.knows(&dependency.host, attachments)
     };
     let mut probed: Vec<&mut Dependency> = dependencies
         .iter_mut()
         .filter(is_probed)
-        .filter(|it| directory.may_contact(it, attachments))
+        .filter(|dependency| directory.may_contact(dependency, attachments))
         .collect();
     match routing {
         Some(table) if probed.len() > MAX_BACKENDS => {

@@ -310,7 +310,9 @@ fn add_named_in_files(dependencies: &mut Vec<Dependency>, files: &[(String, Stri
 
 /// The TCP ports at the usual loopback address. The engine's DNS server has another one.
 fn loopback_ports(listeners: &[Listener]) -> Vec<u16> {
-    let local = listeners.iter().filter(|it| it.protocol == Protocol::Tcp && it.addr == Ipv4Addr::LOCALHOST);
+    let local = listeners
+        .iter()
+        .filter(|listener| listener.protocol == Protocol::Tcp && listener.addr == Ipv4Addr::LOCALHOST);
     local.map(|it| it.port).collect()
 }
 

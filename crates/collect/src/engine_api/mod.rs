@@ -116,7 +116,7 @@ pub(super) async fn secrets_and_configs(
 ) -> (Option<Vec<String>>, Option<BTreeMap<String, String>>) {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
-    struct Listed {
+    struct SecretOrConfig {
         spec: Spec,
     }
     #[derive(Deserialize)]
@@ -128,7 +128,7 @@ pub(super) async fn secrets_and_configs(
     }
     let list = async |path: &str| -> Option<BTreeMap<String, String>> {
         manages(session, "managers list secrets and configs").await.ok()?;
-        let listed: Vec<Listed> = session.engine().await.ok()?.read(path).await.ok()?;
+        let listed: Vec<SecretOrConfig> = session.engine().await.ok()?.read(path).await.ok()?;
         Some(listed.into_iter().map(|one| (one.spec.name, one.spec.data)).collect::<BTreeMap<_, _>>())
     };
     let (secrets, configs) = tokio::join!(list("/secrets"), list("/configs"));
@@ -139,7 +139,7 @@ pub(super) async fn secrets_and_configs(
 pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
-    struct Listed {
+    struct ListedNetwork {
         id: String,
         #[serde(default)]
         driver: String,
@@ -147,16 +147,17 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
         ingress: bool,
     }
     let (list, attached) = tokio::join!(get::<artifact::Networks>(session, "/networks"), attached(session));
-    let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
+    let mut listed: Vec<ListedNetwork> = read(&list).unwrap_or_default();
     // The engine's order is arbitrary; the ingress network comes first, so the limit never cuts it off.
     listed.sort_by(|a, b| (b.ingress, &a.id).cmp(&(a.ingress, &b.id)));
     let mut artifacts = vec![list];
-    let is_attached = |network: &Listed| match &attached {
+    let is_attached = |network: &ListedNetwork| match &attached {
         Ok(ids) => ids.contains(&network.id),
         Err(_) => false,
     };
     // A manager lists a macvlan network without the range of this node, and engine 29 lists its config-only network without one, too.
-    let has_details = |network: &Listed| matches!(network.driver.as_str(), "overlay" | "macvlan" | "ipvlan");
+    let has_details =
+        |network: &ListedNetwork| matches!(network.driver.as_str(), "overlay" | "macvlan" | "ipvlan");
     let wanted = listed.into_iter().filter(|it| has_details(it) && (it.ingress || is_attached(it)));
     let inspect = async |id: String| {
         let path = format!("/networks/{id}?verbose=true");
@@ -176,7 +177,7 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
 pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
-    struct Listed {
+    struct ListedContainer {
         id: String,
     }
     let place = ArtifactLocation::of::<artifact::Containers>("GET /containers/json");
@@ -184,7 +185,7 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
         Ok(body) => place.collected(body),
         Err(why) => place.unavailable(why),
     };
-    let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
+    let mut listed: Vec<ListedContainer> = read(&list).unwrap_or_default();
     listed.sort_by(|a, b| a.id.cmp(&b.id));
     let inspect = async |id: String| {
         let place =

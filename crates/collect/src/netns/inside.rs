@@ -50,7 +50,7 @@ pub(super) fn examine(
         names.extend(names_in_hosts(&String::from_utf8_lossy(text), &names));
     }
     names.retain(|name| !is_own_id(name, container));
-    let is_separate = container.attachments.iter().all(|it| it.name != "host");
+    let is_separate = container.attachments.iter().all(|attachment| attachment.name != "host");
     // Since 28.0 the engine asks the servers of the node from the node, and says so in a comment of this file.
     let marks = resolv_conf.iter().flatten().map(|text| String::from_utf8_lossy(text)).collect::<String>();
     let forwards = has_embedded_dns && container.dns.is_empty();

@@ -273,7 +273,9 @@ impl Paths {
             enter(&overlay)?;
             let now = read_tables()?;
             peers.retain(|peer| {
-                now.endpoints.iter().any(|it| it.addr == peer.endpoint && it.node == peer.node)
+                now.endpoints
+                    .iter()
+                    .any(|endpoint| endpoint.addr == peer.endpoint && endpoint.node == peer.node)
             });
             unforwarded.retain(|addr| now.unforwarded.contains(addr));
         }

@@ -87,29 +87,29 @@ fn idle(namespace: &str, links: &[Interface]) -> Vec<IdleInterface> {
     let is_blocked = |port: &Interface| {
         port.blocked && links.iter().any(|bridge| bridge.up && Some(bridge.index) == port.master)
     };
-    let is_idle = |it: &&Interface| {
-        if is_port(it) {
-            !it.up || it.master.is_none() || is_blocked(it)
+    let is_idle = |interface: &&Interface| {
+        if is_port(interface) {
+            !interface.up || interface.master.is_none() || is_blocked(interface)
         } else {
-            it.kind == "bridge" && !it.up
+            interface.kind == "bridge" && !interface.up
         }
     };
-    let idle = |it: &Interface| IdleInterface {
+    let idle = |interface: &Interface| IdleInterface {
         namespace: namespace.to_owned(),
-        name: it.name.clone(),
-        up: it.up,
-        blocked: is_blocked(it),
+        name: interface.name.clone(),
+        up: interface.up,
+        blocked: is_blocked(interface),
     };
     links.iter().filter(is_idle).map(idle).collect()
 }
 
 fn narrow(namespace: &str, links: &[Interface]) -> Vec<NarrowInterface> {
-    let ports = || links.iter().filter(|it| is_port(it));
+    let ports = || links.iter().filter(|link| is_port(link));
     let others = ports().map(|it| it.mtu).max().unwrap_or_default();
-    let narrow = |it: &Interface| NarrowInterface {
+    let narrow = |interface: &Interface| NarrowInterface {
         namespace: namespace.to_owned(),
-        name: it.name.clone(),
-        mtu: it.mtu,
+        name: interface.name.clone(),
+        mtu: interface.mtu,
         others,
     };
     ports().filter(|it| it.mtu < others).map(narrow).collect()

@@ -62,7 +62,7 @@ async fn identify(probe: &mut Probe, deadline: Duration) {
         && probe.outcome == Outcome::Open
         && let TlsHandshake::Tls(answer) = greet((probe.peer.addr, port).into(), deadline / 2).await
     {
-        probe.answered_by = answer.certificate.map(|it| it.common_name.as_str().into());
+        probe.answered_by = answer.certificate.map(|certificate| certificate.common_name.as_str().into());
     }
 }
 

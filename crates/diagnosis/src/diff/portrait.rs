@@ -159,7 +159,8 @@ impl Portrait {
                 swarm.node_addr.map(|addr| addr.to_string()).unwrap_or_default(),
             );
             self.put(Area::Swarm, "cluster", swarm.cluster_id.clone().unwrap_or_default());
-            let managers: BTreeSet<String> = swarm.managers.iter().map(|it| it.addr.to_string()).collect();
+            let managers: BTreeSet<String> =
+                swarm.managers.iter().map(|manager| manager.addr.to_string()).collect();
             self.put(Area::Swarm, "known managers", managers.into_iter().collect::<Vec<_>>().join(", "));
             if !swarm.error.is_empty() {
                 self.put(Area::Swarm, "error", &swarm.error);
@@ -177,8 +178,11 @@ impl Portrait {
         if let Some(interfaces) = self.seen(Area::Interfaces, &host.interfaces) {
             for interface in interfaces.iter().filter(|interface| lasts(interface)) {
                 let state = if interface.up { "up" } else { "down" };
-                let addresses: BTreeSet<String> =
-                    interface.addresses.iter().map(|it| format!("{}/{}", it.addr, it.prefix)).collect();
+                let addresses: BTreeSet<String> = interface
+                    .addresses
+                    .iter()
+                    .map(|address| format!("{}/{}", address.addr, address.prefix))
+                    .collect();
                 let name = &interface.name;
                 self.put(
                     Area::Interfaces,
@@ -192,7 +196,7 @@ impl Portrait {
         }
         let fleeting = |name: &str| name.starts_with("veth");
         if let Some(routes) = self.seen(Area::Routes, &host.routes) {
-            for route in routes.iter().filter(|it| !it.interface.as_deref().is_some_and(fleeting)) {
+            for route in routes.iter().filter(|route| !route.interface.as_deref().is_some_and(fleeting)) {
                 let by = [("via", route.gateway.map(|it| it.to_string())), ("dev", route.interface.clone())];
                 let by: Vec<_> =
                     by.into_iter().filter_map(|(word, it)| Some(format!("{word} {}", it?))).collect();
@@ -233,7 +237,7 @@ impl Portrait {
                 self.put(Area::Paths, format!("{} {}", probe.peer.label(), probe.attempt), &probe.outcome);
             }
         }
-        for overlay in host.overlays.get().iter().flat_map(|overlays| overlays.iter()) {
+        for overlay in host.overlays.items() {
             for peer in overlay.data_plane.iter().flat_map(|plane| &plane.peers) {
                 let answer = if peer.small.answered() { "answers" } else { "lost" };
                 self.put(Area::Paths, format!("{} over {}", peer.node, overlay.name), answer);

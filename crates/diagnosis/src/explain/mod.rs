@@ -184,7 +184,7 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
         explained.add(entry, asked, of_log);
     }
     explained.answers.append(&mut of_log);
-    if explained.answers.iter().all(|it| it.is_vague) {
+    if explained.answers.iter().all(|answer| answer.is_vague) {
         explained.add_wrapped(&paste, errors);
     }
     if let [entry] = paste.entries.as_slice()
@@ -255,8 +255,9 @@ fn best(entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>, is_routine: bo
         return Vec::from_iter(output);
     }
     // A routine error of the engine may pass on the answer of a registry, which no later line has.
-    let counts =
-        |it: &ExplainedError| is_error || it.row.is_some_and(|row| row.place() == Some(ErrorSource::Pull));
+    let counts = |explained_error: &ExplainedError| {
+        is_error || explained_error.row.is_some_and(|row| row.place() == Some(ErrorSource::Pull))
+    };
     let named = (entry.level() >= Level::Warning).then(|| rows::of_named_place(entry, errors));
     if let Some(named) = named.flatten().filter(counts) {
         return vec![named];
@@ -274,8 +275,9 @@ fn best(entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>, is_routine: bo
     let mut of_checks = asked.possible(by_checks::of_entry(entry, errors));
     // The checks take the message for a line of the log, where the same words may be the last ones of dockerd.
     if rows::is_of_running_engine(entry, errors) {
-        let ends_engine =
-            |it: &ExplainedError| it.role().shows.contains(&Condition::Engine) || it.id() == DAMAGED;
+        let ends_engine = |explained_error: &ExplainedError| {
+            explained_error.role().shows.contains(&Condition::Engine) || explained_error.id() == DAMAGED
+        };
         of_checks.retain(|answer| !ends_engine(answer));
     }
     if of_checks.iter().any(|answer| is_exact(answer) && !answer.advice.is_empty()) {
@@ -353,7 +355,7 @@ impl Explained {
         {
             answers.extend(meta(check).map(|check| ExplainedError::of_sign(check, entry)));
         }
-        answers.retain(|it| !entry.is_foreign || !it.check.is_some_and(rows::is_of_gossip));
+        answers.retain(|answer| !entry.is_foreign || !answer.check.is_some_and(rows::is_of_gossip));
         let level = entry.logged.as_ref().map(|line| line.level).or(entry.own_level);
         let is_error = level >= Some(Level::Error) || entry.logged.is_none() && entry.is_answer();
         if answers.is_empty() && is_routine {
@@ -371,13 +373,16 @@ impl Explained {
 
     /// Makes a fatal line that nothing knows an answer, where a warning or an exit code would else pass for the cause.
     fn add_unknown_end(&mut self, paste: &Paste) {
-        let is_minor = |it: &ExplainedError| {
-            it.is_pointer || it.severity == Severity::Info || it.is_mild() && it.own_level.is_some()
+        let is_minor = |explained_error: &ExplainedError| {
+            explained_error.is_pointer
+                || explained_error.severity == Severity::Info
+                || explained_error.is_mild() && explained_error.own_level.is_some()
         };
         if self.answers.is_empty() || !self.answers.iter().all(is_minor) {
             return;
         }
-        let is_end = |it: &&Entry| it.own_level == Some(Level::Fatal) && self.unknown.contains(&it.quote);
+        let is_end =
+            |entry: &&Entry| entry.own_level == Some(Level::Fatal) && self.unknown.contains(&entry.quote);
         let Some(entry) = paste.entries.iter().rfind(is_end) else { return };
         self.unknown.retain(|quote| *quote != entry.quote);
         let summary = format!("a program fails with an error that the doctor does not know: {}", entry.text);
@@ -392,9 +397,15 @@ impl Explained {
     /// Marks what kept dockerd from running, where it serves its API further down.
     fn mark_over(&mut self, paste: &Paste) {
         let last = |entry: &Entry| entry.numbers.last().copied();
-        let ready =
-            paste.entries.iter().filter(|it| it.text.starts_with("API listen on")).filter_map(last).max();
-        for answer in self.answers.iter_mut().filter(|it| it.role().shows.contains(&Condition::Engine)) {
+        let ready = paste
+            .entries
+            .iter()
+            .filter(|entry| entry.text.starts_with("API listen on"))
+            .filter_map(last)
+            .max();
+        for answer in
+            self.answers.iter_mut().filter(|answer| answer.role().shows.contains(&Condition::Engine))
+        {
             let entry = paste.entries.iter().find(|entry| entry.numbers.first() == Some(&answer.line));
             answer.over = ready.filter(|ready| entry.and_then(last).is_some_and(|last| last < *ready));
         }

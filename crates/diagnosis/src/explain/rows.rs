@@ -196,11 +196,13 @@ pub(super) fn of_any_place(entry: &Entry, errors: KnownErrors) -> Option<Explain
     let symptom = errors.find(ErrorSource::Symptom, &entry.text);
     let least = symptom.as_ref().map_or(0, ErrorMatch::weight);
     let candidates =
-        ErrorSource::Context.rows().iter().filter(|it| !it.excludes(&entry.context)).filter_map(|context| {
-            let found = in_place(context, entry, errors)?;
-            let margin = if context.ambiguous { WIDE_MARGIN } else { MARGIN };
-            Some((found.weight().checked_sub(least + margin)?, context, found))
-        });
+        ErrorSource::Context.rows().iter().filter(|row| !row.excludes(&entry.context)).filter_map(
+            |context| {
+                let found = in_place(context, entry, errors)?;
+                let margin = if context.ambiguous { WIDE_MARGIN } else { MARGIN };
+                Some((found.weight().checked_sub(least + margin)?, context, found))
+            },
+        );
     match candidates.rev().max_by_key(|(excess, ..)| *excess) {
         Some((_, context, found)) => {
             let is_of_engine = matches!(place_of(context), Some(ErrorSource::Component | ErrorSource::Join));

@@ -371,7 +371,8 @@ fn host_drift(members: &[Profile]) -> impl Iterator<Item = String> {
 
 /// The options of daemon.json that differ, if any do.
 fn config_drift(members: &[Profile]) -> Option<String> {
-    let with_options = members.iter().filter_map(|it| Some((it.host.as_str(), it.options.as_ref()?)));
+    let with_options =
+        members.iter().filter_map(|member| Some((member.host.as_str(), member.options.as_ref()?)));
     let differences = config_drift::differences(&with_options.collect::<Vec<_>>());
     let differences: Vec<String> = differences
         .iter()

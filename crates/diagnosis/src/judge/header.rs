@@ -93,12 +93,7 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
 
 fn other_task_nodes(snapshot: &Snapshot) -> usize {
     let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(swarm_facts::Host::own_id).collect();
-    let running = snapshot
-        .tasks
-        .get()
-        .into_iter()
-        .flat_map(|tasks| &tasks.value)
-        .filter(|task| task.state == TaskState::Running);
+    let running = snapshot.tasks.items().iter().filter(|task| task.state == TaskState::Running);
     running
         .filter_map(|task| task.node.as_ref())
         .filter(|node| !examined.contains(node))

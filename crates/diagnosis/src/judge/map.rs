@@ -140,7 +140,7 @@ impl Map {
     /// The swarm in a snapshot, with the paths from each of its hosts.
     pub(super) fn of(snapshot: &Snapshot, paths: Vec<Vec<PathsTo>>) -> Self {
         let mut gathering = Gathering::default();
-        for node in snapshot.nodes.get().iter().flat_map(|nodes| nodes.iter()) {
+        for node in snapshot.nodes.items() {
             gathering.node(node);
         }
         // Examined hosts first, because they know their own names; other nodes may only know their addresses.
@@ -197,8 +197,8 @@ impl Gathering {
             let label = host.name.to_string();
             self.add(MapNode { label, addr, role, state: None, availability: None, looked_at: false }, &id)
         });
-        if let Some((spot, _)) = self.spots.get_mut(at) {
-            spot.looked_at = true;
+        if let Some((map_node, _)) = self.spots.get_mut(at) {
+            map_node.looked_at = true;
         }
         at
     }
@@ -209,9 +209,9 @@ impl Gathering {
         let (addr, label) = (peer.addr.to_string(), peer.label());
         self.find(id, Some(&addr), &label).unwrap_or_else(|| {
             let role = if peer.manager_port.is_some() { Role::Manager } else { Role::Unknown };
-            let spot =
+            let map_node =
                 MapNode { label, addr: Some(addr), role, state: None, availability: None, looked_at: false };
-            self.add(spot, id)
+            self.add(map_node, id)
         })
     }
 
@@ -220,26 +220,26 @@ impl Gathering {
         self.by_id.get(id).or_else(by_addr).or_else(|| self.by_label.get(label)).copied()
     }
 
-    fn add(&mut self, spot: MapNode, id: &str) -> usize {
+    fn add(&mut self, map_node: MapNode, id: &str) -> usize {
         let at = self.spots.len();
         if !id.is_empty() {
             self.by_id.insert(id.to_owned(), at);
         }
-        if let Some(addr) = &spot.addr {
+        if let Some(addr) = &map_node.addr {
             self.by_addr.insert(addr.clone(), at);
         }
-        self.by_label.insert(spot.label.clone(), at);
-        self.spots.push((spot, id.to_owned()));
+        self.by_label.insert(map_node.label.clone(), at);
+        self.spots.push((map_node, id.to_owned()));
         at
     }
 
     /// The map in an order that does not hang on who was looked at first.
     fn sorted(self, mut links: Vec<Link>) -> Map {
         let mut spots: Vec<(usize, MapNode, String)> =
-            self.spots.into_iter().enumerate().map(|(at, (spot, id))| (at, spot, id)).collect();
+            self.spots.into_iter().enumerate().map(|(at, (map_node, id))| (at, map_node, id)).collect();
         let group = |role: Role| if role == Role::Leader { Role::Manager } else { role };
         spots.sort_by(|(_, one, one_id), (_, other, other_id)| {
-            let key = |spot: &MapNode| (group(spot.role), natural(&spot.label));
+            let key = |map_node: &MapNode| (group(map_node.role), natural(&map_node.label));
             key(one).cmp(&key(other)).then_with(|| one_id.cmp(other_id))
         });
         let mut places = vec![0; spots.len()];
@@ -253,7 +253,7 @@ impl Gathering {
             (link.from, link.to) = (place(link.from), place(link.to));
         }
         links.sort_by_key(|link| (link.from, link.to));
-        Map { spots: spots.into_iter().map(|(_, spot, _)| spot).collect(), links }
+        Map { spots: spots.into_iter().map(|(_, map_node, _)| map_node).collect(), links }
     }
 }
 

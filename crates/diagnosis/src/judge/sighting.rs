@@ -119,7 +119,7 @@ fn examined(diagnosis: &Diagnosis) -> &[NodeName] {
 
 /// A node that was removed from the swarm is not out of sight. One that ssh missed may be listed by its address alone.
 fn is_out_of_sight(node: &NodeName, diagnosis: &Diagnosis) -> bool {
-    let is_member = diagnosis.map.spots.iter().any(|spot| spot.label == node.as_str());
+    let is_member = diagnosis.map.spots.iter().any(|map_node| map_node.label == node.as_str());
     !examined(diagnosis).contains(node) && (is_member || diagnosis.not_examined().next().is_some())
 }
 

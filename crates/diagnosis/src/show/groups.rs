@@ -19,12 +19,17 @@ impl<'a> Showing<'a> {
         let findings = self.findings(
             |place| matches!(place, Subject::Service(own) if self.ctx.services_called(own).any(is_member)),
         );
-        let members = self.callers.iter().filter(|caller| caller.service.is_some_and(is_member));
+        let members = self
+            .client_services
+            .iter()
+            .filter(|client_service| client_service.service.is_some_and(is_member));
         let calls: BTreeSet<_> = members
-            .map(|caller| {
+            .map(|client_service| {
                 (
-                    caller.name,
-                    join_present(BTreeSet::from_iter(caller.dependencies.iter().map(ToString::to_string))),
+                    client_service.name,
+                    join_present(BTreeSet::from_iter(
+                        client_service.dependencies.iter().map(ToString::to_string),
+                    )),
                 )
             })
             .collect();

@@ -17,8 +17,11 @@ impl Showing<'_> {
             .details(name)
             .filter_map(|(_, detail)| detail.output.as_ref())
             .max_by_key(|lines| lines.len());
-        let mut clients =
-            self.callers.iter().filter(|caller| caller.name == name).filter_map(|caller| caller.read);
+        let mut clients = self
+            .client_services
+            .iter()
+            .filter(|client_service| client_service.name == name)
+            .filter_map(|client_service| client_service.log_source);
         if read.is_none()
             && let Some(why) = clients.find_map(|(client, _)| client.unread_output.as_ref())
         {
@@ -38,8 +41,12 @@ impl Showing<'_> {
         let own = exited
             .filter(|exited| self.ctx.service(&exited.service).is_some_and(|service| service.name == name));
         let mut lines: Vec<&String> = own.take(1).flat_map(|exited| &exited.lines).collect();
-        for (client, _) in
-            self.callers.iter().filter(|caller| caller.name == name).filter_map(|caller| caller.read).take(1)
+        for (client, _) in self
+            .client_services
+            .iter()
+            .filter(|client_service| client_service.name == name)
+            .filter_map(|client_service| client_service.log_source)
+            .take(1)
         {
             lines.extend(
                 client.dependencies.iter().flat_map(|known| &known.failure).map(|failure| &failure.line),

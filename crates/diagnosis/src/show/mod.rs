@@ -14,7 +14,7 @@ use crate::Examination;
 use sheet::{join_present, row};
 use std::collections::BTreeSet;
 use swarm_facts::{Host, Timestamp};
-use swarm_model::paths::{ClientService, callers};
+use swarm_model::paths::{ClientService, client_services};
 use swarm_model::{CheckContext, Subject};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
@@ -29,7 +29,7 @@ const LISTED: usize = 40;
 struct Showing<'a> {
     examination: &'a Examination,
     ctx: CheckContext<'a>,
-    callers: Vec<ClientService<'a>>,
+    client_services: Vec<ClientService<'a>>,
 }
 
 /// The sheet of the object with this name, or that of the swarm. `volume/data` says which kind is meant.
@@ -47,7 +47,10 @@ pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, Expe
         ObjectKind::Network => showing.network(&name),
         ObjectKind::Volume => showing.volume(&name),
     };
-    let is_plain = showing.callers.iter().any(|caller| caller.name == name && caller.is_plain())
+    let is_plain = showing
+        .client_services
+        .iter()
+        .any(|client_service| client_service.name == name && client_service.is_plain())
         || swarm_model::paths::stopped_container(&name, &showing.ctx).is_some();
     Ok(showing.sheet(
         if kind == ObjectKind::Service && is_plain { "container" } else { kind.word() },
@@ -100,7 +103,7 @@ impl ObjectKind {
 impl<'a> Showing<'a> {
     fn new(examination: &'a Examination) -> Self {
         let ctx = CheckContext::new(&examination.snapshot);
-        Self { examination, callers: callers(&ctx, |_, _| ()), ctx }
+        Self { examination, client_services: client_services(&ctx, |_, _| ()), ctx }
     }
 
     /// The examined hosts with all their facts.
@@ -117,7 +120,9 @@ impl<'a> Showing<'a> {
                 service.mounts.iter().filter(|mount| mount.kind == "volume" && !mount.source.is_empty());
             names.extend(volumes.map(|mount| (ObjectKind::Volume, mount.source.as_str())));
         }
-        names.extend(self.callers.iter().map(|caller| (ObjectKind::Service, caller.name)));
+        names.extend(
+            self.client_services.iter().map(|client_service| (ObjectKind::Service, client_service.name)),
+        );
         names.extend(
             self.ctx.snapshot.nodes.items().iter().map(|node| (ObjectKind::Node, node.name.as_str())),
         );

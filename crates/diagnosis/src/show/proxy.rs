@@ -38,10 +38,11 @@ fn route(route: &Route) -> Row {
 
 impl Showing<'_> {
     /// It is empty for a service.
-    pub(super) fn plain_container(&self, name: &str, caller: Option<&ClientService<'_>>) -> Section {
+    pub(super) fn plain_container(&self, name: &str, client_service: Option<&ClientService<'_>>) -> Section {
         let mut rows = Vec::new();
-        if let Some((client, node)) =
-            caller.filter(|caller| caller.is_plain()).and_then(|caller| caller.container)
+        if let Some((client, node)) = client_service
+            .filter(|client_service| client_service.is_plain())
+            .and_then(|client_service| client_service.container)
         {
             rows.extend([
                 row("runs on", node),

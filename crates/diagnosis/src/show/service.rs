@@ -16,33 +16,34 @@ use swarm_terminal::text::count;
 impl<'a> Showing<'a> {
     pub(super) fn service(&self, name: &str) -> Vec<Section> {
         let service = self.ctx.services_called(name).find(|service| service.name == name);
-        let caller = self.callers.iter().find(|caller| caller.name == name);
+        let client_service = self.client_services.iter().find(|client_service| client_service.name == name);
         let mut sections = vec![self.findings(|place| matches!(place, Subject::Service(own) if own == name))];
         sections.extend(service.into_iter().flat_map(|service| self.settings(service)));
         sections.extend(service.map(|service| self.tasks(service)));
-        sections.push(self.plain_container(name, caller));
-        sections.extend(caller.and_then(ClientService::routing).map(super::proxy::routes));
-        sections.push(Section::new("Inside its tasks", self.inside(name, caller)).untrusted());
+        sections.push(self.plain_container(name, client_service));
+        sections.extend(client_service.and_then(ClientService::routing).map(super::proxy::routes));
+        sections.push(Section::new("Inside its tasks", self.inside(name, client_service)).untrusted());
         sections.push(
             Section::new(
                 "Connects to",
-                caller.iter().flat_map(|caller| &caller.dependencies).map(dependency),
+                client_service.iter().flat_map(|client_service| &client_service.dependencies).map(dependency),
             )
             .untrusted(),
         );
         sections.push(Section::new("Called by", self.called_by(name, service)));
-        let requests =
-            caller.and_then(|caller| caller.read).into_iter().flat_map(|(client, _)| &client.requests).map(
-                |requests| {
-                    row(
-                        &requests.route,
-                        format!(
-                            "{} logged, {} failed, {} slow; the last got {}",
-                            requests.total, requests.failed, requests.slow, requests.status
-                        ),
-                    )
-                },
-            );
+        let requests = client_service
+            .and_then(|client_service| client_service.log_source)
+            .into_iter()
+            .flat_map(|(client, _)| &client.requests)
+            .map(|requests| {
+                row(
+                    &requests.route,
+                    format!(
+                        "{} logged, {} failed, {} slow; the last got {}",
+                        requests.total, requests.failed, requests.slow, requests.status
+                    ),
+                )
+            });
         sections.push(Section::new("Requests of the last two minutes", requests).untrusted());
         sections.push(Section::new("Data", self.data(name, service)).untrusted());
         sections.push(Section::new("Not seen", self.not_seen(name, service)));
@@ -91,7 +92,7 @@ impl<'a> Showing<'a> {
         Section::up_to(12, "Tasks", rows).untrusted()
     }
 
-    fn inside(&self, name: &str, caller: Option<&ClientService<'a>>) -> Vec<Row> {
+    fn inside(&self, name: &str, client_service: Option<&ClientService<'a>>) -> Vec<Row> {
         let mut rows = Vec::new();
         let containers = self
             .hosts()
@@ -141,8 +142,8 @@ impl<'a> Showing<'a> {
             ));
             let connections = usage.connections.iter().map(|open| {
                 let addr = open.peer.to_string();
-                let peer = caller
-                    .and_then(|caller| Server::behind(&addr, caller, &self.ctx))
+                let peer = client_service
+                    .and_then(|client_service| Server::behind(&addr, client_service, &self.ctx))
                     .map_or("", |server| server.name);
                 format!(
                     "{} {} {} port {}",
@@ -159,23 +160,28 @@ impl<'a> Showing<'a> {
 
     fn called_by(&self, name: &str, service: Option<&Service>) -> Vec<Row> {
         let mut calls = BTreeSet::new();
-        for caller in self.callers.iter().filter(|caller| caller.name != name) {
+        for client_service in self.client_services.iter().filter(|client_service| client_service.name != name)
+        {
             let may_be_it = |known: &&Dependency| {
                 service.is_none_or(|service| service.is_called(known.host.trim_start_matches("tasks.")))
             };
             let is_it = |known: &&Dependency| {
-                Server::behind(&known.host, caller, &self.ctx).is_some_and(|server| server.name == name)
+                Server::behind(&known.host, client_service, &self.ctx)
+                    .is_some_and(|server| server.name == name)
             };
             calls.extend(
-                caller
+                client_service
                     .dependencies
                     .iter()
                     .filter(may_be_it)
                     .filter(is_it)
-                    .map(|known| (caller.name, known.to_string())),
+                    .map(|known| (client_service.name, known.to_string())),
             );
         }
-        calls.into_iter().map(|(caller, address)| row(caller, format!("as {address}"))).collect()
+        calls
+            .into_iter()
+            .map(|(client_service, address)| row(client_service, format!("as {address}")))
+            .collect()
     }
 
     fn data(&self, name: &str, service: Option<&Service>) -> Vec<Row> {

@@ -3,7 +3,7 @@
 use super::Proof;
 use super::period::{Period, after, grouped};
 use super::records::{NodeHistory, Records};
-use super::signs::{Kind, Sign};
+use super::signs::{Sign, SignKind};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::{SignedDuration, Timestamp};
 
@@ -57,40 +57,45 @@ pub(super) enum How {
 }
 
 pub(super) fn of(records: &Records<'_>) -> Vec<Absence> {
-    let mut all: Vec<Absence> =
-        records.witnesses.iter().flat_map(|it| engine(it).into_iter().chain(sessions(it))).collect();
+    let mut all: Vec<Absence> = records
+        .histories
+        .iter()
+        .flat_map(|history| engine(history).into_iter().chain(sessions(history)))
+        .collect();
     all.extend(gossip(records));
     all.extend(down(records));
     all
 }
 
 /// From each end of dockerd to the moment when it serves its API again.
-fn engine(witness: &NodeHistory<'_>) -> Vec<Absence> {
+fn engine(history: &NodeHistory<'_>) -> Vec<Absence> {
     let mut all = Vec::new();
     let mut open: Option<(&Sign<'_>, Ending)> = None;
     let mut close = |(first, ending): (&Sign<'_>, Ending), end| {
-        let (period, proof) = (Period { start: first.at, end }, witness.proof(first));
-        all.push(Absence { node: witness.name.clone(), period, seen: Seen::Engine(ending), proof });
+        let (period, proof) = (Period { start: first.at, end }, history.proof(first));
+        all.push(Absence { node: history.name.clone(), period, seen: Seen::Engine(ending), proof });
     };
-    for sign in &witness.signs {
+    for sign in &history.signs {
         // containerd dates some lines of the same start in whole seconds.
         let last_line = || {
-            witness.written[..witness.written.partition_point(|at| *at < after(sign.at, -1))].last().copied()
+            history.written[..history.written.partition_point(|at| *at < after(sign.at, -1))].last().copied()
         };
         let how = match sign.kind {
             // SIGHUP reloads, and SIGPIPE is ignored.
-            Kind::StopSignal if matches!(sign.value, "terminated" | "interrupt" | "quit") => {
+            SignKind::StopSignal if matches!(sign.value, "terminated" | "interrupt" | "quit") => {
                 Some(How::Stopped)
             }
             // containerd and plugins write their crashes to the same log, and dockerd goes on.
-            Kind::Crash if goes_on(witness, sign) => continue,
-            Kind::Crash => Some(How::Crashed(sign.line.message.clone())),
-            Kind::OutOfMemory | Kind::MemoryLimit if sign.value == "dockerd" => Some(How::OutOfMemory),
-            Kind::Killed => Some(How::Killed(sign.value.to_owned())),
+            SignKind::Crash if goes_on(history, sign) => continue,
+            SignKind::Crash => Some(How::Crashed(sign.line.message.clone())),
+            SignKind::OutOfMemory | SignKind::MemoryLimit if sign.value == "dockerd" => {
+                Some(How::OutOfMemory)
+            }
+            SignKind::Killed => Some(How::Killed(sign.value.to_owned())),
             // The first start in a log ends nothing.
-            Kind::Starting if open.is_none() && last_line().is_none() => continue,
-            Kind::Starting | Kind::Boot | Kind::StartFailed => None,
-            Kind::Ready => {
+            SignKind::Starting if open.is_none() && last_line().is_none() => continue,
+            SignKind::Starting | SignKind::Boot | SignKind::StartFailed => None,
+            SignKind::Ready => {
                 open.take().into_iter().for_each(|down| close(down, Some(sign.at)));
                 continue;
             }
@@ -110,13 +115,13 @@ fn engine(witness: &NodeHistory<'_>) -> Vec<Absence> {
         if how == Some(How::OutOfMemory) && matches!(ending.how, Some(How::Killed(_))) {
             ending.how = how;
         }
-        ending.rebooted |= sign.kind == Kind::Boot;
-        if sign.kind == Kind::StartFailed {
+        ending.rebooted |= sign.kind == SignKind::Boot;
+        if sign.kind == SignKind::StartFailed {
             ending.start_error = Some(sign.line.message.clone());
         }
     }
     // A second dockerd that is started by hand fails beside the one that runs.
-    let runs = witness.host.ping.get().is_ok();
+    let runs = history.host.ping.get().is_ok();
     open.into_iter().for_each(|down| {
         let end = runs.then_some(down.0.at);
         if !runs || down.1.how.is_some() || down.1.rebooted {
@@ -127,27 +132,27 @@ fn engine(witness: &NodeHistory<'_>) -> Vec<Absence> {
 }
 
 /// Whether dockerd wrote more lines, well after this one and before its next start.
-fn goes_on(witness: &NodeHistory<'_>, sign: &Sign<'_>) -> bool {
-    let later = witness.within(Period { start: sign.at, end: None });
-    let end = later.iter().find(|it| it.kind == Kind::Starting).map(|it| after(it.at, -2));
-    witness.wrote(Period { start: after(sign.at, 10), end })
+fn goes_on(history: &NodeHistory<'_>, sign: &Sign<'_>) -> bool {
+    let later = history.within(Period { start: sign.at, end: None });
+    let end = later.iter().find(|it| it.kind == SignKind::Starting).map(|it| after(it.at, -2));
+    history.wrote(Period { start: after(sign.at, 10), end })
 }
 
 /// The times in which the agent tried in a row to get a session.
-fn sessions(witness: &NodeHistory<'_>) -> Vec<Absence> {
-    let failures = witness.signs.iter().filter(|sign| sign.kind == Kind::SessionFailed).collect();
+fn sessions(history: &NodeHistory<'_>) -> Vec<Absence> {
+    let failures = history.signs.iter().filter(|sign| sign.kind == SignKind::SessionFailed).collect();
     let rows = grouped(failures, MAX_RETRY_INTERVAL.as_secs(), |sign| Period::at(sign.at)).into_iter();
     let absence = |(mut period, signs): (Period, Vec<&Sign<'_>>)| {
         // Each change of the leader cancels the sessions.
         let first = signs.iter().find(|sign| !sign.line.error().contains("context canceled"))?;
-        period.end = period.end.filter(|end| after(*end, MAX_RETRY_INTERVAL.as_secs()) < witness.host.taken);
+        period.end = period.end.filter(|end| after(*end, MAX_RETRY_INTERVAL.as_secs()) < history.host.taken);
         let error =
             first.line.error().rsplit("desc = ").next().unwrap_or_default().trim_matches('"').to_owned();
         Some(Absence {
-            node: witness.name.clone(),
+            node: history.name.clone(),
             period,
             seen: Seen::Session(error),
-            proof: witness.proof(first),
+            proof: history.proof(first),
         })
     };
     rows.filter_map(absence).collect()
@@ -157,8 +162,8 @@ fn sessions(witness: &NodeHistory<'_>) -> Vec<Absence> {
 fn gossip(records: &Records<'_>) -> Vec<Absence> {
     let mut by_node: BTreeMap<String, Vec<Absence>> = BTreeMap::new();
     let mut all = Vec::new();
-    for witness in &records.witnesses {
-        let (lost, peers) = lost_members(witness, records);
+    for history in &records.histories {
+        let (lost, peers) = lost_members(history, records);
         for (period, mut lost) in grouped(lost, 0, |it| it.period) {
             let nodes: BTreeSet<_> = lost.iter().map(|it| &it.node).collect();
             let together =
@@ -167,7 +172,7 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
                 lost.iter().all(|it| matches!(it.seen, Seen::Gossip { left: false, restarted: false, .. }));
             if nodes.len() >= peers.max(2) && together && failed {
                 all.push(Absence {
-                    node: witness.name.clone(),
+                    node: history.name.clone(),
                     period,
                     seen: Seen::Isolated,
                     ..lost.swap_remove(0)
@@ -186,13 +191,13 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
         groups.iter().flat_map(|(node, all)| all.iter().map(move |group| (node, group)))
     {
         let lost_by = |lost: &[Absence]| lost.iter().map(by).collect::<BTreeSet<_>>();
-        let is_away = |witness: &String| {
+        let is_away = |history: &String| {
             let mut own = groups
-                .get(witness)
+                .get(history)
                 .into_iter()
                 .flatten()
                 .filter(|(other, _)| other.widened(0, 5).overlaps(*period));
-            own.any(|(_, other)| (lost_by(other).len(), witness) > (lost_by(lost).len(), node))
+            own.any(|(_, other)| (lost_by(other).len(), history) > (lost_by(lost).len(), node))
         };
         if !lost_by(lost).iter().all(is_away) {
             all.extend(lost.iter().cloned());
@@ -202,19 +207,19 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
 }
 
 /// The members that one node lost, and the number of its peers.
-fn lost_members(witness: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absence>, usize) {
+fn lost_members(history: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absence>, usize) {
     let mut all = Vec::new();
     let mut open: BTreeMap<&str, (&str, Absence)> = BTreeMap::new();
     let mut peers = BTreeSet::new();
     // While it shuts down, a node logs the end of its own membership.
     let mut is_stopping = false;
-    for sign in &witness.signs {
+    for sign in &history.signs {
         let (id, addr) = sign.value.split_once('/').unwrap_or_default();
         let node = || records.name(addr);
         match sign.kind {
-            Kind::StopSignal | Kind::Starting => is_stopping = sign.kind == Kind::StopSignal,
-            Kind::MemberJoined | Kind::MemberGone if is_stopping || node() == witness.name => {}
-            Kind::MemberJoined => {
+            SignKind::StopSignal | SignKind::Starting => is_stopping = sign.kind == SignKind::StopSignal,
+            SignKind::MemberJoined | SignKind::MemberGone if is_stopping || node() == history.name => {}
+            SignKind::MemberJoined => {
                 peers.insert(node());
                 if let Some((old, mut absence)) = open.remove(addr) {
                     if let Seen::Gossip { restarted, .. } = &mut absence.seen {
@@ -224,22 +229,24 @@ fn lost_members(witness: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absenc
                     all.push(absence);
                 }
             }
-            Kind::MemberGone => {
-                let near = witness.within(Period::at(sign.at).widened(MAX_SUSPICION.as_secs(), 1));
+            SignKind::MemberGone => {
+                let near = history.within(Period::at(sign.at).widened(MAX_SUSPICION.as_secs(), 1));
                 // After a quick restart the old member fails when the new one has joined.
-                let mut joins = near.iter().filter(|it| it.kind == Kind::MemberJoined && it.at <= sign.at);
+                let mut joins =
+                    near.iter().filter(|it| it.kind == SignKind::MemberJoined && it.at <= sign.at);
                 let joined =
                     joins.rfind(|it| it.value.split_once('/').is_some_and(|(_, other)| other == addr));
                 let successor = joined.filter(|it| it.value != sign.value);
                 let since = if successor.is_none() { joined.map(|it| it.at) } else { None };
-                let is_silent =
-                    |it: &&Sign<'_>| it.kind == Kind::MemberSilent && [id, addr].contains(&it.value);
+                let is_silent = |sign: &&Sign<'_>| {
+                    sign.kind == SignKind::MemberSilent && [id, addr].contains(&sign.value)
+                };
                 let first = near.iter().filter(is_silent).find(|it| Some(it.at) > since).unwrap_or(sign);
-                let left = near.iter().any(|it| it.kind == Kind::MemberLeaves && it.value == sign.value);
+                let left = near.iter().any(|it| it.kind == SignKind::MemberLeaves && it.value == sign.value);
                 let first = if left { sign } else { first };
-                let seen = Seen::Gossip { by: witness.name.clone(), left, restarted: successor.is_some() };
+                let seen = Seen::Gossip { by: history.name.clone(), left, restarted: successor.is_some() };
                 let period = successor.map_or(Period { start: first.at, end: None }, |it| Period::at(it.at));
-                let absence = Absence { node: node(), period, seen, proof: witness.proof(sign) };
+                let absence = Absence { node: node(), period, seen, proof: history.proof(sign) };
                 peers.insert(node());
                 match successor {
                     Some(_) => all.push(absence),
@@ -258,9 +265,10 @@ fn down(records: &Records<'_>) -> Vec<Absence> {
     let of_events = records.changes("state").filter(|(_, state)| matches!(*state, "down" | "ready"));
     let mut changes: Vec<_> =
         of_events.map(|(event, state)| (event.id.as_str(), state == "down", records.proof(event))).collect();
-    for witness in &records.witnesses {
-        let signs = witness.signs.iter().filter(|sign| matches!(sign.kind, Kind::Expired | Kind::Registered));
-        changes.extend(signs.map(|sign| (sign.value, sign.kind == Kind::Expired, witness.proof(sign))));
+    for history in &records.histories {
+        let signs =
+            history.signs.iter().filter(|sign| matches!(sign.kind, SignKind::Expired | SignKind::Registered));
+        changes.extend(signs.map(|sign| (sign.value, sign.kind == SignKind::Expired, history.proof(sign))));
     }
     changes.sort_by_key(|(.., proof)| proof.at);
     let mut all = Vec::new();
@@ -285,7 +293,7 @@ fn down(records: &Records<'_>) -> Vec<Absence> {
         let lasts = records
             .nodes
             .iter()
-            .any(|it| it.id.as_str() == id && it.state != swarm_facts::swarm::NodeState::Ready);
+            .any(|node| node.id.as_str() == id && node.state != swarm_facts::swarm::NodeState::Ready);
         let end = (!lasts).then_some(proof.at);
         add(id, proof, end);
     }

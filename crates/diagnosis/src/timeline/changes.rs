@@ -22,9 +22,9 @@ pub(super) fn of(records: &Records<'_>) -> Vec<Episode> {
         }
         tasks.sort_by_key(|task| task.created);
         let is_known = |new: &Episode| {
-            episodes
-                .iter()
-                .any(|it| it.subject == new.subject && it.period().widened(5, 5).overlaps(new.period()))
+            episodes.iter().any(|episode| {
+                episode.subject == new.subject && episode.period().widened(5, 5).overlaps(new.period())
+            })
         };
         remembered
             .extend(remembered_updates(service, &tasks, records).into_iter().filter(|it| !is_known(it)));
@@ -84,8 +84,9 @@ fn updates(records: &Records<'_>) -> Vec<Episode> {
         if lasts(state) { drop(open.insert(&event.id, episode)) } else { episodes.push(episode) }
     }
     // The service of an update that never ended may be gone.
-    let exists =
-        |id: &str| records.services.is_empty() || records.services.iter().any(|it| it.id.as_str() == id);
+    let exists = |id: &str| {
+        records.services.is_empty() || records.services.iter().any(|service| service.id.as_str() == id)
+    };
     episodes
         .extend(open.into_iter().map(|(id, it)| Episode { end: (!exists(id)).then_some(it.start), ..it }));
     episodes
@@ -93,7 +94,8 @@ fn updates(records: &Records<'_>) -> Vec<Episode> {
 
 /// The updates that a service and its tasks remember: each new specification, and the state of the last update.
 fn remembered_updates(service: &Service, tasks: &[&Task], records: &Records<'_>) -> Vec<Episode> {
-    let status = service.update.as_ref().and_then(|it| Some((it, records.of_leader(it.started)?)));
+    let status =
+        service.update.as_ref().and_then(|update| Some((update, records.of_leader(update.started)?)));
     let mut slots = BTreeMap::new();
     let mut steps = Vec::new();
     for task in tasks {

@@ -2,7 +2,7 @@
 
 use super::period::{Period, grouped};
 use super::records::{NodeHistory, Records};
-use super::signs::Kind as Sign;
+use super::signs::SignKind;
 use super::{Episode, Kind, Proof};
 use std::collections::BTreeMap;
 use swarm_facts::SignedDuration;
@@ -26,7 +26,7 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         .filter(|outage| outage.breaks(Condition::Quorum) && records.may_manage(&outage.subject))
         .collect();
     let mut vacancies: Vec<_> =
-        records.witnesses.iter().flat_map(|witness| vacancies(witness, records)).collect();
+        records.histories.iter().flat_map(|history| vacancies(history, records)).collect();
     // A manager that is cut off has no leader, while the others may have one.
     for outage in &outages {
         vacancies.retain(|vacancy| {
@@ -54,14 +54,14 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
 }
 
 /// The periods in which one manager had no leader.
-fn vacancies<'r>(witness: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vacancy<'r>> {
+fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vacancy<'r>> {
     let (mut vacancies, mut open) = (Vec::new(), None);
-    for sign in &witness.signs {
-        if open.is_none() && matches!(sign.kind, Sign::LeaderLost | Sign::LeaderChanged) {
+    for sign in &history.signs {
+        if open.is_none() && matches!(sign.kind, SignKind::LeaderLost | SignKind::LeaderChanged) {
             let period = Period { start: sign.at, end: None };
-            open = Some(Vacancy { manager: &witness.name, period, next: None, proof: witness.proof(sign) });
+            open = Some(Vacancy { manager: &history.name, period, next: None, proof: history.proof(sign) });
         }
-        if matches!(sign.kind, Sign::LeaderChanged | Sign::Elected)
+        if matches!(sign.kind, SignKind::LeaderChanged | SignKind::Elected)
             && let Some(mut ended) = open.take()
         {
             ended.next = Some(sign.value);
@@ -70,7 +70,7 @@ fn vacancies<'r>(witness: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vac
         }
     }
     // A manager that was demoted sees no further election.
-    if records.nodes.is_empty() && witness.host.is_manager() != Ok(false) {
+    if records.nodes.is_empty() && history.host.is_manager() != Ok(false) {
         vacancies.extend(open);
     }
     vacancies
@@ -79,12 +79,12 @@ fn vacancies<'r>(witness: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vac
 /// A manager that logs a new leader puts its own raft ID second in the line.
 fn names_by_raft_id<'r>(records: &'r Records<'_>) -> BTreeMap<&'r str, &'r str> {
     let mut names = BTreeMap::new();
-    for witness in &records.witnesses {
-        for sign in &witness.signs {
-            if matches!(sign.kind, Sign::LeaderChanged | Sign::Elected)
+    for history in &records.histories {
+        for sign in &history.signs {
+            if matches!(sign.kind, SignKind::LeaderChanged | SignKind::Elected)
                 && let Some(id) = sign.line.message.split(' ').nth(1)
             {
-                names.insert(id, witness.name.as_str());
+                names.insert(id, history.name.as_str());
             }
         }
     }
@@ -102,7 +102,7 @@ fn without_leader(mut period: Period, outages: &[&Episode], records: &Records<'_
 
     let mut reasons: Vec<_> = causes.iter().map(|outage| outage.what.clone()).collect();
     if reasons.is_empty() {
-        for manager in records.witnesses.iter().filter(|witness| records.may_manage(&witness.name)) {
+        for manager in records.histories.iter().filter(|history| records.may_manage(&history.name)) {
             for trouble in manager.troubles(period) {
                 reasons.push(format!("on {}, {trouble}", manager.name));
             }

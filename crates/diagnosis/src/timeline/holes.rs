@@ -13,28 +13,28 @@ const MAX_SILENCE: SignedDuration = SignedDuration::from_mins(10);
 
 pub(super) fn of(records: &Records<'_>, window: Window) -> Vec<Hole> {
     let mut holes: Vec<Hole> =
-        records.witnesses.iter().flat_map(|witness| of_node(witness, window)).collect();
+        records.histories.iter().flat_map(|history| of_node(history, window)).collect();
     let mut add = |what: String| holes.push(Hole { node: None, at: None, what });
     if records.nodes.is_empty() {
         add("no manager answered, so the history of tasks and the names of other nodes are missing".into());
     }
     if let others @ 1.. =
-        records.nodes.iter().filter(|node| records.witness(node.name.as_str()).is_none()).count()
+        records.nodes.iter().filter(|node| records.history(node.name.as_str()).is_none()).count()
     {
         add(format!("the logs of {} were not read; --all-nodes reads them", count(others, "other node")));
     }
     holes
 }
 
-fn of_node(witness: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
+fn of_node(history: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
     let mut holes = Vec::new();
     let mut add =
-        |at: Option<Timestamp>, what: String| holes.push(Hole { node: Some(witness.name.clone()), at, what });
-    let own = |at| corrected(at, witness.ahead_ms);
-    match witness.host.log.get() {
+        |at: Option<Timestamp>, what: String| holes.push(Hole { node: Some(history.name.clone()), at, what });
+    let own = |at| corrected(at, history.ahead_ms);
+    match history.host.log.get() {
         Ok(log) => {
             if let Some(first) =
-                witness.written.first().filter(|first| **first > after(window.since, MAX_SILENCE.as_secs()))
+                history.written.first().filter(|first| **first > after(window.since, MAX_SILENCE.as_secs()))
             {
                 add(Some(*first), "lines of dockerd are missing before".into());
             }
@@ -48,30 +48,30 @@ fn of_node(witness: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
                 );
             }
             let folded =
-                witness.signs.iter().filter(|sign| sign.line.repeated > 1 && sign.at >= window.since);
+                history.signs.iter().filter(|sign| sign.line.repeated > 1 && sign.at >= window.since);
             if let Some(last) = folded.map(|sign| sign.at).max() {
                 add(Some(last), "repeated lines were counted without their times, last at".into());
             }
-            let end = own(log.now(witness.host.taken));
+            let end = own(log.now(history.host.taken));
             if after(end, 60) < window.until {
                 add(Some(end), "the log ends at".into());
             }
         }
         Err(gap) => add(None, format!("the log was not read: {}", gap.why)),
     }
-    match witness.host.events.get() {
+    match history.host.events.get() {
         Ok(events) => {
-            let started = witness
+            let started = history
                 .signs
                 .iter()
-                .rfind(|sign| sign.kind == super::signs::Kind::Starting)
+                .rfind(|sign| sign.kind == super::signs::SignKind::Starting)
                 .map(|sign| sign.at);
             let from = events.from.map(own).or(started).filter(|from| *from > window.since);
             from.into_iter().for_each(|from| add(Some(from), "events are missing before".into()));
         }
         Err(_) => add(None, "events were not read".into()),
     }
-    match witness.ahead_ms {
+    match history.ahead_ms {
         Some(0) => {}
         Some(ahead) => {
             let side = if ahead > 0 { "ahead" } else { "behind" };

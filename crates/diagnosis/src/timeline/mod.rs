@@ -188,8 +188,10 @@ impl Timeline {
         episodes.extend(outages::of_sessions(&absences, &episodes, &records));
         episodes.extend(changes::of(&records));
         tasks::add(&mut episodes, &records);
-        episodes.retain(|it| it.period().overlaps(Period { start: window.since, end: Some(window.until) }));
-        episodes.sort_by_key(|it| it.start);
+        episodes.retain(|episode| {
+            episode.period().overlaps(Period { start: window.since, end: Some(window.until) })
+        });
+        episodes.sort_by_key(|episode| episode.start);
         let withheld = swarm_facts::hidden::withheld_on(snapshots);
         for episode in &mut episodes {
             episode.evidence.sort_by_key(|proof| proof.at);
@@ -201,7 +203,7 @@ impl Timeline {
                 *text = withheld.mask(text);
             }
         }
-        let read = records.witnesses.iter().filter(|it| it.host.log.get().is_ok());
+        let read = records.histories.iter().filter(|history| history.host.log.get().is_ok());
         let nodes = read.map(|it| it.name.clone()).collect();
         Self { window, nodes, episodes, holes: holes::of(&records, window) }
     }

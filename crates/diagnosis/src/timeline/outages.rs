@@ -34,11 +34,11 @@ pub(super) fn of(absences: &[Absence], records: &Records<'_>) -> Vec<Episode> {
 pub(super) fn of_sessions(absences: &[Absence], known: &[Episode], records: &Records<'_>) -> Vec<Episode> {
     let unexplained = absences.iter().filter_map(|absence| {
         let Seen::Session(error) = &absence.seen else { return None };
-        let explains = |it: &Episode| {
-            let concerns = it.subject == absence.node
-                || it.breaks(Condition::Session) && records.may_manage(&it.subject);
+        let explains = |episode: &Episode| {
+            let concerns = episode.subject == absence.node
+                || episode.breaks(Condition::Session) && records.may_manage(&episode.subject);
             concerns
-                && it
+                && episode
                     .period()
                     .widened(MAX_SOURCE_SPREAD.as_secs(), MAX_SOURCE_SPREAD.as_secs())
                     .has(absence.period.start)
@@ -65,7 +65,7 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
     let session = sources
         .iter()
         .find_map(|it| if let Seen::Session(error) = &it.seen { Some((it.period, error)) } else { None });
-    let witness = records.witness(node).filter(|it| !it.written.is_empty());
+    let history = records.history(node).filter(|history| !history.written.is_empty());
     let (kind, what, cause) = if let Some((own, ending)) = endings.first() {
         // A node that stopped before it saw the return still misses it.
         let last = endings.last().and_then(|(own, _)| own.end);
@@ -90,7 +90,7 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
         let cause = "it restarted without a shutdown: a crash, a kill or a reset of the host";
         (Kind::Engine, format!("dockerd on {node} was down"), cause.to_owned())
     } else if let Some(silence) =
-        in_gossip.filter(|silence| witness.is_some_and(|it| is_frozen(it, *silence)))
+        in_gossip.filter(|silence| history.is_some_and(|history| is_frozen(history, *silence)))
     {
         period = silence;
         let cause = "its dockerd or the whole host stood still: it logged nothing, and did not restart";
@@ -110,7 +110,7 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
             (_, None) => "the managers got no heartbeat; its own log may say why".to_owned(),
         };
         (Kind::Heartbeat, format!("{node} missed its heartbeats"), cause)
-    } else if witness.is_some() {
+    } else if history.is_some() {
         let cause = "packets to port 7946 did not pass, while its session with the managers went on";
         (Kind::Gossip, format!("gossip with {node} failed"), cause.to_owned())
     } else {
@@ -122,7 +122,7 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
     episode.broken = Some(match kind {
         Kind::Reboot | Kind::Engine => Condition::Engine,
         // Only the node's own log shows that its other connections went on.
-        Kind::Gossip if witness.is_some() => Condition::GossipPort,
+        Kind::Gossip if history.is_some() => Condition::GossipPort,
         _ => Condition::Link,
     });
     episode.cause = Some(with_troubles(cause, node, period, records));
@@ -134,11 +134,11 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
 }
 
 /// Whether dockerd logged nothing while the others missed it. One that is cut off logs its failed probes every second.
-fn is_frozen(witness: &NodeHistory<'_>, period: Period) -> bool {
+fn is_frozen(history: &NodeHistory<'_>, period: Period) -> bool {
     let inner = period.widened(-1, -2);
-    let covers = witness.written.first().is_some_and(|first| *first < period.start);
+    let covers = history.written.first().is_some_and(|first| *first < period.start);
     let lasts = period.end.is_none_or(|end| end.duration_since(period.start) >= MAX_SOURCE_SPREAD);
-    covers && lasts && !witness.wrote(inner)
+    covers && lasts && !history.wrote(inner)
 }
 
 /// Why dockerd ended. `is_dated` says whether the episode already begins at that time.
@@ -171,6 +171,6 @@ fn ended(ending: &Ending, own: Period, is_dated: bool) -> String {
 }
 
 fn with_troubles(cause: String, node: &str, period: Period, records: &Records<'_>) -> String {
-    let troubles = records.witness(node).map(|it| it.troubles(period)).unwrap_or_default();
+    let troubles = records.history(node).map(|history| history.troubles(period)).unwrap_or_default();
     [cause].into_iter().chain(troubles).collect::<Vec<_>>().join("; ")
 }

@@ -2,7 +2,7 @@
 
 use super::clocks::{corrected, skews};
 use super::period::Period;
-use super::signs::{self, Kind, Sign};
+use super::signs::{self, Sign, SignKind};
 use super::{Proof, period};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::events::Event;
@@ -24,7 +24,7 @@ pub(super) struct NodeHistory<'a> {
 }
 
 pub(super) struct Records<'a> {
-    pub(super) witnesses: Vec<NodeHistory<'a>>,
+    pub(super) histories: Vec<NodeHistory<'a>>,
     pub(super) nodes: &'a [Node],
     pub(super) services: &'a [Service],
     pub(super) tasks: &'a [Task],
@@ -46,13 +46,13 @@ impl<'a> Records<'a> {
         let hosts = distinct_hosts(&newest);
         let names = names(&hosts, nodes, services);
 
-        let mut witnesses = Vec::new();
+        let mut histories = Vec::new();
         for (host, ahead_ms) in hosts.iter().zip(skews(&hosts)) {
-            witnesses.push(NodeHistory::new(host, ahead_ms, &names));
+            histories.push(NodeHistory::new(host, ahead_ms, &names));
         }
-        let leader_ahead_ms = leader_ahead_ms(nodes, &witnesses);
-        let events = merged_events(&witnesses, leader_ahead_ms);
-        Self { witnesses, nodes, services, tasks, events, names, leader_ahead_ms }
+        let leader_ahead_ms = leader_ahead_ms(nodes, &histories);
+        let events = merged_events(&histories, leader_ahead_ms);
+        Self { histories, nodes, services, tasks, events, names, leader_ahead_ms }
     }
 
     /// The name of a node or a service; its ID or address where it has none.
@@ -65,8 +65,8 @@ impl<'a> Records<'a> {
         self.names.get(id).cloned().unwrap_or_else(|| format!("service {id}"))
     }
 
-    pub(super) fn witness(&self, name: &str) -> Option<&NodeHistory<'a>> {
-        self.witnesses.iter().find(|witness| witness.name == name)
+    pub(super) fn history(&self, name: &str) -> Option<&NodeHistory<'a>> {
+        self.histories.iter().find(|history| history.name == name)
     }
 
     /// Whether the node is a manager now, or may be one.
@@ -85,8 +85,8 @@ impl<'a> Records<'a> {
 
     /// When a task entered its state; its node dates that.
     pub(super) fn since(&self, task: &Task) -> Option<Timestamp> {
-        let witness = self.node_of(task).and_then(|name| self.witness(&name));
-        Some(corrected(task.since?, witness.and_then(|it| it.ahead_ms)))
+        let history = self.node_of(task).and_then(|name| self.history(&name));
+        Some(corrected(task.since?, history.and_then(|history| history.ahead_ms)))
     }
 
     /// The events that set an attribute of a node or a service, each with the new value.
@@ -138,8 +138,8 @@ impl<'a> NodeHistory<'a> {
     pub(super) fn troubles(&self, period: Period) -> Vec<String> {
         let near = self.within(Period { start: period::after(period.start, -30), end: period.end });
         let said = near.iter().filter_map(|sign| match sign.kind {
-            Kind::Trouble => Some(sign.value.to_owned()),
-            Kind::OutOfMemory if sign.value != "dockerd" => Some("it ran out of memory".to_owned()),
+            SignKind::Trouble => Some(sign.value.to_owned()),
+            SignKind::OutOfMemory if sign.value != "dockerd" => Some("it ran out of memory".to_owned()),
             _ => None,
         });
         said.collect::<BTreeSet<_>>().into_iter().collect()
@@ -163,18 +163,18 @@ fn distinct_hosts<'a>(snapshots: &[&'a Snapshot]) -> Vec<&'a Host> {
     hosts
 }
 
-fn leader_ahead_ms(nodes: &[Node], witnesses: &[NodeHistory<'_>]) -> Option<i64> {
+fn leader_ahead_ms(nodes: &[Node], histories: &[NodeHistory<'_>]) -> Option<i64> {
     let leader = nodes.iter().find(|node| node.is_leader())?;
-    witnesses.iter().find(|witness| witness.name == leader.name.as_str())?.ahead_ms
+    histories.iter().find(|history| history.name == leader.name.as_str())?.ahead_ms
 }
 
 /// A node dates the events of its containers, and the leader all others.
-fn merged_events(witnesses: &[NodeHistory<'_>], leader_ahead_ms: Option<i64>) -> Vec<Event> {
+fn merged_events(histories: &[NodeHistory<'_>], leader_ahead_ms: Option<i64>) -> Vec<Event> {
     let mut events = Vec::new();
-    for witness in witnesses {
-        let Some(recorded) = witness.host.events.peek() else { continue };
+    for history in histories {
+        let Some(recorded) = history.host.events.peek() else { continue };
         for event in &recorded.events {
-            let ahead_ms = if event.kind == "container" { witness.ahead_ms } else { leader_ahead_ms };
+            let ahead_ms = if event.kind == "container" { history.ahead_ms } else { leader_ahead_ms };
             events.push(Event { at: corrected(event.at, ahead_ms), ..event.clone() });
         }
     }

@@ -9,7 +9,7 @@ use swarm_rows::{Row, embedded};
 /// What a line says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Kind {
+pub(super) enum SignKind {
     Boot,
     Starting,
     Ready,
@@ -36,12 +36,12 @@ pub(super) enum Kind {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
-    engine: Vec<Row<Kind>>,
-    kernel: Vec<Row<Kind>>,
-    systemd: Vec<Row<Kind>>,
+    engine: Vec<Row<SignKind>>,
+    kernel: Vec<Row<SignKind>>,
+    systemd: Vec<Row<SignKind>>,
 }
 
-fn rows_of(program: Program) -> &'static [Row<Kind>] {
+fn rows_of(program: Program) -> &'static [Row<SignKind>] {
     static FILE: LazyLock<File> = LazyLock::new(|| embedded(include_str!("signs.toml")));
     match program {
         Program::Engine => &FILE.engine,
@@ -56,7 +56,7 @@ fn rows_of(program: Program) -> &'static [Row<Kind>] {
 pub(super) struct Sign<'a> {
     /// By the clock of the swarm.
     pub(super) at: Timestamp,
-    pub(super) kind: Kind,
+    pub(super) kind: SignKind,
     pub(super) value: &'a str,
     pub(super) line: &'a Line,
 }
@@ -87,7 +87,7 @@ pub(super) fn thin_out(lines: &mut Vec<Line>) {
     lines.shrink_to_fit();
 }
 
-fn meaning(program: Program, message: &str) -> Option<(Kind, &str)> {
+fn meaning(program: Program, message: &str) -> Option<(SignKind, &str)> {
     let row = Row::first(rows_of(program), message)?;
     let value = || row.patterns.iter().find_map(|pattern| pattern.value("value", message));
     Some((row.kind?, row.cause.as_deref().or_else(value).unwrap_or_default()))

@@ -2,7 +2,7 @@
 
 use super::period::{Period, grouped};
 use super::records::Records;
-use super::signs::Kind as Sign;
+use super::signs::SignKind;
 use super::{Episode, Kind, Proof};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -38,12 +38,15 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     let mut by_service: BTreeMap<String, Vec<Failure>> = BTreeMap::new();
     for failure in failures(records) {
         let at = failure.proof.at;
-        let of_node = |it: &Episode| {
-            let lost_it = it.breaks(Condition::Engine) && Some(&it.subject) == failure.node.as_ref();
-            lost_it && it.period().widened(1, MAX_REPORT_DELAY.as_secs()).has(at)
+        let of_node = |episode: &Episode| {
+            let lost_it =
+                episode.breaks(Condition::Engine) && Some(&episode.subject) == failure.node.as_ref();
+            lost_it && episode.period().widened(1, MAX_REPORT_DELAY.as_secs()).has(at)
         };
-        let of_update = |it: &&mut Episode| {
-            it.kind == Kind::Rollback && it.subject == failure.service && it.period().widened(1, 1).has(at)
+        let of_update = |episode: &&mut Episode| {
+            episode.kind == Kind::Rollback
+                && episode.subject == failure.service
+                && episode.period().widened(1, 1).has(at)
         };
         if episodes.iter().any(of_node) {
             continue;
@@ -67,7 +70,7 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
             grouped(failures, MAX_GAP_WITHIN_EPISODE.as_secs(), |it| Period::at(it.proof.at))
         {
             let Some(last) = failures.last() else { continue };
-            let nodes: BTreeSet<_> = failures.iter().filter_map(|it| it.node.as_deref()).collect();
+            let nodes: BTreeSet<_> = failures.iter().filter_map(|failure| failure.node.as_deref()).collect();
             let place = match nodes.first() {
                 Some(node) if nodes.len() == 1 => format!(" on {node}"),
                 Some(_) => format!(" on {}", count(nodes.len(), "node")),
@@ -125,15 +128,15 @@ fn moves(episode: &Episode, successors: &[(&Task, &Task)], records: &Records<'_>
         let others: Vec<_> =
             nodes.iter().flatten().filter(|node| **node != episode.subject).cloned().collect();
         match (others.is_empty(), nodes.contains(&None)) {
-            (false, _) => format!("{} moved to {}", listed(&services), listed(&others)),
-            (true, false) => format!("{} restarted", listed(&services)),
-            (true, true) => format!("{} found no other node", listed(&services)),
+            (false, _) => format!("{} moved to {}", first_names(&services), first_names(&others)),
+            (true, false) => format!("{} restarted", first_names(&services)),
+            (true, true) => format!("{} found no other node", first_names(&services)),
         }
     };
     alike.into_iter().map(effect).collect()
 }
 
-fn listed(names: &[String]) -> String {
+fn first_names(names: &[String]) -> String {
     match names.len() {
         0..=4 => names.join(", "),
         all => format!("{} and {} more", names[..3].join(", "), all - 3),
@@ -143,15 +146,15 @@ fn listed(names: &[String]) -> String {
 /// The failures in the logs and in the history of tasks, which keeps five for each slot.
 fn failures(records: &Records<'_>) -> Vec<Failure> {
     let mut all = Vec::new();
-    for witness in &records.witnesses {
-        for sign in witness.signs.iter().filter(|sign| sign.kind == Sign::TaskFailed) {
+    for history in &records.histories {
+        for sign in history.signs.iter().filter(|sign| sign.kind == SignKind::TaskFailed) {
             let field = |name: &str| sign.line.fields.get(name).cloned();
             let Some(service) = field("service.id") else { continue };
             all.push(Failure {
                 task: field("task.id").unwrap_or_default(),
                 service: records.service(&service),
-                node: Some(witness.name.clone()),
-                proof: witness.proof(sign),
+                node: Some(history.name.clone()),
+                proof: history.proof(sign),
                 error: sign.line.error().to_owned(),
             });
         }
@@ -178,13 +181,14 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
 fn reason(failure: &Failure, records: &Records<'_>) -> String {
     let error = failure.error.trim_start_matches("task: ");
     let is_killed = error.contains("(137)");
-    let witness = if is_killed { failure.node.as_ref().and_then(|node| records.witness(node)) } else { None };
-    let near = witness.map(|it| it.within(Period::at(failure.proof.at).widened(3, 1))).unwrap_or_default();
+    let history = if is_killed { failure.node.as_ref().and_then(|node| records.history(node)) } else { None };
+    let near =
+        history.map(|history| history.within(Period::at(failure.proof.at).widened(3, 1))).unwrap_or_default();
     if shows(Error::Unhealthy, error) {
         "its health check failed".to_owned()
-    } else if near.iter().any(|sign| sign.kind == Sign::OutOfMemory) {
+    } else if near.iter().any(|sign| sign.kind == SignKind::OutOfMemory) {
         "the kernel killed it: the node was out of memory".to_owned()
-    } else if near.iter().any(|sign| sign.kind == Sign::MemoryLimit) {
+    } else if near.iter().any(|sign| sign.kind == SignKind::MemoryLimit) {
         "the kernel killed it: it reached its memory limit".to_owned()
     } else if records.events.iter().any(|event| event.action == "oom" && event.id == failure.task) {
         "the kernel killed it: out of memory".to_owned()

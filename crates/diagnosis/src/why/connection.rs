@@ -4,28 +4,32 @@ use super::{AnswerBuilder, State, Unknown, words};
 use swarm_facts::NodeName;
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_model::conditions::observe::workload;
-use swarm_model::paths::{ClientService, caller_meant};
+use swarm_model::paths::{ClientService, client_service_meant};
 use swarm_model::vitals::{Connection, Part, Vital};
 use swarm_model::{Condition, Finding, Subject};
 
 impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// The service or container with this name.
-    pub(super) fn caller(&self, name: &str) -> Option<&'v ClientService<'a>> {
-        self.callers
-            .iter()
-            .find(|it| it.name == name || it.container.is_some_and(|(client, _)| client.name == name))
+    pub(super) fn client_service(&self, name: &str) -> Option<&'v ClientService<'a>> {
+        self.client_services.iter().find(|client_service| {
+            client_service.name == name
+                || client_service.container.is_some_and(|(client, _)| client.name == name)
+        })
     }
 
-    pub(super) fn runs_here(&mut self, caller: &ClientService<'a>) {
-        if !self.runs(caller.name) {
+    pub(super) fn runs_here(&mut self, client_service: &ClientService<'a>) {
+        if !self.runs(client_service.name) {
             // Without the list of services, one container does not show that its service has all its tasks.
-            let part = if caller.is_plain() { "" } else { "a container of " };
-            self.show(format!("{part}{} runs", caller.name), workload::container_runs(caller, self.ctx));
+            let part = if client_service.is_plain() { "" } else { "a container of " };
+            self.show(
+                format!("{part}{} runs", client_service.name),
+                workload::container_runs(client_service, self.ctx),
+            );
         }
     }
 
     pub(super) fn connection(&mut self, client: &str, host: &str, port: Option<u16>) -> Result<(), Unknown> {
-        let Some(caller) = caller_meant(client, self.callers, self.ctx) else {
+        let Some(client_service) = client_service_meant(client, self.client_services, self.ctx) else {
             // A service that is scaled to 0 connects to nothing.
             self.name(client)?;
             self.unprobed(
@@ -36,8 +40,8 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             );
             return Ok(());
         };
-        self.runs_here(caller);
-        self.follow(caller.name, host, port);
+        self.runs_here(client_service);
+        self.follow(client_service.name, host, port);
         Ok(())
     }
 

@@ -15,7 +15,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
     pub(super) fn behind_port(&mut self, number: u16) {
         let workload = self.port(number);
         self.way_from_outside(number, workload, None);
-        if let Some(name) = workload.filter(|name| self.caller(name).is_some()) {
+        if let Some(name) = workload.filter(|name| self.client_service(name).is_some()) {
             self.dependencies(name);
             self.other_errors(name);
         }

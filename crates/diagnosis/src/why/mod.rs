@@ -33,7 +33,7 @@ use std::collections::BTreeSet;
 use swarm_facts::NodeName;
 use swarm_model::conditions::observe::workload;
 use swarm_model::conditions::{Evaluation, Model, Observation, Statement};
-use swarm_model::paths::{ClientService, callers};
+use swarm_model::paths::{ClientService, client_services};
 use swarm_model::requests::Visit;
 use swarm_model::vitals::{Vital, Vitals};
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
@@ -67,7 +67,7 @@ struct Unknown {
 /// Builds the answer to one question.
 struct AnswerBuilder<'a, 'v> {
     ctx: &'v CheckContext<'a>,
-    callers: &'v [ClientService<'a>],
+    client_services: &'v [ClientService<'a>],
     model: Model<'v>,
     diagnosis: &'v Diagnosis,
     vitals: &'v Vitals,
@@ -83,10 +83,10 @@ fn answer<'a>(
 ) -> Result<WhyAnswer, Unknown> {
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
     let model = Model { ctx, observed: &diagnosis.observed, found: &found };
-    let callers = callers(ctx, |_, _| ());
+    let client_services = client_services(ctx, |_, _| ());
     let mut builder = AnswerBuilder {
         ctx,
-        callers: &callers,
+        client_services: &client_services,
         model,
         diagnosis,
         vitals: &diagnosis.vitals,
@@ -156,7 +156,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
 
     /// Names the workload to look at next, where nothing was found to be broken.
     fn suspect(&mut self, name: &str) {
-        if self.caller(name).is_some() {
+        if self.client_service(name).is_some() {
             self.answer.suspect = Some(name.to_owned());
             self.answer.leads = swarm_checks::service::inquiry::leads(name, "", self.ctx);
         }
@@ -184,22 +184,28 @@ impl<'v> AnswerBuilder<'_, 'v> {
     fn name(&mut self, name: &str) -> Result<(), Unknown> {
         let (ctx, snapshot) = (self.ctx, self.ctx.snapshot);
         let services = snapshot.services.get().map(|all| all.as_slice()).unwrap_or_default();
-        let nodes = snapshot.nodes.get().into_iter().flat_map(|all| &all.value).map(|node| &node.name);
+        let nodes = snapshot.nodes.items().iter().map(|node| &node.name);
         let mut nodes = nodes.chain(snapshot.hosts.iter().map(|host| &host.name));
         if let Some(service) = ctx.services_called(name).find(|it| it.name == name) {
             self.service(service);
-        } else if let Some(caller) = self.caller(name) {
-            self.runs_here(caller);
-            let published = self.vitals.ports().filter(|(_, owner, _)| *owner == caller.name);
+        } else if let Some(client_service) = self.client_service(name) {
+            self.runs_here(client_service);
+            let published = self.vitals.ports().filter(|(_, owner, _)| *owner == client_service.name);
             for (vital, ..) in published.filter(|(vital, ..)| vital.state() == State::Broken) {
                 self.behind_published_port(vital);
             }
-            self.workload(caller.name, caller.container.map_or(&[], |(client, _)| &client.listeners));
+            self.workload(
+                client_service.name,
+                client_service.container.map_or(&[], |(client, _)| &client.listeners),
+            );
         } else if let Some(stopped) = workload::container_stopped(name, ctx) {
             self.show(format!("{name} runs"), stopped);
             self.other_errors(name);
-        } else if services.iter().any(|it| it.stack() == Some(name)) {
-            services.iter().filter(|it| it.stack() == Some(name)).for_each(|service| self.service(service));
+        } else if services.iter().any(|service| service.stack() == Some(name)) {
+            services
+                .iter()
+                .filter(|service| service.stack() == Some(name))
+                .for_each(|service| self.service(service));
         } else if let Some(node) = nodes.find(|node| node.as_str() == name) {
             self.node(node);
         } else if let Some(service) = ctx.service_meant(name) {
@@ -232,10 +238,12 @@ impl<'v> AnswerBuilder<'_, 'v> {
                 return Ok(());
             }
         };
-        let of_services = services.iter().flat_map(|it| it.stack().into_iter().chain([it.name.as_str()]));
-        let of_nodes =
-            snapshot.nodes.get().into_iter().flat_map(|all| &all.value).map(|node| node.name.as_str());
-        let all = of_services.chain(of_nodes).chain(self.callers.iter().map(|caller| caller.name));
+        let of_services =
+            services.iter().flat_map(|service| service.stack().into_iter().chain([service.name.as_str()]));
+        let of_nodes = snapshot.nodes.items().iter().map(|node| node.name.as_str());
+        let all = of_services
+            .chain(of_nodes)
+            .chain(self.client_services.iter().map(|client_service| client_service.name));
         Err(Unknown { name: name.to_owned(), known: all.map(str::to_owned).collect() })
     }
 }

@@ -140,7 +140,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// The request may have been lucky, and the access log shows the others.
     fn intermittent_failures(&mut self, url: &Url, server: &str) {
-        let Some(proxy) = self.caller(server) else { return };
+        let Some(proxy) = self.client_service(server) else { return };
         let Some(seen) = workload::intermittent_failures(proxy, url, self.ctx) else { return };
         self.show("other requests succeed", seen);
         self.suspect(server);

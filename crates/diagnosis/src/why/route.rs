@@ -11,7 +11,7 @@ impl AnswerBuilder<'_, '_> {
     pub(super) fn url(&mut self, url: &Url) {
         let workload = self.port(url.port);
         self.way_from_outside(url.port, workload, None);
-        let Some(proxy) = workload.and_then(|name| self.caller(name)) else { return };
+        let Some(proxy) = workload.and_then(|name| self.client_service(name)) else { return };
         let what =
             statement!("{} has a route for {}", "{} has no working route for {}", proxy.name, url.host);
         for DeclaredRoute { seen, backends, labelled } in declared_routes(proxy, url, self.ctx) {

@@ -35,7 +35,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Listed {
+struct ListedContainer {
     id: String,
     /// The image by its id, which needs no registry.
     #[serde(rename = "ImageID", default)]
@@ -88,14 +88,14 @@ async fn sweep(engine: &Engine) {
 }
 
 /// Whether the task that would remove the container has ended, as it does when its engine is killed.
-async fn is_orphan(engine: &Engine, container: &Listed) -> bool {
+async fn is_orphan(engine: &Engine, container: &ListedContainer) -> bool {
     let Some(parent) = container.labels.get(PARENT) else { return false };
     let running = format!("/containers/json?{}", filters(&[("id", &[parent])]));
-    engine.read::<Vec<Listed>>(&running).await.is_ok_and(|running| running.is_empty())
+    engine.read::<Vec<ListedContainer>>(&running).await.is_ok_and(|running| running.is_empty())
 }
 
 /// The containers with a label.
-async fn listed(engine: &Engine, label: &str) -> Result<Vec<Listed>, GapReason> {
+async fn listed(engine: &Engine, label: &str) -> Result<Vec<ListedContainer>, GapReason> {
     engine.read(&format!("/containers/json?all=true&{}", filters(&[("label", &[label])]))).await
 }
 
@@ -150,7 +150,7 @@ impl<'a> Container<'a> {
 }
 
 /// The container as the engine is asked for it.
-fn body(relay: &Relay, parent: &Listed, capabilities: &[&str]) -> ContainerCreateBody {
+fn body(relay: &Relay, parent: &ListedContainer, capabilities: &[&str]) -> ContainerCreateBody {
     let list = |words: &[&str]| Some(words.iter().map(|word| (*word).to_owned()).collect());
     let host = || Some("host".to_owned());
     let program = std::env::current_exe().unwrap_or_else(|_| "/swarm-doctor".into());

@@ -78,7 +78,7 @@ struct Status {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Listed {
+struct ListedService {
     #[serde(rename = "ID")]
     id: String,
     spec: Spec,
@@ -232,7 +232,8 @@ impl Drop for Service {
 
 /// Removes the services of runs that are over.
 async fn sweep(engine: &Engine) -> Result<(), GapReason> {
-    let listed: Vec<Listed> = engine.read(&format!("/services?{}", filters(&[("label", &[RUN])]))).await?;
+    let listed: Vec<ListedService> =
+        engine.read(&format!("/services?{}", filters(&[("label", &[RUN])]))).await?;
     for service in listed.iter().filter(|service| service.spec.labels.as_ref().is_some_and(is_stale)) {
         notice(&format!("removing the service {} that a killed run left", service.id));
         engine.call(REQUEST_TIMEOUT, |client| client.delete_service(&service.id)).await?;

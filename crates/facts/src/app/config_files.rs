@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     fn shown(lines: &[Line]) -> Vec<String> {
-        lines.iter().map(|it| format!("{} {}={}", it.line, it.path.join("."), it.value)).collect()
+        lines.iter().map(|line| format!("{} {}={}", line.line, line.path.join("."), line.value)).collect()
     }
 
     #[test]

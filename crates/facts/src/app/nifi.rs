@@ -76,7 +76,9 @@ const WRITTEN: [(&str, &str); 5] = [
 fn without_written(settings: &Settings) -> Settings {
     let is_written = |setting: &Setting| {
         let mut variables = WRITTEN.iter().filter(|(line, _)| *line == setting.name);
-        variables.any(|(_, variable)| settings.value(&[variable]).is_some_and(|it| it.value == setting.value))
+        variables.any(|(_, variable)| {
+            settings.value(&[variable]).is_some_and(|value| value.value == setting.value)
+        })
     };
     let mut settings = settings.clone();
     settings.entries.retain(|setting| !is_written(setting));
@@ -144,7 +146,8 @@ fn is_plain(settings: &Settings, in_file: bool, version: Version) -> bool {
     } else if version >= Some((2, 0)) {
         false
     } else {
-        settings.value(&["NIFI_WEB_HTTP_PORT"]).is_some() || version.is_some_and(|it| it < HTTPS_FIRST)
+        settings.value(&["NIFI_WEB_HTTP_PORT"]).is_some()
+            || version.is_some_and(|version| version < HTTPS_FIRST)
     }
 }
 

@@ -82,7 +82,7 @@ pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
         let is_literal = |word: &str| {
             !is_program || ['"', '\''].iter().any(|quote| text.contains(&format!("{quote}{word}{quote}")))
         };
-        for (number, words) in lines.iter().filter(|(_, words)| !words.iter().any(|it| is_inbound(it))) {
+        for (number, words) in lines.iter().filter(|(_, words)| !words.iter().any(|word| is_inbound(word))) {
             for (at, word) in words.iter().enumerate() {
                 let key = at.checked_sub(1).map(|before| words[before]).filter(|key| names_host(key));
                 // A capital begins a word of a message, as in "Server Error".
@@ -162,8 +162,8 @@ mod tests {
 
     #[test]
     fn hosts_are_found_in_the_usual_formats() {
-        let shown = |it: &Dependency| match &it.origin {
-            Origin::File { at, port_line, .. } => format!("{} {it} {port_line:?}", at.line),
+        let shown = |dependency: &Dependency| match &dependency.origin {
+            Origin::File { at, port_line, .. } => format!("{} {dependency} {port_line:?}", at.line),
             _ => String::new(),
         };
         for (text, wanted) in [

@@ -57,7 +57,7 @@ pub const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_mins(10);
 
 /// The TCP sockets of the program in a container.
 pub fn sockets(listeners: &[Listener]) -> impl Iterator<Item = &Listener> + Clone {
-    listeners.iter().filter(|it| it.protocol == Protocol::Tcp && it.addr != EMBEDDED_DNS)
+    listeners.iter().filter(|listener| listener.protocol == Protocol::Tcp && listener.addr != EMBEDDED_DNS)
 }
 
 /// A container: that of a task, or a plain one.

@@ -148,17 +148,16 @@ pub fn add_failures<'a>(
         }
     }
     // Hosts outside the swarm are not probed on such weak grounds.
-    let of_swarm = |it: &&mut Dependency| {
-        let is_host =
-            matches!(&it.origin, Origin::Variable { variable, .. } if super::settings::names_host(variable));
-        it.failure.as_ref().is_none_or(|it| it.error == Error::Unspecified)
-            && !it.host.contains('.')
-            && (is_host || !addresses_of(&it.host).is_empty())
+    let of_swarm = |dependency: &&mut Dependency| {
+        let is_host = matches!(&dependency.origin, Origin::Variable { variable, .. } if super::settings::names_host(variable));
+        dependency.failure.as_ref().is_none_or(|failure| failure.error == Error::Unspecified)
+            && !dependency.host.contains('.')
+            && (is_host || !addresses_of(&dependency.host).is_empty())
     };
     dependencies
         .iter_mut()
         .filter(of_swarm)
-        .for_each(|it| it.failure = without_host.clone().or(it.failure.take()));
+        .for_each(|dependency| dependency.failure = without_host.clone().or(dependency.failure.take()));
 }
 
 impl Failure {
@@ -241,7 +240,8 @@ mod tests {
         add_failures(&mut all, [Line { at: None, text: line }].into_iter(), |host| {
             if host == "db" { vec![[10, 0, 1, 2].into()] } else { vec![] }
         });
-        let shown = |it: &Dependency| Some(format!("{it} {:?}", it.failure.as_ref()?.error));
+        let shown =
+            |dependency: &Dependency| Some(format!("{dependency} {:?}", dependency.failure.as_ref()?.error));
         all.iter().filter_map(shown).collect::<Vec<_>>().join(", ")
     }
 

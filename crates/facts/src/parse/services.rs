@@ -105,7 +105,11 @@ fn service(answer: ServiceAnswer) -> Service {
         changed_parts: changed_parts.unwrap_or_default(),
         previous_template,
         user: container.user,
-        secrets: container.secrets.iter().map(|it| (it.name.clone(), it.file.name.clone())).collect(),
+        secrets: container
+            .secrets
+            .iter()
+            .map(|secret| (secret.name.clone(), secret.file.name.clone()))
+            .collect(),
         configs: container.configs.iter().filter_map(config_file).collect(),
         read_only: container.read_only,
         secret_files: secret_files(container.secrets, container.configs),
@@ -218,6 +222,6 @@ fn config_file(Reference { name, file }: &Reference) -> Option<ConfigFile> {
 fn secret_files(secrets: Vec<Reference>, configs: Vec<Reference>) -> Vec<String> {
     let in_folder = |path: &str| path.strip_prefix("/run/secrets/").map(str::to_owned);
     let of_secret = |path: String| if path.starts_with('/') { in_folder(&path) } else { Some(path) };
-    let of_configs = configs.into_iter().filter_map(|it| in_folder(&it.file.name));
-    secrets.into_iter().filter_map(|it| of_secret(it.file.name)).chain(of_configs).collect()
+    let of_configs = configs.into_iter().filter_map(|config| in_folder(&config.file.name));
+    secrets.into_iter().filter_map(|secret| of_secret(secret.file.name)).chain(of_configs).collect()
 }

@@ -127,7 +127,10 @@ pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
             image: answer.spec.image,
             reserved: answer.spec.reserved,
             template: answer.spec.digest,
-            addresses: attachments.iter().flat_map(|it| it.addresses.iter().copied()).collect(),
+            addresses: attachments
+                .iter()
+                .flat_map(|attachment| attachment.addresses.iter().copied())
+                .collect(),
             attachments,
         }
     };

@@ -29,7 +29,11 @@ impl Swarm {
     /// The node for a step. This one is the first choice among managers.
     pub(crate) fn find(&self, target: &Target) -> Option<&Place> {
         let is_manager = |name: &NodeName| {
-            self.diagnosis.map.spots.iter().any(|spot| spot.label == name.as_str() && is_ready_manager(spot))
+            self.diagnosis
+                .map
+                .spots
+                .iter()
+                .any(|map_node| map_node.label == name.as_str() && is_ready_manager(map_node))
         };
         let fitting = self
             .places
@@ -74,16 +78,16 @@ impl Swarm {
     }
 }
 
-fn is_ready_manager(spot: &MapNode) -> bool {
-    spot.role <= Role::Manager && spot.state.as_deref() == Some(NodeState::Ready.as_str())
+fn is_ready_manager(map_node: &MapNode) -> bool {
+    map_node.role <= Role::Manager && map_node.state.as_deref() == Some(NodeState::Ready.as_str())
 }
 
 /// Whether the node is a working manager while another manager does not work: its restart would make two.
 fn is_needed_for_quorum(node: &NodeName, spots: &[MapNode]) -> bool {
-    let managers = spots.iter().filter(|spot| spot.role <= Role::Manager);
+    let managers = spots.iter().filter(|map_node| map_node.role <= Role::Manager);
     let (working, others): (Vec<_>, Vec<_>) =
-        managers.partition(|spot| spot.looked_at && is_ready_manager(spot));
-    !others.is_empty() && working.iter().any(|spot| spot.label == node.as_str())
+        managers.partition(|map_node| map_node.looked_at && is_ready_manager(map_node));
+    !others.is_empty() && working.iter().any(|map_node| map_node.label == node.as_str())
 }
 
 #[cfg(test)]
@@ -93,7 +97,7 @@ mod tests {
     #[test]
     fn no_manager_restarts_while_another_is_down_or_not_examined() {
         let needed = |state: &str, looked_at| {
-            let spot = |label: &str, role, state: &str, looked_at| MapNode {
+            let map_node = |label: &str, role, state: &str, looked_at| MapNode {
                 label: label.into(),
                 addr: None,
                 role,
@@ -102,9 +106,9 @@ mod tests {
                 looked_at,
             };
             let spots = [
-                spot("leader", Role::Leader, "ready", true),
-                spot("manager", Role::Manager, state, looked_at),
-                spot("worker", Role::Worker, "down", true),
+                map_node("leader", Role::Leader, "ready", true),
+                map_node("manager", Role::Manager, state, looked_at),
+                map_node("worker", Role::Worker, "down", true),
             ];
             ["leader", "manager", "worker"].map(|name| is_needed_for_quorum(&name.into(), &spots))
         };

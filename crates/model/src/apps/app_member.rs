@@ -44,7 +44,7 @@ impl Member<'_> {
 
     /// The addresses of its container, as evidence.
     pub fn addresses(&self, app: &App) -> Evidence {
-        let held = joined(app.addresses.iter().map(|it| it.addr));
+        let held = joined(app.addresses.iter().map(|address| address.addr));
         self.shown(format!("{}: its addresses are {held}", app.name))
     }
 
@@ -100,7 +100,9 @@ impl Member<'_> {
         let shared = |network: &str| !matches!(network, "ingress" | "bridge" | "host" | "docker_gwbridge");
         let on_overlay = match (self.spec, own) {
             (Some(spec), _) => !spec.networks.is_empty(),
-            (None, Some(container)) => container.attachments.iter().any(|it| shared(&it.name)),
+            (None, Some(container)) => {
+                container.attachments.iter().any(|attachment| shared(&attachment.name))
+            }
             (None, None) => true,
         };
         let listed =

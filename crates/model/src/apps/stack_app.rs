@@ -78,7 +78,8 @@ impl Member<'_> {
 /// The cluster members that the stack creates.
 pub fn members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose) -> Vec<Member<'a>> {
     let mut members: Vec<_> = compose.services.iter().filter_map(|service| member(stack, service)).collect();
-    let places: Vec<_> = members.iter().map(|it| (it.program.name, constraints(it.service))).collect();
+    let places: Vec<_> =
+        members.iter().map(|member| (member.program.name, constraints(member.service))).collect();
     for (at, member) in members.iter_mut().enumerate() {
         // One service for each member, each on the node with its own label, may well be global.
         let own = constraints(member.service);
@@ -124,7 +125,7 @@ pub fn mounted<'a>(
         let resources = stack.parsed.iter().flat_map(|compose| &compose.resources);
         let file = resources
             .filter(|it| it.kind == *kind && it.key.value == name.value)
-            .find_map(|it| it.file.as_ref());
+            .find_map(|resource| resource.file.as_ref());
         paths.extend(file.map(|file| stack.path(&file.value)));
     }
     let folder = |path: &'a str| {

@@ -326,7 +326,7 @@ fn allow_list<'a>(
         let middleware = before.rsplit('.').next().unwrap_or_default();
         let is_used = |(name, value): (&str, &str)| {
             let mut names = value.split(',').map(|it| it.split('@').next().unwrap_or_default().trim());
-            name.ends_with(".middlewares") && names.any(|it| it.eq_ignore_ascii_case(middleware))
+            name.ends_with(".middlewares") && names.any(|name| name.eq_ignore_ascii_case(middleware))
         };
         let by_header = |(name, _): (&str, &str)| name.to_ascii_lowercase().contains("list.ipstrategy");
         let of_mesh = |range: &str| range.trim().starts_with("10.") || range.contains("/0");

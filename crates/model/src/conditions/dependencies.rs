@@ -1,7 +1,7 @@
 //! Which workload needs which.
 
 use crate::CheckContext;
-use crate::paths::callers;
+use crate::paths::client_services;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Dependencies<'m> {
@@ -12,19 +12,19 @@ pub(super) struct Dependencies<'m> {
 impl<'m> Dependencies<'m> {
     pub(super) fn new(ctx: &CheckContext<'m>) -> Self {
         let mut all = Self { servers_by_client: BTreeMap::new(), proxies: BTreeSet::new() };
-        for caller in callers(ctx, |_, _| ()) {
-            if caller.is_proxy() {
-                all.proxies.insert(caller.name);
+        for client_service in client_services(ctx, |_, _| ()) {
+            if client_service.is_proxy() {
+                all.proxies.insert(client_service.name);
             }
-            let networks = caller.networks();
-            for dependency in &caller.dependencies {
+            let networks = client_service.networks();
+            for dependency in &client_service.dependencies {
                 // Each stack may have its own `db`.
                 let mut named = ctx.services_called(dependency.host.trim_start_matches("tasks."));
                 let server = named.find(|service| {
                     service.networks.iter().any(|joined| networks.contains(&joined.as_str()))
                 });
-                if let Some(server) = server.filter(|server| server.name != caller.name) {
-                    all.servers_by_client.entry(caller.name).or_default().insert(&server.name);
+                if let Some(server) = server.filter(|server| server.name != client_service.name) {
+                    all.servers_by_client.entry(client_service.name).or_default().insert(&server.name);
                 }
             }
         }

@@ -309,7 +309,8 @@ impl Finding {
 
     /// Whether both are about the same nodes, network or service, and the same flow.
     fn meets(&self, effect: &Self, condition: Condition) -> bool {
-        let flows_of = |port| Vec::from_iter(effect.flows.iter().copied().filter(|it| port_of(*it) == port));
+        let flows_of =
+            |port| Vec::from_iter(effect.flows.iter().copied().filter(|flow| port_of(*flow) == port));
         // Without its datagrams gossip goes on over TCP, so the nodes keep each other's forwarding entries.
         let goes_on = condition == Condition::GossipPort && !self.has_any(&[Flow::tcp(GOSSIP_PORT)]);
         if !self.has_any(&flows_of(condition)) || goes_on && !flows_of(Condition::DataPort).is_empty() {

@@ -18,7 +18,7 @@ pub fn local_holder(host: &Host, addr: IpAddr) -> Option<String> {
 /// address of another host, and not one that every host has for itself.
 pub fn is_beside_own(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     let own = host.info.get()?.swarm.node_addr.filter(|own| *own != addr);
-    let is_own = |it: &Address| Some(it.addr) == own && it.covers(addr);
+    let is_own = |address: &Address| Some(address.addr) == own && address.covers(addr);
     let interfaces = host.interfaces.get()?;
     let uplink = interfaces.iter().find(|one| one.addresses.iter().any(is_own));
     let on_loopback = || interfaces.iter().any(|one| one.name == "lo" && one.holds(addr));
@@ -30,7 +30,7 @@ pub fn is_beside_own(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
 pub fn is_hidden_by_bridge(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     let own = host.info.get()?.swarm.node_addr;
     let interfaces = host.interfaces.get()?;
-    let on_its_network = |it: &Address| Some(it.addr) == own && it.covers(addr);
+    let on_its_network = |address: &Address| Some(address.addr) == own && address.covers(addr);
     let mut uplinks = interfaces.iter().filter(|one| !is_docker_bridge(one));
     Ok(interfaces.iter().any(|one| is_docker_bridge(one) && one.holds(addr))
         && uplinks.any(|one| one.addresses.iter().any(on_its_network)))

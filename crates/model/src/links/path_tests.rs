@@ -42,7 +42,7 @@ pub(crate) fn row(host: &Host, path: &crate::Path<'_>, thresholds: Thresholds) -
     let (peer, probes) = (path.reach.peer, path.reach.probes);
     let tcp = |port| Attempt::Connect { protocol: Protocol::Tcp, port };
     let refuses =
-        |it: &Probe| it.attempt == tcp(GOSSIP_PORT) && matches!(it.outcome, Outcome::Refused { .. });
+        |probe: &Probe| probe.attempt == tcp(GOSSIP_PORT) && matches!(probe.outcome, Outcome::Refused { .. });
     let paths = Layer::ALL.map(|layer| {
         let cell = match layer {
             Layer::Icmp => probed(probes, Attempt::Echo),
@@ -67,7 +67,7 @@ pub(crate) fn row(host: &Host, path: &crate::Path<'_>, thresholds: Thresholds) -
 }
 
 fn probed(probes: &[Probe], attempt: Attempt) -> Cell {
-    let probe = probes.iter().find(|it| it.attempt == attempt).ok_or(unknown("not probed"))?;
+    let probe = probes.iter().find(|probe| probe.attempt == attempt).ok_or(unknown("not probed"))?;
     let (state, says) = match (&probe.outcome, attempt) {
         (Outcome::Open, Attempt::Echo) => (Proven, &*millis(probe.took_us)),
         (Outcome::Open, _) => (Proven, "open"),

@@ -115,7 +115,8 @@ pub fn note_untested(
     out: &mut Findings<'_>,
 ) {
     let is_of = |probe: &Probe, port| probe.attempt == Attempt::Connect { protocol: Protocol::Tcp, port };
-    let mut wanted = probes.iter().filter_map(|it| Some((it, port(&it.peer).filter(|at| is_of(it, *at))?)));
+    let mut wanted =
+        probes.iter().filter_map(|probe| Some((probe, port(&probe.peer).filter(|at| is_of(probe, *at))?)));
     out.known(host, wanted.try_for_each(|(it, at)| tested(probes, (it.peer.addr, at).into(), &it.outcome)));
 }
 

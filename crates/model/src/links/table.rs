@@ -28,7 +28,8 @@ pub fn paths<'a>(host: &'a Host) -> Result<Vec<Path<'a>>, Gap> {
 impl Path<'_> {
     /// The burst over the first overlay that has one, with the name of that overlay, and the one on the underlay.
     pub fn bursts(&self) -> impl Iterator<Item = (Option<&str>, Burst)> {
-        let over = self.echoes.echoes.iter().find_map(|it| Some((Some(&*it.overlay.name), it.peer.burst?)));
+        let over =
+            self.echoes.echoes.iter().find_map(|echo| Some((Some(&*echo.overlay.name), echo.peer.burst?)));
         over.into_iter().chain(self.reach.burst().map(|burst| (None, burst)))
     }
 }

@@ -80,7 +80,7 @@ pub fn join_failure(reason: &str, manager: Option<&str>, errors: KnownErrors) ->
         failure.unreached = own.parse().ok();
     } else if reason.contains("connection refused")
         && !is_about_raft(reason)
-        && addr.is_some_and(|it| !it.ends_with(":2377"))
+        && addr.is_some_and(|addr| !addr.ends_with(":2377"))
     {
         failure.story += "; the default manager port is 2377";
     }

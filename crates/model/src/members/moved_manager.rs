@@ -33,9 +33,11 @@ pub fn moved_managers<'a>(host: &Host, nodes: &'a [Node]) -> Vec<MovedManager<'a
 /// The manager whose address one of the interfaces has, although the host advertises an address that it does not have.
 pub fn supplanted(host: &Host) -> Option<IpAddr> {
     let (swarm, interfaces) = (&host.info.get().ok()?.swarm, host.interfaces.get().ok()?);
-    let holds = |addr: IpAddr| interfaces.iter().any(|it| it.holds(addr) && !is_docker_bridge(it));
+    let holds = |addr: IpAddr| {
+        interfaces.iter().any(|interface| interface.holds(addr) && !is_docker_bridge(interface))
+    };
     swarm.node_addr.filter(|own| !holds(*own))?;
-    let others = swarm.managers.iter().filter(|it| it.node_id != swarm.node_id);
+    let others = swarm.managers.iter().filter(|manager| manager.node_id != swarm.node_id);
     others.map(|it| it.addr.ip()).find(|addr| is_routable(*addr) && holds(*addr))
 }
 

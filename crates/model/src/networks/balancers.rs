@@ -16,6 +16,6 @@ pub fn at_rest<'a>(
 
 /// Whether no task accepts a published port, while the task that refused it serves another one.
 pub fn is_unused(sandbox: &Sandbox, refused: &Connect) -> bool {
-    let open = || sandbox.connects.iter().filter(|it| it.outcome == Outcome::Open);
+    let open = || sandbox.connects.iter().filter(|connect| connect.outcome == Outcome::Open);
     open().all(|it| it.port != refused.port) && open().any(|it| it.addr == refused.addr)
 }

@@ -160,8 +160,9 @@ fn protocols_on_node(host: &Host, published: u16, times: usize) -> Vec<Protocol>
     }
     let is_held = |protocol: &Protocol| {
         let mut listeners = host.listeners.peek().into_iter().flatten();
-        listeners.any(|it| {
-            (it.port, it.protocol) == (published, *protocol) && PortHolder::of(it) != PortHolder::Other
+        listeners.any(|listener| {
+            (listener.port, listener.protocol) == (published, *protocol)
+                && PortHolder::of(listener) != PortHolder::Other
         })
     };
     PROTOCOLS.into_iter().filter(|protocol| is_marked(protocol) || is_held(protocol)).collect()

@@ -11,7 +11,7 @@ use swarm_facts::link::Outcome;
 use swarm_facts::network::Network;
 
 fn host_of<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Host> {
-    ctx.snapshot.hosts.iter().find(|host| trace.caller.node().is(&host.name))
+    ctx.snapshot.hosts.iter().find(|host| trace.client_service.node().is(&host.name))
 }
 
 /// Returns `None` if the address leads elsewhere, or a container has it.

@@ -20,7 +20,7 @@ pub struct ClientService<'a> {
     /// The container that was examined from inside, with its node.
     pub container: Option<(&'a Client, &'a NodeName)>,
     /// The same, else a container elsewhere whose output was read.
-    pub read: Option<(&'a Client, &'a NodeName)>,
+    pub log_source: Option<(&'a Client, &'a NodeName)>,
     pub dependencies: Vec<Dependency>,
     /// Whether a container of it exited a moment ago.
     pub exits: bool,
@@ -37,7 +37,7 @@ impl<'a> ClientService<'a> {
 
     /// Its routes, where it is a proxy whose configuration was read.
     pub fn routing(&self) -> Option<&'a RouteTable> {
-        self.read?.0.routing.as_ref()
+        self.log_source?.0.routing.as_ref()
     }
 
     /// The host to which all its routes send paths that begin like this.
@@ -58,7 +58,7 @@ impl<'a> ClientService<'a> {
             .iter()
             .flat_map(|service| &service.ports)
             .filter(|port| port.protocol == Some(Protocol::Tcp));
-        let of_container = self.read.iter().flat_map(|(client, _)| client.published.clone());
+        let of_container = self.log_source.iter().flat_map(|(client, _)| client.published.clone());
         of_service.map(|port| (port.published, port.target)).chain(of_container).collect()
     }
 
@@ -86,21 +86,21 @@ impl<'a> ClientService<'a> {
     fn new(client: &'a Client, seen_from: &'a NodeName, source: &Source, ctx: &CheckContext<'a>) -> Self {
         let task = client.elsewhere.as_ref().and_then(|task| ctx.task(task));
         let node = task.and_then(|task| ctx.node(task.node.as_ref()?).ok()?);
-        let mut caller = Self {
+        let mut client_service = Self {
             name: client.label(),
             service: ctx.services_called(&client.service).find(|it| it.name == client.service),
             container: client.elsewhere.is_none().then_some((client, seen_from)),
-            read: Some((client, node.map_or(seen_from, |node| &node.name))),
+            log_source: Some((client, node.map_or(seen_from, |node| &node.name))),
             dependencies: client.dependencies.clone(),
             exits: task.is_some_and(|task| task.state == TaskState::Failed),
             source: source.clone(),
         };
         // A program that needs no port may have recovered without a word.
-        if ctx.age_of(client.silent_since) > MAX_FAILURE_AGE && !caller.fails_to_listen(ctx) {
-            caller.dependencies.retain(|it| it.origin != Origin::Output);
-            caller.dependencies.iter_mut().for_each(|it| it.failure = None);
+        if ctx.age_of(client.silent_since) > MAX_FAILURE_AGE && !client_service.fails_to_listen(ctx) {
+            client_service.dependencies.retain(|dependency| dependency.origin != Origin::Output);
+            client_service.dependencies.iter_mut().for_each(|dependency| dependency.failure = None);
         }
-        caller
+        client_service
     }
 
     /// Whether it listens on no port, although one is published, routed to, or named by another container. Without root the sockets
@@ -110,16 +110,16 @@ impl<'a> ClientService<'a> {
         else {
             return false;
         };
-        let is_it = |it: &Dependency| {
-            let name = it.host.trim_start_matches("tasks.");
+        let is_it = |dependency: &Dependency| {
+            let name = dependency.host.trim_start_matches("tasks.");
             (name == self.name || self.service.is_some_and(|service| service.is_called(name)))
-                && it.port.is_some_and(|port| client.listeners.iter().all(|own| own.port != port))
+                && dependency.port.is_some_and(|port| client.listeners.iter().all(|own| own.port != port))
         };
         let all = ctx.snapshot.hosts.iter().filter_map(|host| host.clients.get().ok());
         let mut others = all.flat_map(|it| &it.value).filter(|it| it.label() != self.name);
         let is_offered = |service: &Service| {
             service.traefik_port().is_some()
-                || service.ports.iter().any(|it| it.protocol == Some(Protocol::Tcp))
+                || service.ports.iter().any(|port| port.protocol == Some(Protocol::Tcp))
         };
         self.service.is_some_and(is_offered) || others.any(|it| it.dependencies.iter().any(is_it))
     }
@@ -130,7 +130,7 @@ impl<'a> ClientService<'a> {
             name: &service.name,
             service: Some(service),
             container: None,
-            read: None,
+            log_source: None,
             dependencies,
             exits: false,
             source: source.clone(),
@@ -158,7 +158,8 @@ impl<'a> ClientService<'a> {
     /// The workload of the first container that fits.
     pub fn find(fits: impl Fn(&Client) -> bool, ctx: &CheckContext<'a>) -> Option<Self> {
         let hosts = ctx.snapshot.hosts.iter().filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
-        let all = hosts.flat_map(|(node, clients)| clients.iter().map(move |it| (it, node, &clients.source)));
+        let all = hosts
+            .flat_map(|(node, clients)| clients.iter().map(move |client| (client, node, &clients.source)));
         let (client, node, source) =
             all.filter(|(client, ..)| fits(client)).min_by_key(|(it, ..)| it.elsewhere.is_some())?;
         Some(Self::new(client, node, source, ctx))
@@ -171,13 +172,15 @@ impl<'a> ClientService<'a> {
 
     /// Where the files of its container are.
     pub fn node(&self) -> Target {
-        self.read.map_or(Target::AnyManager, |(_, node)| node.into())
+        self.log_source.map_or(Target::AnyManager, |(_, node)| node.into())
     }
 
     /// The ids of its networks.
     pub fn networks(&self) -> Vec<&'a str> {
         match (self.container, self.service) {
-            (Some((client, _)), _) => client.attachments.iter().map(|it| it.network.as_str()).collect(),
+            (Some((client, _)), _) => {
+                client.attachments.iter().map(|attachment| attachment.network.as_str()).collect()
+            }
             (None, service) => service.iter().flat_map(|it| &it.networks).map(String::as_str).collect(),
         }
     }
@@ -194,25 +197,30 @@ impl<'a> ClientService<'a> {
 }
 
 /// The examined containers, then the services without one. `unseen` gets what could not be examined.
-pub fn callers<'a>(ctx: &CheckContext<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec<ClientService<'a>> {
-    let mut callers = from_containers(ctx, &mut unseen);
-    let examined: BTreeSet<&str> = callers.iter().map(|caller| caller.name).collect();
+pub fn client_services<'a>(
+    ctx: &CheckContext<'a>,
+    mut unseen: impl FnMut(Subject, Gap),
+) -> Vec<ClientService<'a>> {
+    let mut client_services = from_containers(ctx, &mut unseen);
+    let examined: BTreeSet<&str> = client_services.iter().map(|client_service| client_service.name).collect();
     if let Ok(services) = ctx.snapshot.services.get() {
         for (service, servers) in ctx.named_servers() {
             if service.replicas != Some(0) && !service.job && !examined.contains(service.name.as_str()) {
-                callers.push(ClientService::specified(service, servers.clone(), &services.source));
+                client_services.push(ClientService::specified(service, servers.clone(), &services.source));
             }
         }
     }
-    note_exits(&mut callers, ctx);
+    note_exits(&mut client_services, ctx);
     if let Some(asked) = &ctx.interest.connection
-        && let Some(name) = caller_meant(&asked.client, &callers, ctx).map(|caller| caller.name)
+        && let Some(name) = client_service_meant(&asked.client, &client_services, ctx)
+            .map(|client_service| client_service.name)
     {
-        for caller in callers.iter_mut().filter(|caller| caller.name == name) {
-            caller.dependencies.push(Dependency::new(&asked.host, asked.port, Origin::Asked));
+        for client_service in client_services.iter_mut().filter(|client_service| client_service.name == name)
+        {
+            client_service.dependencies.push(Dependency::new(&asked.host, asked.port, Origin::Asked));
         }
     }
-    callers
+    client_services
 }
 
 /// The workloads of which a container, or at least its output, was examined.
@@ -220,7 +228,7 @@ fn from_containers<'a>(
     ctx: &CheckContext<'a>,
     unseen: &mut dyn FnMut(Subject, Gap),
 ) -> Vec<ClientService<'a>> {
-    let mut callers = Vec::new();
+    let mut client_services = Vec::new();
     for host in &ctx.snapshot.hosts {
         let Ok(clients) = host.clients.get().map_err(|gap| unseen(host.into(), gap)) else { continue };
         for client in &clients.value {
@@ -229,27 +237,34 @@ fn from_containers<'a>(
                 unseen(host.into(), gap(why));
                 continue;
             }
-            callers.push(ClientService::new(client, &host.name, &clients.source, ctx));
+            client_services.push(ClientService::new(client, &host.name, &clients.source, ctx));
         }
     }
     // A look from inside shows more than the output alone, and a replica that has just failed more than the others.
-    callers.sort_by_key(|caller| {
-        (caller.container.is_none(), caller.read.is_none_or(|(client, _)| client.meanwhile.is_empty()))
+    client_services.sort_by_key(|client_service| {
+        (
+            client_service.container.is_none(),
+            client_service.log_source.is_none_or(|(client, _)| client.meanwhile.is_empty()),
+        )
     });
     let mut examined = BTreeSet::new();
-    callers.retain(|caller| examined.insert(caller.name) || caller.container.is_some());
-    for caller in &callers {
-        let Some((client, _)) = caller.read else { continue };
-        let of_output = client.unread_output.as_ref().map(|why| why.for_log_of(caller.name));
+    client_services
+        .retain(|client_service| examined.insert(client_service.name) || client_service.container.is_some());
+    for client_service in &client_services {
+        let Some((client, _)) = client_service.log_source else { continue };
+        let of_output = client.unread_output.as_ref().map(|why| why.for_log_of(client_service.name));
         for why in of_output.into_iter().chain(client.unread_inside.clone()) {
-            unseen(Subject::Service(caller.name.to_owned()), Gap { source: caller.source.clone(), why });
+            unseen(
+                Subject::Service(client_service.name.to_owned()),
+                Gap { source: client_service.source.clone(), why },
+            );
         }
     }
-    callers
+    client_services
 }
 
 /// Marks the services whose container has just failed, and adds the connections that its last lines complain of.
-fn note_exits<'a>(callers: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
+fn note_exits<'a>(client_services: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
     let all_apps = ctx.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
     for exited in all_apps.flat_map(|apps| &apps.exited) {
         // A program that ignores SIGTERM is killed when an update replaces its task.
@@ -258,14 +273,14 @@ fn note_exits<'a>(callers: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
         {
             continue;
         }
-        for caller in callers.iter_mut() {
-            if let Some(service) = caller.service
+        for client_service in client_services.iter_mut() {
+            if let Some(service) = client_service.service
                 && service.id == exited.service
                 && !has_recovered(service, ctx)
             {
-                caller.exits = true;
+                client_service.exits = true;
                 let lines = exited.lines.iter().rev().map(|text| Line { at: None, text });
-                add_failures(&mut caller.dependencies, lines, |host| addresses_behind(host, ctx));
+                add_failures(&mut client_service.dependencies, lines, |host| addresses_behind(host, ctx));
             }
         }
     }
@@ -288,25 +303,28 @@ fn addresses_behind(host: &str, ctx: &CheckContext<'_>) -> Vec<IpAddr> {
 }
 
 /// The service or container with a name that the user typed, possibly without its stack.
-pub fn caller_meant<'a, 'c>(
+pub fn client_service_meant<'a, 'c>(
     typed: &str,
-    callers: &'c [ClientService<'a>],
+    client_services: &'c [ClientService<'a>],
     ctx: &CheckContext<'a>,
 ) -> Option<&'c ClientService<'a>> {
     let called = |name: &str| {
-        callers.iter().find(|caller| {
-            caller.name == name || caller.container.is_some_and(|(client, _)| client.name == name)
+        client_services.iter().find(|client_service| {
+            client_service.name == name
+                || client_service.container.is_some_and(|(client, _)| client.name == name)
         })
     };
-    if let Some(caller) = called(typed) {
-        return Some(caller);
+    if let Some(client_service) = called(typed) {
+        return Some(client_service);
     }
     if ctx.snapshot.services.peek().is_some() {
         return called(&ctx.service_meant(typed)?.name);
     }
     // A worker has no list of services.
     let suffix = format!("_{typed}");
-    let mut possible = callers.iter().filter(|caller| !caller.is_plain() && caller.name.ends_with(&suffix));
+    let mut possible = client_services
+        .iter()
+        .filter(|client_service| !client_service.is_plain() && client_service.name.ends_with(&suffix));
     possible.next().filter(|first| possible.all(|other| other.name == first.name))
 }
 

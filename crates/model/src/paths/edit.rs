@@ -24,7 +24,9 @@ pub fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &CheckCont
         }
         return vec![write, restart(owner, "restart it with the changed file".into())];
     }
-    if let Some(config) = owner.service.and_then(|it| it.configs.iter().find(|it| it.path == *path)) {
+    if let Some(config) =
+        owner.service.and_then(|service| service.configs.iter().find(|config| config.path == *path))
+    {
         let write = step!("paths/edit-config", Target::AnyManager, new, line, path, config = config.name);
         let repair = Repair::ReplaceConfig {
             service: owner.name.to_owned(),

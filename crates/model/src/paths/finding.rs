@@ -16,23 +16,23 @@ pub fn report<'f>(
     ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let Trace { caller, dependency, server, .. } = trace;
-    let here = caller.read.map(|(_, node)| node.clone());
-    let of_client = Subject::Service(caller.name.to_owned());
+    let Trace { client_service, dependency, server, .. } = trace;
+    let here = client_service.log_source.map(|(_, node)| node.clone());
+    let of_client = Subject::Service(client_service.name.to_owned());
     let subject = match (fault, server, &here) {
         (PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))), Some(server), _) => {
             Subject::Service(server.name.to_owned())
         }
-        (_, Some(server), _) if caller.is_plain() => Subject::Service(server.name.to_owned()),
-        (_, None, Some(node)) if caller.is_plain() && caller.routing().is_none() => {
+        (_, Some(server), _) if client_service.is_plain() => Subject::Service(server.name.to_owned()),
+        (_, None, Some(node)) if client_service.is_plain() && client_service.routing().is_none() => {
             Subject::Node(node.clone())
         }
         _ => of_client.clone(),
     };
-    let finding = out.report(subject, summary(trace, fault, ctx), caller.evidence(named(trace)));
+    let finding = out.report(subject, summary(trace, fault, ctx), client_service.evidence(named(trace)));
     finding.summary.extend(doubted_setting(trace, fault).map(|setting| format!(" (see {setting})")));
     if let Origin::Variable { variable, .. } = &dependency.origin
-        && caller.service.is_some_and(|service| service.duplicate_variables.contains(variable))
+        && client_service.service.is_some_and(|service| service.duplicate_variables.contains(variable))
     {
         finding.summary += &format!("; {variable} is set more than once, and the last value wins");
     }
@@ -41,15 +41,18 @@ pub fn report<'f>(
     if let Some(failure) = dependency.failure.as_ref()
         && trace.is_tried()
     {
-        finding.with(caller.evidence(format!("{}: {}", caller.name, failure.line)));
+        finding.with(client_service.evidence(format!("{}: {}", client_service.name, failure.line)));
     }
     if let Some(Err(error)) = dependency.probe.as_ref().map(|probe| &probe.resolved) {
-        finding.with(caller.evidence(format!("lookup of {} in {}: {error}", dependency.host, caller.name)));
+        finding.with(
+            client_service
+                .evidence(format!("lookup of {} in {}: {error}", dependency.host, client_service.name)),
+        );
     }
     for connect in trace.connects().take(3) {
-        finding.with(caller.evidence(format!(
+        finding.with(client_service.evidence(format!(
             "probe from {} to {}:{}: {}",
-            caller.name, connect.addr, connect.port, connect.outcome
+            client_service.name, connect.addr, connect.port, connect.outcome
         )));
     }
     let name = server.as_ref().map(|server| server.name).unwrap_or_default();
@@ -82,10 +85,10 @@ pub fn report<'f>(
                 ));
             }
             if let Some(server) =
-                server.as_ref().filter(|it| task.netns.is_none() && !it.announced.is_empty())
+                server.as_ref().filter(|server| task.netns.is_none() && !server.announced.is_empty())
             {
                 let sockets = listening::shown(server.announced);
-                finding.with(caller.evidence(match server.service {
+                finding.with(client_service.evidence(match server.service {
                     Some(_) => format!("the output of {name} says that it listens on {sockets}"),
                     None => format!("listening in {name}: {sockets}"),
                 }));
@@ -137,7 +140,7 @@ fn doubted_setting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Option<Str
 fn hops(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<String> {
     let (to, server) = (trace.dependency, trace.server.as_ref().map(|server| server.name));
     let port = to.port.map_or_else(|| "its port".to_owned(), |port| format!("port {port}"));
-    let mut all = vec![trace.caller.name.to_owned(), format!("name {}", to.host)];
+    let mut all = vec![trace.client_service.name.to_owned(), format!("name {}", to.host)];
     all.extend(server.map(|server| format!("tasks of {server}")));
     all.extend(["network".to_owned(), port]);
     all.truncate(match fault {
@@ -158,7 +161,7 @@ fn hops(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<String> {
 
 /// Where the client names the dependency.
 fn named(trace: &Trace<'_, '_>) -> String {
-    let (client, dependency) = (trace.caller.name, trace.dependency);
+    let (client, dependency) = (trace.client_service.name, trace.dependency);
     match &dependency.origin {
         Origin::Variable { variable, .. } => format!("{client}: {variable} names {dependency}"),
         Origin::Argument => format!("{client}: its command names {dependency}"),
@@ -174,7 +177,7 @@ fn named(trace: &Trace<'_, '_>) -> String {
 
 /// The fault of a trace as a sentence.
 pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> String {
-    let (client, to, host) = (trace.caller.name, trace.dependency, &trace.dependency.host);
+    let (client, to, host) = (trace.client_service.name, trace.dependency, &trace.dependency.host);
     let server = trace.server.as_ref().map(|server| server.name).unwrap_or_default();
     let port = to.port.unwrap_or_default();
     let on =
@@ -253,7 +256,7 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
         PathFailure::Shadowed(network, _) if network.driver == "bridge" => format!(
             "{client} cannot reach {to} because {} on {} uses {}",
             if network.name == "bridge" { "docker0" } else { &network.name },
-            trace.caller.node(),
+            trace.client_service.node(),
             network.subnets.join(", ")
         ),
         PathFailure::Shadowed(network, addr) => format!(

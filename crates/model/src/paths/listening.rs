@@ -35,7 +35,7 @@ pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<Liste
             own.to_canonical() == *addr || (own.is_unspecified() && (own.is_ipv6() || addr.is_ipv4()))
         })
     };
-    if listeners.iter().any(|it| it.port == port && takes(it.addr)) {
+    if listeners.iter().any(|listener| listener.port == port && takes(listener.addr)) {
         return None;
     }
     let at: BTreeSet<IpAddr> =
@@ -101,7 +101,7 @@ pub fn listen_everywhere(
     let change = service.and_then(|service| unbound(service, port));
     if let Some(owner) = ClientService::called(name, ctx)
         && change.is_none()
-        && let Some(line) = owner.read.and_then(|(client, _)| client.loopback.as_ref())
+        && let Some(line) = owner.log_source.and_then(|(client, _)| client.loopback.as_ref())
     {
         let mut steps = edit(&owner, line, "0.0.0.0", ctx).into_iter();
         let opening = steps.next().map(|step| step.with_effect(Effect::GrantsAccess));

@@ -16,7 +16,7 @@ mod stray;
 mod target;
 mod trace;
 
-pub use client::{ClientService, caller_meant, callers, stopped_container};
+pub use client::{ClientService, client_service_meant, client_services, stopped_container};
 pub use edit::edit;
 pub use finding::{report, summary};
 pub use remedy::{is_internal, readdress};

@@ -26,7 +26,7 @@ pub struct NodePort<'a> {
 impl<'a> NodePort<'a> {
     /// For a connection that failed. A port that a service publishes has another path.
     pub(super) fn find(trace: &Trace<'a, '_>, ctx: &CheckContext<'a>) -> Option<Self> {
-        let (connect, (_, node)) = (trace.connects().next()?, trace.caller.container?);
+        let (connect, (_, node)) = (trace.connects().next()?, trace.client_service.container?);
         let (addr, port) = (connect.addr, connect.port);
         let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
         host.interfaces.get().ok()?.iter().flat_map(|it| &it.addresses).find(|it| it.addr == addr)?;

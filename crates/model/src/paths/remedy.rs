@@ -20,7 +20,7 @@ pub(super) fn is_scaled_down(trace: &Trace<'_, '_>) -> bool {
 }
 
 pub fn is_internal(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> bool {
-    let own = trace.caller.networks();
+    let own = trace.client_service.networks();
     !own.is_empty() && own.iter().all(|id| networks(ctx).any(|it| it.id.as_str() == *id && it.internal))
 }
 
@@ -45,11 +45,11 @@ pub(super) fn copied_network<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) 
         .as_ref()?
         .service
         .filter(|service| service.name == trace.dependency.host.trim_start_matches("tasks."))?;
-    let (stack, own) = (service.stack()?, trace.caller.networks());
+    let (stack, own) = (service.stack()?, trace.client_service.networks());
     for meant in
         networks(ctx).filter(|network| network.driver == "overlay" && own.contains(&network.id.as_str()))
     {
-        let of_proxy = if trace.caller.is_proxy() { meant.stack.as_ref() } else { None };
+        let of_proxy = if trace.client_service.is_proxy() { meant.stack.as_ref() } else { None };
         let short = of_proxy
             .and_then(|stack| meant.name.strip_prefix(&format!("{stack}_")))
             .filter(|key| *key != "default");
@@ -88,13 +88,13 @@ pub(super) fn remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &Check
 }
 
 fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> Remedy {
-    let (client, to) = (trace.caller.name, trace.dependency);
+    let (client, to) = (trace.client_service.name, trace.dependency);
     let (server, service) =
         trace.server.as_ref().map_or(("", None), |Server { name, service, .. }| (*name, *service));
     let port = to.port.unwrap_or_default();
     match fault {
         PathFailure::Itself(Some(meant)) => {
-            let target = meant.ports.iter().find(|it| it.published == port).map(|it| it.target);
+            let target = meant.ports.iter().find(|it| it.published == port).map(|port| port.target);
             readdress(trace, &meant.name, target.or(to.port), ctx)
         }
         PathFailure::NoSuchName(Some(meant)) => {
@@ -138,22 +138,23 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
         }
         PathFailure::Gone(meant, _) => {
             let again = if trace
-                .caller
+                .client_service
                 .dependencies
                 .iter()
-                .any(|it| matches!(it.origin, Origin::File { proxy: Some(Proxy::Nginx), .. }))
+                .any(|dependency| matches!(dependency.origin, Origin::File { proxy: Some(Proxy::Nginx), .. }))
             {
                 "; for the future set `resolver 127.0.0.11 valid=10s;` and put the address into a variable"
             } else {
                 "; for the future let it resolve the name for each connection"
             };
             let text = format!("restart it, so that it resolves {} again{again}", meant.name);
-            remedy!("paths/restart-client", Target::AnyManager, client).then([restart(trace.caller, text)])
+            remedy!("paths/restart-client", Target::AnyManager, client)
+                .then([restart(trace.client_service, text)])
         }
         PathFailure::GaveUp(_) => {
             let text = "restart it, unless its log shows that it is still starting; swarm has no order of starts, so let it try again or exit";
             remedy!("paths/restart-client", Target::AnyManager, client)
-                .then([restart(trace.caller, text.into())])
+                .then([restart(trace.client_service, text.into())])
         }
         PathFailure::OnlyInHosts(addr) => readdress(trace, &addr.to_string(), to.port, ctx),
         PathFailure::OfNode(port) => port.remedy(client),
@@ -196,21 +197,22 @@ fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) 
             let host = shell_quote(&to.host);
             let command =
                 if outcome.is_some() { try_port(&to.host, port) } else { format!("getent hosts {host}") };
-            remedy!("paths/try-from-node", trace.caller.node(), client, to)
+            remedy!("paths/try-from-node", trace.client_service.node(), client, to)
                 .running((to.origin != Origin::Output).then_some(command))
         }
     }
 }
 
 fn attach(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
-    let (client, server) = (trace.caller.name, trace.server.as_ref().map_or("", |server| server.name));
+    let (client, server) =
+        (trace.client_service.name, trace.server.as_ref().map_or("", |server| server.name));
     if let Some((_, network)) = copied_network(trace, ctx) {
         let text = format!("attach the service, and declare {network} with `external: true`");
         let step = Step::update(server, text, [ServiceChange::Network(network.to_owned())]);
         return remedy!("paths/attach-client", Target::AnyManager, client = server, network).then([step]);
     }
     let is_usable = |name: &String| {
-        !trace.caller.is_plain()
+        !trace.client_service.is_plain()
             || trace.joins_labelled_container()
             || networks(ctx).any(|it| it.name == *name && it.attachable)
     };
@@ -220,7 +222,7 @@ fn attach(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
     let create = usable
         .is_none()
         .then(|| step!("paths/create-network", Target::AnyManager, client, server, network, attachment));
-    let plain = if trace.caller.is_plain() { trace.caller.container } else { None };
+    let plain = if trace.client_service.is_plain() { trace.client_service.container } else { None };
     let attach = match plain {
         Some((_, node)) => step!("paths/attach-container", node, client, network),
         None => Step::update(client, "attach the service", [ServiceChange::Network(network.clone())]),
@@ -237,7 +239,8 @@ fn own_proxy<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Se
     let (host, port) = (&trace.dependency.host, trace.dependency.port?);
     let services = &ctx.snapshot.services.get().ok()?.value;
     let names_it = |text: &String| text.split(['`', ',', ' ']).any(|word| word.eq_ignore_ascii_case(host));
-    let is_routed = |it: &Service| it.labels.values().chain(it.env.get("VIRTUAL_HOST")).any(names_it);
+    let is_routed =
+        |service: &Service| service.labels.values().chain(service.env.get("VIRTUAL_HOST")).any(names_it);
     let mut proxies =
         services.iter().filter(|it| it.ports.iter().any(|it| (it.published, it.target) == (port, port)));
     if host.parse::<std::net::IpAddr>().is_ok() || !services.iter().any(is_routed) {
@@ -248,7 +251,7 @@ fn own_proxy<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Se
 
 /// Gives the server the name that the client uses, which works wherever that name is written.
 fn alias(trace: &Trace<'_, '_>, server: &Service, ctx: &CheckContext<'_>) -> Option<Remedy> {
-    let (own, host) = (trace.caller.networks(), trace.dependency.host.trim_start_matches("tasks."));
+    let (own, host) = (trace.client_service.networks(), trace.dependency.host.trim_start_matches("tasks."));
     // A name that only the output has could be that of any other host, whose traffic the server would then get.
     let is_own_name = server.name.ends_with(&format!("_{host}"));
     if trace.dependency.origin == Origin::Output && !is_own_name {
@@ -264,9 +267,9 @@ fn alias(trace: &Trace<'_, '_>, server: &Service, ctx: &CheckContext<'_>) -> Opt
 
 /// Changes the address where the client has it.
 pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, ctx: &CheckContext<'_>) -> Remedy {
-    let (client, old) = (trace.caller.name, trace.dependency);
+    let (client, old) = (trace.client_service.name, trace.dependency);
     let new = port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
-    let service = trace.caller.service;
+    let service = trace.client_service.service;
     let steps = match &old.origin {
         Origin::Variable { variable, port_variable } => {
             let set = |name: &String, value| ServiceChange::Environment { name: name.clone(), value };
@@ -292,11 +295,14 @@ pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, ctx: &Che
         Origin::File { at, port_line: Some(line), .. } if host == old.host => {
             let of_port =
                 FileLine { line: *line, written: old.port.unwrap_or_default().to_string(), ..at.clone() };
-            edit(trace.caller, &of_port, &port.unwrap_or_default().to_string(), ctx)
+            edit(trace.client_service, &of_port, &port.unwrap_or_default().to_string(), ctx)
         }
-        Origin::File { at, .. } => {
-            edit(trace.caller, at, if at.written == old.host && port == old.port { host } else { &new }, ctx)
-        }
+        Origin::File { at, .. } => edit(
+            trace.client_service,
+            at,
+            if at.written == old.host && port == old.port { host } else { &new },
+            ctx,
+        ),
         Origin::Label
             if trace.server.as_ref().and_then(|server| server.service?.traefik_port()).is_some() =>
         {

@@ -57,7 +57,8 @@ pub fn workload_of<'a>(route: &'a Route, proxy: &ClientService<'a>, ctx: &CheckC
 impl<'a> Trace<'a, '_> {
     /// The routes in use that need this connection.
     pub fn routes(&self) -> impl Iterator<Item = &Route> {
-        let leading = self.caller.routing().into_iter().flat_map(|table| table.leading_to(self.dependency));
+        let leading =
+            self.client_service.routing().into_iter().flat_map(|table| table.leading_to(self.dependency));
         leading.filter(|route| route.is_loaded != Some(false))
     }
 
@@ -72,7 +73,7 @@ impl<'a> Trace<'a, '_> {
 
     /// The client, with the host and port that it names.
     pub fn ends(&self) -> (String, String) {
-        (self.caller.name.to_owned(), self.dependency.to_string())
+        (self.client_service.name.to_owned(), self.dependency.to_string())
     }
 
     /// Whether a proxy makes the connection for its visitors.
@@ -80,7 +81,7 @@ impl<'a> Trace<'a, '_> {
         match self.dependency.origin {
             Origin::File { proxy: Some(Proxy::Prometheus), .. } => false,
             Origin::File { proxy: Some(_), .. } | Origin::Label | Origin::LoadedRoute => true,
-            Origin::Output | Origin::Socket => self.caller.is_proxy(),
+            Origin::Output | Origin::Socket => self.client_service.is_proxy(),
             _ => self.routes().next().is_some(),
         }
     }
@@ -88,7 +89,7 @@ impl<'a> Trace<'a, '_> {
     /// Whether a plain Traefik has to join the network of a plain container. It would not notice a new address of that container.
     pub fn joins_labelled_container(&self) -> bool {
         let is_container = self.server.as_ref().is_some_and(|server| server.service.is_none());
-        self.dependency.origin == Origin::Label && self.caller.is_plain() && is_container
+        self.dependency.origin == Origin::Label && self.client_service.is_plain() && is_container
     }
 
     /// What the managers know to be wrong with a route, and no probe shows.
@@ -98,14 +99,15 @@ impl<'a> Trace<'a, '_> {
             return self.stale_address(ctx);
         }
         let Some(server) = &self.server else {
-            let (host, own) = (&self.dependency.host, self.caller.networks());
+            let (host, own) = (&self.dependency.host, self.client_service.networks());
             // A plain container on another node, or an entry in the hosts file, may have any name.
             let is_closed =
                 |id: &&str| networks(ctx).any(|network| network.id.as_str() == *id && !network.attachable);
-            let has_only_services = self.caller.service?.hosts.is_empty() && own.iter().all(is_closed);
+            let has_only_services =
+                self.client_service.service?.hosts.is_empty() && own.iter().all(is_closed);
             let is_name =
                 !host.trim_start_matches("tasks.").contains(['.', ':']) && !self.dependency.is_loopback();
-            return (is_name && has_only_services && self.caller.container.is_none())
+            return (is_name && has_only_services && self.client_service.container.is_none())
                 .then(|| PathFailure::NoSuchName(self.similar(ctx)));
         };
         let task = server.instances.iter().find(|task| task.netns.is_none())?;
@@ -116,7 +118,7 @@ impl<'a> Trace<'a, '_> {
 
     /// The address that nginx got for the name when it read its files, if no task of that time is left.
     fn stale_address(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
-        let (server, loaded) = (self.server.as_ref()?, self.caller.routing()?.loaded_at?);
+        let (server, loaded) = (self.server.as_ref()?, self.client_service.routing()?.loaded_at?);
         let service =
             server.service.filter(|service| service.dnsrr || self.dependency.host.starts_with("tasks."))?;
         let is_name = self.dependency.host.parse::<std::net::IpAddr>().is_err();

@@ -34,7 +34,7 @@ impl<'a> Trace<'a, '_> {
         }
         let addr: IpAddr = self.dependency.host.parse().ok()?;
         let route = self.routes().find(|route| route.owner.is_some())?;
-        let server = Server::behind(route.owner.as_deref()?, self.caller, ctx)?;
+        let server = Server::behind(route.owner.as_deref()?, self.client_service, ctx)?;
         // A label may also give the address itself, and the proxy then has what it was told.
         let mut labels = server.service.iter().flat_map(|service| service.labels.values());
         if labels.any(|value| host_and_port(value).is_some_and(|(host, _)| host == self.dependency.host)) {
@@ -47,7 +47,7 @@ impl<'a> Trace<'a, '_> {
             }
             None => (self.container_network_with(addr, server.name, ctx), route.changed),
         };
-        let is_shared = |id: &str| self.caller.networks().contains(&id) && !is_ingress(id, ctx);
+        let is_shared = |id: &str| self.client_service.networks().contains(&id) && !is_ingress(id, ctx);
         // Traefik can also be given an address of the node, or any other, which no network of the engine has.
         let is_of_engine = networks(ctx).any(|network| {
             network.subnet_of(addr).is_some() && (network.driver == "overlay" || server.service.is_none())
@@ -71,7 +71,7 @@ impl<'a> Trace<'a, '_> {
 
     /// The networks of a container on the node of the proxy.
     pub(super) fn attachments_of(&self, name: &str, ctx: &CheckContext<'a>) -> Vec<&'a Attachment> {
-        let here = self.caller.container.map(|(_, node)| node);
+        let here = self.client_service.container.map(|(_, node)| node);
         let hosts = ctx.snapshot.hosts.iter().filter(|host| Some(&host.name) == here);
         let named = hosts.flat_map(|host| host.clients.items()).filter(|client| client.label() == name);
         named.flat_map(|client| &client.attachments).filter(|own| own.addr.is_some()).collect()
@@ -79,7 +79,7 @@ impl<'a> Trace<'a, '_> {
 
     /// The id of the network on which a container, or a replica beside it, has the address.
     fn container_network_with(&self, addr: IpAddr, name: &str, ctx: &CheckContext<'a>) -> Option<&'a str> {
-        let (_, node) = self.caller.container?;
+        let (_, node) = self.client_service.container?;
         let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
         let all = host.clients.items().iter().flat_map(|client| &client.attachments);
         let own = self.attachments_of(name, ctx);
@@ -103,7 +103,7 @@ fn is_ingress(id: &str, ctx: &CheckContext<'_>) -> bool {
 
 impl StrayAddress<'_> {
     pub(super) fn summary(self, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> String {
-        let (proxy, server, addr) = (trace.caller.name, trace.target(), &trace.dependency.host);
+        let (proxy, server, addr) = (trace.client_service.name, trace.target(), &trace.dependency.host);
         match self {
             Self::OnOtherNetwork(id) if is_ingress(id, ctx) => {
                 format!("{proxy} cannot reach {server} because it uses {addr} on the ingress network")
@@ -119,10 +119,11 @@ impl StrayAddress<'_> {
     }
 
     pub(super) fn remedy(self, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
-        let (caller, client) = (trace.caller, trace.caller.name);
+        let (client_service, client) = (trace.client_service, trace.client_service.name);
         let Self::OnOtherNetwork(id) = self else {
             let text = format!("restart it, so that it reads the addresses of {} again", trace.target());
-            return remedy!("paths/restart-proxy", caller.node(), client).then([restart(caller, text)]);
+            return remedy!("paths/restart-proxy", client_service.node(), client)
+                .then([restart(client_service, text)]);
         };
         let (service, shared) = trace.server.as_ref().map_or((None, None), |own| (own.service, own.network));
         // A label gives nobody more access, and restarts no task.
@@ -131,16 +132,17 @@ impl StrayAddress<'_> {
         }
         let network = network_name(id, ctx);
         let known = networks(ctx).find(|known| known.id.as_str() == id && !known.ingress);
-        if caller.is_plain() && (service.is_none() || known.is_some_and(|known| known.attachable)) {
-            let attach = step!("paths/attach-container", caller.node(), client, network);
-            return remedy!("paths/attach-running-client", caller.node(), client, network).then([attach]);
+        if client_service.is_plain() && (service.is_none() || known.is_some_and(|known| known.attachable)) {
+            let attach = step!("paths/attach-container", client_service.node(), client, network);
+            return remedy!("paths/attach-running-client", client_service.node(), client, network)
+                .then([attach]);
         }
-        if !caller.is_plain() && known.is_some_and(|known| known.driver == "overlay") {
+        if !client_service.is_plain() && known.is_some_and(|known| known.driver == "overlay") {
             let attach =
                 Step::update(client, "attach the service", [ServiceChange::Network(network.clone())]);
             return remedy!("paths/attach-client", Target::AnyManager, client, network).then([attach]);
         }
-        let own = caller.networks();
+        let own = client_service.networks();
         let overlay = networks(ctx)
             .find(|known| known.driver == "overlay" && !known.ingress && own.contains(&known.id.as_str()));
         if let Some((service, overlay)) = service.zip(overlay) {
@@ -151,7 +153,7 @@ impl StrayAddress<'_> {
             trace.target()
         );
         let route = trace.routes().next().cloned().unwrap_or_default();
-        remedy!("paths/correct-route", caller.node(), route, advice, place = place_of(&route))
+        remedy!("paths/correct-route", client_service.node(), route, advice, place = place_of(&route))
     }
 }
 
@@ -160,7 +162,7 @@ fn choose_network(service: &Service, id: &str, trace: &Trace<'_, '_>, ctx: &Chec
     const NEWER_LABEL: &str = "traefik.swarm.network";
     // Traefik ignores a service that has both labels, and only the older one works in each version.
     let label = if service.labels.contains_key(NEWER_LABEL) { NEWER_LABEL } else { "traefik.docker.network" };
-    let (client, server, network) = (trace.caller.name, &service.name, network_name(id, ctx));
+    let (client, server, network) = (trace.client_service.name, &service.name, network_name(id, ctx));
     let attach =
         service.networks.iter().all(|own| own != id).then(|| ServiceChange::Network(network.clone()));
     let changes = attach.into_iter().chain([ServiceChange::Label(label.to_owned(), network.clone())]);

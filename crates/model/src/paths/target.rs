@@ -37,11 +37,11 @@ pub struct Instance<'a> {
 
 impl<'a> Server<'a> {
     /// The service behind a host: on a network of the client, else on any.
-    pub fn behind(host: &str, caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
-        let own = caller.networks();
+    pub fn behind(host: &str, client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
+        let own = client_service.networks();
         let name = host.strip_prefix("tasks.").unwrap_or(host);
         let addr = host.parse::<IpAddr>().ok();
-        if let Some(plain) = Self::plain(host, caller, ctx) {
+        if let Some(plain) = Self::plain(host, client_service, ctx) {
             return Some(plain);
         }
         let Ok(services) = ctx.snapshot.services.get() else {
@@ -57,17 +57,19 @@ impl<'a> Server<'a> {
                 let mut called = ctx.services_called(name);
                 let shared = called.clone().find(|service| own.iter().any(|id| service.goes_by(name, id)));
                 // Many stacks have a db.
-                let stack = caller.service.and_then(Service::stack);
+                let stack = client_service.service.and_then(Service::stack);
                 let of_stack = called.clone().find(|service| stack.is_some() && service.stack() == stack);
-                let is_near = |it: &Service| it.networks.iter().any(|id| own.contains(&id.as_str()));
-                let by_hostname = || services.iter().find(|it| it.has_hostname(host) && is_near(it));
+                let is_near =
+                    |service: &Service| service.networks.iter().any(|id| own.contains(&id.as_str()));
+                let by_hostname =
+                    || services.iter().find(|service| service.has_hostname(host) && is_near(service));
                 shared.or_else(by_hostname).or(of_stack).or_else(|| called.next())
             }
         };
         let service = found?;
         let shares = |id: &&str| {
             if addr.is_some() || service.has_hostname(host) {
-                service.networks.iter().any(|it| it == id)
+                service.networks.iter().any(|network| network == id)
             } else {
                 service.goes_by(name, id)
             }
@@ -76,13 +78,14 @@ impl<'a> Server<'a> {
     }
 
     /// The plain container that has this name or address, or to which the client resolves it.
-    fn plain(host: &str, caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
-        let own = caller.networks();
+    fn plain(host: &str, client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
+        let own = client_service.networks();
         if ctx.services_called(host).next().is_some() {
             return None;
         }
-        let resolved =
-            || caller.dependency(host, None)?.probe.as_ref()?.resolved.as_ref().ok()?.first().copied();
+        let resolved = || {
+            client_service.dependency(host, None)?.probe.as_ref()?.resolved.as_ref().ok()?.first().copied()
+        };
         for node in &ctx.snapshot.hosts {
             for client in node
                 .clients
@@ -97,10 +100,10 @@ impl<'a> Server<'a> {
                 let has_address =
                     host.parse().ok().or_else(resolved).is_some_and(|addr| addrs.contains(&addr));
                 // A neighbour of a proxy that lacks its network is still the one that a route means.
-                let is_neighbour = caller.routing().is_some()
-                    && caller.container.is_some_and(|(_, here)| *here == node.name)
+                let is_neighbour = client_service.routing().is_some()
+                    && client_service.container.is_some_and(|(_, here)| *here == node.name)
                     && client.attachments.iter().any(|attachment| attachment.addr.is_some())
-                    && caller.read.is_some_and(|(own, _)| {
+                    && client_service.log_source.is_some_and(|(own, _)| {
                         own.attachments.iter().all(|attachment| attachment.name != "host")
                     });
                 if addrs.is_empty() && !is_neighbour || client.name != host && !has_address {
@@ -126,8 +129,10 @@ impl<'a> Server<'a> {
             .tasks_of(service)
             .filter(|it| it.state == TaskState::Running && it.desired == TaskState::Running);
         let instances = running.filter(|task| !is_on_down_node(task, nodes)).map(|task| {
-            let shared =
-                task.attachments.iter().filter(|it| !it.ingress && networks.contains(&it.network.as_str()));
+            let shared = task
+                .attachments
+                .iter()
+                .filter(|attachment| !attachment.ingress && networks.contains(&attachment.network.as_str()));
             Instance {
                 addrs: shared.flat_map(|it| it.addresses.iter().copied()).collect(),
                 node: nodes
@@ -138,7 +143,7 @@ impl<'a> Server<'a> {
                 netns: container(&task.id, ctx).and_then(|it| it.netns.get().ok()),
             }
         });
-        let read = ClientService::called(&service.name, ctx).and_then(|it| it.read);
+        let read = ClientService::called(&service.name, ctx).and_then(|it| it.log_source);
         let announced = read.map_or(&[][..], |(client, _)| &client.announced);
         Self {
             name: &service.name,
@@ -175,11 +180,14 @@ impl<'a> Server<'a> {
     /// The same from service discovery, which is all that a worker knows.
     fn recorded(name: &str, addr: Option<IpAddr>, own: &[&str], ctx: &CheckContext<'a>) -> Option<Self> {
         let networks = ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
-        let is_it =
-            |it: &&EndpointRecord| !it.service.is_empty() && (Some(it.addr) == addr || it.may_go_by(name));
+        let is_it = |endpoint_record: &&EndpointRecord| {
+            !endpoint_record.service.is_empty()
+                && (Some(endpoint_record.addr) == addr || endpoint_record.may_go_by(name))
+        };
         let has = |network: &'a Network| Some((network, network.records.iter().flatten().find(is_it)?));
-        let shared =
-            networks.flat_map(|it| &it.value).filter(|it| !it.ingress && own.contains(&it.id.as_str()));
+        let shared = networks
+            .flat_map(|network| &network.value)
+            .filter(|it| !it.ingress && own.contains(&it.id.as_str()));
         let (network, first) = shared.into_iter().find_map(has)?;
         let records = network.records.iter().flatten().filter(|it| it.service == first.service);
         let instances = records.map(|record| {
@@ -187,8 +195,8 @@ impl<'a> Server<'a> {
             Instance {
                 addrs: vec![record.addr],
                 node: record.host.map(|addr| ctx.name_of(addr)),
-                age: container.map(|it| seconds_since(it.created, ctx)),
-                netns: container.and_then(|it| it.netns.get().ok()),
+                age: container.map(|container| seconds_since(container.created, ctx)),
+                netns: container.and_then(|container| container.netns.get().ok()),
             }
         });
         let network = Some(network.id.as_str());

@@ -30,7 +30,7 @@ const MAX_DNS_CACHE_AGE: SignedDuration = SignedDuration::from_secs(35);
 
 /// The path of one dependency.
 pub struct Trace<'a, 't> {
-    pub caller: &'t ClientService<'a>,
+    pub client_service: &'t ClientService<'a>,
     pub dependency: &'t Dependency,
     /// The service behind the host.
     pub server: Option<Server<'a>>,
@@ -104,17 +104,24 @@ impl PathFailure<'_> {
 
 impl<'a, 't> Trace<'a, 't> {
     /// Follows a dependency of the caller.
-    pub fn of(caller: &'t ClientService<'a>, dependency: &'t Dependency, ctx: &CheckContext<'a>) -> Self {
-        let server =
-            if dependency.is_loopback() { None } else { Server::behind(&dependency.host, caller, ctx) };
-        let mut trace = Self { caller, dependency, server, fault: None };
+    pub fn of(
+        client_service: &'t ClientService<'a>,
+        dependency: &'t Dependency,
+        ctx: &CheckContext<'a>,
+    ) -> Self {
+        let server = if dependency.is_loopback() {
+            None
+        } else {
+            Server::behind(&dependency.host, client_service, ctx)
+        };
+        let mut trace = Self { client_service, dependency, server, fault: None };
         if let Some((server, fault)) = trace.stray_address(ctx) {
             return Self { server: Some(server), fault: Some(fault), ..trace };
         }
         // A name that resolves without a shared network is that of a host outside the swarm.
         if trace.resolved().is_some()
             && trace.address().is_none()
-            && trace.server.as_ref().is_some_and(|it| it.network.is_none())
+            && trace.server.as_ref().is_some_and(|server| server.network.is_none())
         {
             trace.server = None;
         }
@@ -141,7 +148,7 @@ impl<'a, 't> Trace<'a, 't> {
         let failed_at = self.dependency.failure.as_ref().and_then(|failure| failure.at);
         let mut has_resolver = false;
         for named in self
-            .caller
+            .client_service
             .dependencies
             .iter()
             .filter(|named| service.is_called(named.host.trim_start_matches("tasks.")))
@@ -177,7 +184,7 @@ impl<'a, 't> Trace<'a, 't> {
         let Some(failed_at) = self.dependency.failure.as_ref().and_then(|failure| failure.at) else {
             return false;
         };
-        let routes = self.caller.read.iter().flat_map(|(client, _)| &client.requests);
+        let routes = self.client_service.log_source.iter().flat_map(|(client, _)| &client.requests);
         let mut affected = routes.filter(|route| route.failed > 0).peekable();
         affected.peek().is_some()
             && affected.all(|route| {
@@ -225,35 +232,41 @@ impl<'a, 't> Trace<'a, 't> {
     pub fn is_open(&self) -> bool {
         self.resolved().is_some()
             && self.connects().next().is_some()
-            && self.connects().all(|it| it.outcome == Outcome::Open)
+            && self.connects().all(|connect| connect.outcome == Outcome::Open)
     }
 
     /// Whether the program was seen to fail in the way that the fault explains, or is known to try.
     pub fn is_tried(&self) -> bool {
-        let fits =
-            |fault: &PathFailure<'_>| self.dependency.failure.as_ref().is_some_and(|it| fault.fits(it.error));
+        let fits = |fault: &PathFailure<'_>| {
+            self.dependency.failure.as_ref().is_some_and(|failure| fault.fits(failure.error))
+        };
         self.fault.as_ref().is_some_and(|fault| self.dependency.is_polled() || fits(fault))
     }
 
     fn itself(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let port = self.dependency.port?;
         let own = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
-        let listens =
-            self.caller.container.is_some_and(|(client, _)| deaf(&client.listeners, &own, port).is_none());
-        let announces =
-            self.caller.read.is_some_and(|(client, _)| client.announced.iter().any(|it| it.port == port));
+        let listens = self
+            .client_service
+            .container
+            .is_some_and(|(client, _)| deaf(&client.listeners, &own, port).is_none());
+        let announces = self
+            .client_service
+            .log_source
+            .is_some_and(|(client, _)| client.announced.iter().any(|it| it.port == port));
         if listens
             || announces
-            || self.connects().any(|it| it.outcome == Outcome::Open)
-            || self.caller.is_on_host(ctx)
+            || self.connects().any(|connect| connect.outcome == Outcome::Open)
+            || self.client_service.is_on_host(ctx)
         {
             return None;
         }
-        let networks = self.caller.networks();
+        let networks = self.client_service.networks();
         let has_port = |service: &&'a Service| {
             let server = Server::of(service, &networks, ctx);
-            let accepts =
-                |it: &Instance<'_>| it.netns.is_some_and(|ns| deaf(&ns.listeners, &it.addrs, port).is_none());
+            let accepts = |instance: &Instance<'_>| {
+                instance.netns.is_some_and(|ns| deaf(&ns.listeners, &instance.addrs, port).is_none())
+            };
             let is_known = usual_port(&service.image) == Some(port)
                 || service.ports.iter().any(|it| it.published == port || it.target == port);
             is_known
@@ -261,14 +274,14 @@ impl<'a, 't> Trace<'a, 't> {
                 || server.instances.iter().any(accepts)
         };
         let meant = self.neighbours(ctx).find(has_port);
-        (meant.is_some() || self.caller.container.is_some() || self.lasts(ctx))
+        (meant.is_some() || self.client_service.container.is_some() || self.lasts(ctx))
             .then_some(PathFailure::Itself(meant))
     }
 
     /// The other services on the networks of the client.
     fn neighbours(&self, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Service> + use<'a> {
-        let (networks, name) = (self.caller.networks(), self.caller.name);
-        let services = ctx.snapshot.services.get().into_iter().flat_map(|services| &services.value);
+        let (networks, name) = (self.client_service.networks(), self.client_service.name);
+        let services = ctx.snapshot.services.items().iter();
         services
             .filter(move |it| it.name != name && it.networks.iter().any(|id| networks.contains(&id.as_str())))
     }
@@ -288,8 +301,8 @@ impl<'a, 't> Trace<'a, 't> {
             // A worker only guesses that the name is an alias.
             return server.service.map(|_| PathFailure::NoRecord);
         }
-        if server.name != self.caller.name
-            && self.caller.service.is_some_and(|own| own.has_hostname(&self.dependency.host))
+        if server.name != self.client_service.name
+            && self.client_service.service.is_some_and(|own| own.has_hostname(&self.dependency.host))
         {
             return Some(PathFailure::OwnHostname);
         }
@@ -297,12 +310,12 @@ impl<'a, 't> Trace<'a, 't> {
         if self.probe().is_some_and(|probe| probe.from_hosts_file)
             && let Some(addr) = self.resolved().and_then(|all| all.first().copied())
             && server.instances.iter().all(|it| !it.addrs.contains(&addr))
-            && self.connects().any(|it| it.addr == addr && it.outcome != Outcome::Open)
+            && self.connects().any(|connect| connect.addr == addr && connect.outcome != Outcome::Open)
         {
             return Some(PathFailure::Overridden(addr));
         }
         let outcome = |instance: &Instance<'_>| {
-            self.connects().find(|it| instance.addrs.contains(&it.addr)).map(|it| &it.outcome)
+            self.connects().find(|connect| instance.addrs.contains(&connect.addr)).map(|it| &it.outcome)
         };
         let broken = |instance: &Instance<'a>| {
             let seen = instance.netns.map(|netns| deaf(&netns.listeners, &instance.addrs, port));
@@ -325,11 +338,13 @@ impl<'a, 't> Trace<'a, 't> {
             PathFailure::Refused(it, _) | PathFailure::Unanswered(it) => (it.netns.is_some(), it.age),
             _ => (false, None),
         };
-        let is_vip = |it: &Connect| {
-            server.service.is_some_and(|service| service.vips.iter().any(|(_, vip)| *vip == it.addr))
+        let is_vip = |connect: &Connect| {
+            server.service.is_some_and(|service| service.vips.iter().any(|(_, vip)| *vip == connect.addr))
         };
         let vip = || {
-            self.connects().any(|it| is_vip(it) && it.outcome != Outcome::Open).then_some(PathFailure::Vip)
+            self.connects()
+                .any(|connect| is_vip(connect) && connect.outcome != Outcome::Open)
+                .then_some(PathFailure::Vip)
         };
         server.instances.iter().filter_map(broken).max_by_key(known).or_else(vip)
     }
@@ -365,9 +380,13 @@ impl<'a, 't> Trace<'a, 't> {
 
     /// Whether the program failed again and again, up to a moment ago.
     fn lasts(&self, ctx: &CheckContext<'a>) -> bool {
-        let is_recent =
-            |it: &Failure| it.earlier >= 2 && it.at.is_some_and(|at| ctx.age_of(Some(at)) <= MAX_LINE_AGE);
-        self.dependency.failure.as_ref().is_some_and(|it| self.caller.exits || is_recent(it))
+        let is_recent = |failure: &Failure| {
+            failure.earlier >= 2 && failure.at.is_some_and(|at| ctx.age_of(Some(at)) <= MAX_LINE_AGE)
+        };
+        self.dependency
+            .failure
+            .as_ref()
+            .is_some_and(|failure| self.client_service.exits || is_recent(failure))
     }
 
     fn to_other(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
@@ -376,16 +395,17 @@ impl<'a, 't> Trace<'a, 't> {
             .dependency
             .failure
             .as_ref()
-            .filter(|it| it.error == Error::Unresolved && self.address().is_none());
-        let logged = if self.caller.service.is_some() && (self.lasts(ctx) || self.similar(ctx).is_some()) {
-            logged
-        } else {
-            None
-        };
+            .filter(|failure| failure.error == Error::Unresolved && self.address().is_none());
+        let logged =
+            if self.client_service.service.is_some() && (self.lasts(ctx) || self.similar(ctx).is_some()) {
+                logged
+            } else {
+                None
+            };
         // A manager cannot resolve names for a task on another node, but it knows those of all services.
-        let is_mistyped = self.caller.container.is_none()
+        let is_mistyped = self.client_service.container.is_none()
             && self.dependency.is_inner_database()
-            && self.caller.service.is_some_and(|client| client.hosts.is_empty())
+            && self.client_service.service.is_some_and(|client| client.hosts.is_empty())
             && self.similar(ctx).is_some();
         let unresolved = self
             .probe()
@@ -397,7 +417,7 @@ impl<'a, 't> Trace<'a, 't> {
                 Some(PathFailure::Outside(None))
             }
             (Some(true), _) => Some(PathFailure::NoSuchName(self.similar(ctx))),
-            (Some(false), _) if self.connects().any(|it| it.outcome == Outcome::Open) => None,
+            (Some(false), _) if self.connects().any(|connect| connect.outcome == Outcome::Open) => None,
             (None, _) if !self.lasts(ctx) => None,
             (_, addr) => {
                 // The members of a cluster go on trying one that has ended.
@@ -434,7 +454,8 @@ impl<'a, 't> Trace<'a, 't> {
 
     /// The hosts file of a container does not change, so a program that read it would never have missed the name.
     fn only_in_hosts(&self) -> Option<PathFailure<'a>> {
-        let failure = self.dependency.failure.as_ref().filter(|it| it.error == Error::Unresolved)?;
+        let failure =
+            self.dependency.failure.as_ref().filter(|failure| failure.error == Error::Unresolved)?;
         let is_named = failure.line.contains(&self.dependency.host) && !self.dependency.is_loopback();
         if !is_named {
             return None;
@@ -446,19 +467,20 @@ impl<'a, 't> Trace<'a, 't> {
     /// A program that started before its server, and neither tries again nor exits.
     fn gave_up(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let age = seconds_since(Some(self.dependency.failure.as_ref()?.at?), ctx);
-        let has_stopped = age > MAX_LINE_AGE.as_secs() || self.caller.container?.0.silent_since.is_some();
-        (has_stopped && !self.caller.is_plain() && self.caller.fails_to_listen(ctx))
+        let has_stopped =
+            age > MAX_LINE_AGE.as_secs() || self.client_service.container?.0.silent_since.is_some();
+        (has_stopped && !self.client_service.is_plain() && self.client_service.fails_to_listen(ctx))
             .then_some(PathFailure::GaveUp(age))
     }
 
     /// Whether the address is in an overlay of the client, and no endpoint or VIP has it.
     fn is_vacant(&self, addr: IpAddr, ctx: &CheckContext<'a>) -> bool {
-        let own = self.caller.networks();
+        let own = self.client_service.networks();
         let is_free = |all: &Vec<EndpointRecord>| all.iter().all(|it| it.addr != addr);
         let mut shared =
             networks(ctx).filter(|it| own.contains(&it.id.as_str()) && it.subnet_of(addr).is_some());
         shared.any(|it| it.records.as_ref().is_some_and(is_free))
-            && Server::behind(&addr.to_string(), self.caller, ctx).is_none()
+            && Server::behind(&addr.to_string(), self.client_service, ctx).is_none()
     }
 
     /// The service that had the address: by its ended tasks, else the one that the settings of the client name with this port.
@@ -468,22 +490,29 @@ impl<'a, 't> Trace<'a, 't> {
         let has_just_ended =
             |task: &Task| task.addresses.contains(&addr) && ctx.age_of(task.since) <= MAX_LINE_AGE;
         if self.dependency.origin == Origin::Socket
-            && self.neighbours(ctx).flat_map(|it| ctx.tasks_of(it)).any(has_just_ended)
+            && self.neighbours(ctx).flat_map(|neighbour| ctx.tasks_of(neighbour)).any(has_just_ended)
         {
             return None;
         }
         let named = || {
-            let is_meant =
-                |it: &&Dependency| it.port == self.dependency.port && it.host != self.dependency.host;
-            let mut servers = self.caller.dependencies.iter().filter(is_meant);
-            let server = servers.find_map(|it| Server::behind(&it.host, self.caller, ctx)?.service)?;
-            let is_logged = matches!(self.dependency.origin, Origin::Output | Origin::Socket);
-            let is_of_name = |it: &Dependency| {
-                it.probe.as_ref().is_some_and(|it| it.resolved.as_ref().is_ok_and(|all| all.contains(&addr)))
-                    && it.host != self.dependency.host
+            let is_meant = |dependency: &&Dependency| {
+                dependency.port == self.dependency.port && dependency.host != self.dependency.host
             };
-            (is_logged && self.is_vacant(addr, ctx) && !self.caller.dependencies.iter().any(is_of_name))
-                .then_some(server)
+            let mut servers = self.client_service.dependencies.iter().filter(is_meant);
+            let server =
+                servers.find_map(|server| Server::behind(&server.host, self.client_service, ctx)?.service)?;
+            let is_logged = matches!(self.dependency.origin, Origin::Output | Origin::Socket);
+            let is_of_name = |dependency: &Dependency| {
+                dependency
+                    .probe
+                    .as_ref()
+                    .is_some_and(|probe| probe.resolved.as_ref().is_ok_and(|all| all.contains(&addr)))
+                    && dependency.host != self.dependency.host
+            };
+            (is_logged
+                && self.is_vacant(addr, ctx)
+                && !self.client_service.dependencies.iter().any(is_of_name))
+            .then_some(server)
         };
         self.neighbours(ctx).find(had).or_else(named)
     }
@@ -497,13 +526,15 @@ impl<'a, 't> Trace<'a, 't> {
         };
         let is_configured = !matches!(self.dependency.origin, Origin::Output | Origin::Socket);
         let addr = self.connects().next().map(|it| it.addr).or(self.address()).or_else(logged)?;
-        let own = self.caller.networks();
-        let is_in_mesh = self.caller.service.is_some_and(|it| it.ports.iter().any(|port| port.ingress));
-        let is_own = |it: &&Network| own.contains(&it.id.as_str()) || (it.ingress && is_in_mesh);
+        let own = self.client_service.networks();
+        let is_in_mesh =
+            self.client_service.service.is_some_and(|service| service.ports.iter().any(|port| port.ingress));
+        let is_own =
+            |network: &&Network| own.contains(&network.id.as_str()) || (network.ingress && is_in_mesh);
         let network =
             networks(ctx).filter(is_own).find(|it| it.driver == "overlay" && it.subnet_of(addr).is_some())?;
         let is_endpoint = network.records.iter().flatten().any(|record| record.addr == addr);
-        let is_refused = self.connects().any(|it| matches!(it.outcome, Outcome::Refused { .. }));
+        let is_refused = self.connects().any(|connect| matches!(connect.outcome, Outcome::Refused { .. }));
         let is_outside = match self.address() {
             Some(_) => is_configured && !is_endpoint,
             None if self.dependency.host.contains('.') => !is_endpoint || is_refused,
@@ -515,10 +546,10 @@ impl<'a, 't> Trace<'a, 't> {
 
     /// Whether the client is a proxy, which needs a server to forward to.
     fn is_upstream(&self) -> bool {
-        let is_proxy = |it: &Service| ["nginx", "caddy", "haproxy"].contains(&base_name(&it.image));
+        let is_proxy = |service: &Service| ["nginx", "caddy", "haproxy"].contains(&base_name(&service.image));
         matches!(self.dependency.origin, Origin::File { proxy: Some(_), .. })
-            || self.caller.service.is_some_and(is_proxy)
-            || self.dependency.failure.as_ref().is_some_and(|it| it.line.contains("upstream"))
+            || self.client_service.service.is_some_and(is_proxy)
+            || self.dependency.failure.as_ref().is_some_and(|failure| failure.line.contains("upstream"))
     }
 
     /// The service on a network of the client that a wrong name may stand for.
@@ -536,11 +567,13 @@ impl<'a, 't> Trace<'a, 't> {
         let by_name = self.neighbours(ctx).find(|service| service.names().any(is_near));
         // Without a port the name tells the kind of server: `mysql` for a MariaDB, `database` for any.
         let ports = self.dependency.port.map_or_else(|| implied_ports(host), |port| vec![port]);
-        let has_port = |it: &&Service| usual_port(&it.image).is_some_and(|port| ports.contains(&port));
+        let has_port =
+            |service: &&Service| usual_port(&service.image).is_some_and(|port| ports.contains(&port));
         let by_port = self.neighbours(ctx).filter(has_port);
         // Swarm ignores `links`, whose aliases have no likeness to a name.
-        let stack = self.caller.service.and_then(Service::stack);
-        let may_be = |it: &&Service| stack.is_some() && it.stack() == stack && !is_stateful(&it.image);
+        let stack = self.client_service.service.and_then(Service::stack);
+        let may_be =
+            |service: &&Service| stack.is_some() && service.stack() == stack && !is_stateful(&service.image);
         let of_stack = self.neighbours(ctx).filter(may_be);
 
         by_name.or_else(|| only(by_port)).or_else(|| if self.is_upstream() { only(of_stack) } else { None })
@@ -550,8 +583,12 @@ impl<'a, 't> Trace<'a, 't> {
 /// Why a task whose sockets were not seen refuses a connection: by what it wrote at its start, else by its specification.
 pub fn unseen_reason(server: &Server<'_>, task: &Instance<'_>, port: u16) -> Option<ListenerMismatch> {
     let announced = deaf(server.announced, &task.addrs, port).filter(|why| *why != ListenerMismatch::Silent);
-    let on_loopback =
-        || server.service.filter(|it| names_loopback(it, port)).map(|_| vec![Ipv4Addr::LOCALHOST.into()]);
+    let on_loopback = || {
+        server
+            .service
+            .filter(|service| names_loopback(service, port))
+            .map(|_| vec![Ipv4Addr::LOCALHOST.into()])
+    };
     announced
         .or_else(|| published_as(server, port))
         .or_else(|| on_loopback().map(ListenerMismatch::Elsewhere))
@@ -559,7 +596,7 @@ pub fn unseen_reason(server: &Server<'_>, task: &Instance<'_>, port: u16) -> Opt
 
 /// Clients on an overlay often use the port that is published on the nodes.
 fn published_as(server: &Server<'_>, port: u16) -> Option<ListenerMismatch> {
-    let mut ports = server.service?.ports.iter().filter(|it| it.protocol == Some(Protocol::Tcp));
+    let mut ports = server.service?.ports.iter().filter(|port| port.protocol == Some(Protocol::Tcp));
     ports
         .find(|it| it.published == port && it.target != port)
         .map(|it| ListenerMismatch::OtherPorts(vec![it.target]))

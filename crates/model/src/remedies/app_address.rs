@@ -27,7 +27,7 @@ pub fn edit_mounted(
     ctx: &CheckContext<'_>,
 ) -> Option<Step> {
     let Origin::File { path, line } = &setting.origin else { return None };
-    let mount = member.spec?.mounts.iter().find(|it| it.kind == "bind" && it.target == *path)?;
+    let mount = member.spec?.mounts.iter().find(|mount| mount.kind == "bind" && mount.target == *path)?;
     let is_plain = host.chars().all(|char| char.is_ascii_alphanumeric() || "-.".contains(char));
     let command = format!("sed -i.bak '{line}s/=.*/={host}/' {}", shell_quote(&mount.source));
     let text = format!("in {}, line {line}, set {}={host}", mount.source, setting.name);

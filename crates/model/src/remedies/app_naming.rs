@@ -108,7 +108,7 @@ fn in_config(member: &Member<'_>, host_setting: &HostSetting, name: &str) -> Opt
     let (Origin::File { path, line }, old) = (&host_setting.setting.origin, &host_setting.host) else {
         return None;
     };
-    let config = member.spec?.configs.iter().find(|it| it.path == *path)?;
+    let config = member.spec?.configs.iter().find(|config| config.path == *path)?;
     let is_plain =
         !old.is_empty() && shell_quote(old) == *old && host_setting.setting.value.contains(old.as_str());
     let mut script = format!("{line}s|{}|{name}|", old.replace('.', "[.]"));
@@ -198,7 +198,7 @@ fn own_address(
 /// Puts the address of eth0 into one setting. That is the overlay of a task with one network and no port in the routing mesh.
 fn with_own_interface(member: &Member<'_>, host_settings: &[&HostSetting], of_eth0: &str) -> Option<Step> {
     let spec =
-        member.spec.filter(|it| it.networks.len() == 1 && it.ports.iter().all(|port| !port.ingress))?;
+        member.spec.filter(|spec| spec.networks.len() == 1 && spec.ports.iter().all(|port| !port.ingress))?;
     let own = host_settings.first().filter(|own| host_settings.iter().all(|it| it.setting == own.setting))?;
     // In a script the value would need quotes.
     let mut words = spec.command.iter().chain(&spec.args);

@@ -40,9 +40,9 @@ pub fn create_again(wanted: &Network) -> Vec<String> {
 /// The same for networks in use, as one block for a manager: it stops and detaches their services, and brings them back. Without
 /// the list of services, which only a manager has, that is left to the operator.
 pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<String> {
-    let services = ctx.snapshot.services.get().into_iter().flat_map(|all| &all.value);
+    let services = ctx.snapshot.services.items().iter();
     let (graces, (detach, attach)): (Vec<_>, (Vec<_>, Vec<_>)) =
-        services.filter_map(|it| Some((it.stop_seconds(), updates(it, wanted)?))).unzip();
+        services.filter_map(|service| Some((service.stop_seconds(), updates(service, wanted)?))).unzip();
     // The managers remove the ingress network under a task that still stops, and its node then keeps a copy that blocks the name.
     // `docker service ps` does not list such a task.
     let wait = graces.into_iter().max().map(|grace| format!("sleep {}", grace.saturating_add(TEARDOWN)));

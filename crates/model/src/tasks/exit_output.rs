@@ -111,8 +111,8 @@ pub fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Optio
         };
     };
     // A start script goes on after it failed to write the file that the program then misses.
-    let is_write = |it: &Explained<'_>| {
-        [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount].into_iter().any(|kind| it.error.is(kind))
+    let is_write = |explained: &Explained<'_>| {
+        [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount].into_iter().any(|kind| explained.error.is(kind))
     };
     if !found.error.is(Kind::MissingFile) {
         return Some(found);

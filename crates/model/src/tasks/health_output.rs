@@ -44,7 +44,9 @@ pub fn health_output(
             let container = line.message.strip_prefix("Health check for container ");
             let container = container.and_then(|rest| rest.split(' ').next());
             container.is_some_and(|id| {
-                deaths.iter().any(|task| task.container.as_ref().is_some_and(|it| it.as_str() == id))
+                deaths
+                    .iter()
+                    .any(|task| task.container.as_ref().is_some_and(|container| container.as_str() == id))
             })
         };
         let found = |log: &Sourced<Log>| {

@@ -16,11 +16,11 @@ fn flaw(service: &Workload<'_>, all: &[Workload<'_>]) -> Option<Flaw> {
             name.split('.').next().is_some_and(|first| first == "caddy" || first.starts_with("caddy_"));
         of_caddy && name.ends_with("reverse_proxy") && value.value.contains("upstreams")
     })?;
-    let is_caddy = |it: &&Workload<'_>| base_name(it.image) == "caddy-docker-proxy";
+    let is_caddy = |workload: &&Workload<'_>| base_name(workload.image) == "caddy-docker-proxy";
     let mut proxies = all.iter().filter(is_caddy).peekable();
     let caddy = *proxies.peek()?;
     if is_caddy(&service)
-        || proxies.any(|it| it.networks.iter().any(|network| service.networks.contains(network)))
+        || proxies.any(|proxy| proxy.networks.iter().any(|network| service.networks.contains(network)))
     {
         return None;
     }

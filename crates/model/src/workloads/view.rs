@@ -69,9 +69,9 @@ impl<'a> Workload<'a> {
         let map = |map: &'a BTreeMap<String, String>| {
             map.iter().map(|(key, it)| (key.as_str(), text(it))).collect::<BTreeMap<_, _>>()
         };
-        let mounts = service.mounts.iter().map(|it| WithLine {
+        let mounts = service.mounts.iter().map(|mount| WithLine {
             line: 0,
-            value: Mount { bind: it.kind == "bind", source: &it.source, target: &it.target },
+            value: Mount { bind: mount.kind == "bind", source: &mount.source, target: &mount.target },
         });
         Self {
             name: text(&service.name),

@@ -58,7 +58,7 @@ impl<'a> Picture<'a> {
     pub(super) fn new(diagnosis: &'a Diagnosis) -> Self {
         let map = &diagnosis.map;
         let labels: BTreeMap<&str, usize> =
-            map.spots.iter().enumerate().map(|(at, spot)| (spot.label.as_str(), at)).collect();
+            map.spots.iter().enumerate().map(|(at, map_node)| (map_node.label.as_str(), at)).collect();
         let mut spots: Vec<Health> = map.spots.iter().map(standing).collect();
         let mut links = BTreeMap::new();
         let mut broken = BTreeMap::new();
@@ -76,9 +76,9 @@ impl<'a> Picture<'a> {
                 }
             }
         }
-        for (spot, _) in spots.iter_mut().zip(answers).filter(|(_, answer)| *answer == Some(false)) {
+        for (map_node, _) in spots.iter_mut().zip(answers).filter(|(_, answer)| *answer == Some(false)) {
             // It was tested, and nothing answered.
-            *spot = Health::Error;
+            *map_node = Health::Error;
         }
         let at = |name: &str| labels.get(name).copied();
         let mut culprits = Vec::new();
@@ -89,7 +89,7 @@ impl<'a> Picture<'a> {
         }
         // A node that is down or silent may only be cut off by the one at fault.
         if culprits.iter().any(|(_, health)| *health == Health::Error) {
-            spots.iter_mut().for_each(|spot| *spot = Health::Warning.min(*spot));
+            spots.iter_mut().for_each(|map_node| *map_node = Health::Warning.min(*map_node));
         }
         for (at, health) in culprits {
             spots[at] = spots[at].max(health);
@@ -131,15 +131,15 @@ impl<'a> Picture<'a> {
             }
         }
         let all = self.map.spots.iter().zip(&self.spots).zip(ways);
-        all.filter(|((_, health), _)| **health > Health::Healthy).map(|((spot, _), (broken, all))| {
+        all.filter(|((_, health), _)| **health > Health::Healthy).map(|((map_node, _), (broken, all))| {
             let ways = if broken > 0 { format!(" ({broken} of {all} paths broken)") } else { String::new() };
-            (spot, ways)
+            (map_node, ways)
         })
     }
 
     pub(super) fn draw(&self, out: &mut dyn Write) -> io::Result<()> {
         let layout = Layout::new(self.map.spots.len());
-        let managers = self.map.spots.iter().filter(|spot| spot.role <= Role::Manager).count();
+        let managers = self.map.spots.iter().filter(|map_node| map_node.role <= Role::Manager).count();
         let alt = format!(
             "{} nodes, {managers} of them managers; {} unhealthy; {} of {} paths between nodes broken",
             self.map.spots.len(),
@@ -151,16 +151,16 @@ impl<'a> Picture<'a> {
         writeln!(out, r#"<svg viewBox="0 0 {width} {height}" role="img" aria-label="{}">"#, markup(&alt))?;
         self.ways(&layout, out)?;
         let spots = || self.map.spots.iter().zip(self.spots.iter().copied()).enumerate();
-        for (at, (spot, health)) in spots() {
+        for (at, (map_node, health)) in spots() {
             match layout.card {
-                Some(size) => card(spot, health, layout.point(at), size, out)?,
-                None => dot(spot, health, layout.point(at), layout.pitch, out)?,
+                Some(size) => card(map_node, health, layout.point(at), size, out)?,
+                None => dot(map_node, health, layout.point(at), layout.pitch, out)?,
             }
         }
         if layout.card.is_none() {
             let unhealthy = spots().filter(|(_, (_, health))| *health > Health::Healthy);
-            for (at, (spot, _)) in unhealthy.take(MAX_LISTED) {
-                name(spot, layout.point(at), &layout, out)?;
+            for (at, (map_node, _)) in unhealthy.take(MAX_LISTED) {
+                name(map_node, layout.point(at), &layout, out)?;
             }
         }
         writeln!(out, "</svg>")
@@ -267,12 +267,12 @@ fn worsen(links: &mut BTreeMap<(usize, usize), Health>, from: usize, to: usize, 
 }
 
 /// The state of a node by the node list.
-fn standing(spot: &MapNode) -> Health {
-    match (spot.state.as_deref(), spot.availability.as_deref()) {
+fn standing(map_node: &MapNode) -> Health {
+    match (map_node.state.as_deref(), map_node.availability.as_deref()) {
         (Some("down" | "disconnected"), _) => Health::Error,
         (Some("ready"), Some(_)) => Health::Warning,
         (Some("ready"), None) => Health::Healthy,
-        (None, _) if spot.looked_at => Health::Healthy,
+        (None, _) if map_node.looked_at => Health::Healthy,
         _ => Health::Unknown,
     }
 }
@@ -286,41 +286,41 @@ fn quality(link: &Link) -> Health {
 }
 
 /// The role of a node, and its state unless it is ready.
-fn role(spot: &MapNode) -> String {
-    let role = match spot.role {
+fn role(map_node: &MapNode) -> String {
+    let role = match map_node.role {
         Role::Leader => "leader",
         Role::Manager => "manager",
         Role::Worker => "worker",
         Role::Unknown => "node",
     };
-    let state = spot.state.as_deref().filter(|state| *state != "ready");
-    match state.or(spot.availability.as_deref()) {
+    let state = map_node.state.as_deref().filter(|state| *state != "ready");
+    match state.or(map_node.availability.as_deref()) {
         Some(state) => format!("{role}, {state}"),
         None => role.to_owned(),
     }
 }
 
-fn title(spot: &MapNode) -> String {
-    let addr = spot.addr.as_ref().filter(|addr| **addr != spot.label);
+fn title(map_node: &MapNode) -> String {
+    let addr = map_node.addr.as_ref().filter(|addr| **addr != map_node.label);
     let addr = addr.map(|addr| format!(", {addr}")).unwrap_or_default();
-    markup(&format!("{}{addr}: {}", spot.label, role(spot)))
+    markup(&format!("{}{addr}: {}", map_node.label, role(map_node)))
 }
 
-fn classes(spot: &MapNode, health: Health) -> String {
-    let manager = if spot.role <= Role::Manager { " manager" } else { "" };
+fn classes(map_node: &MapNode, health: Health) -> String {
+    let manager = if map_node.role <= Role::Manager { " manager" } else { "" };
     format!("{}{manager}", health.class())
 }
 
-fn card(spot: &MapNode, health: Health, at: Point, size: Point, out: &mut dyn Write) -> io::Result<()> {
+fn card(map_node: &MapNode, health: Health, at: Point, size: Point, out: &mut dyn Write) -> io::Result<()> {
     // Managers are square, all others are round.
-    let round = if spot.role <= Role::Manager { 6.0 } else { size.y / 2.0 };
+    let round = if map_node.role <= Role::Manager { 6.0 } else { size.y / 2.0 };
     let symbol = match health {
         Health::Error => "✗ ",
         Health::Warning => "! ",
         Health::Healthy | Health::Unknown => "",
     };
-    let star = if spot.role == Role::Leader { "★ " } else { "" };
-    let name = clean(&spot.label, false);
+    let star = if map_node.role == Role::Leader { "★ " } else { "" };
+    let name = clean(&map_node.label, false);
     let name = markup(&cut(&name, if size.x > 120.0 { 13 } else { 11 }, false));
     let (x, y) = (at.x - size.x / 2.0, at.y - size.y / 2.0);
     writeln!(
@@ -329,26 +329,26 @@ fn card(spot: &MapNode, health: Health, at: Point, size: Point, out: &mut dyn Wr
 <rect class="shape" x="{x:.1}" y="{y:.1}" width="{}" height="{}" rx="{round}"/>
 <text class="name" x="{:.1}" y="{:.1}">{name}</text>
 <text class="role" x="{:.1}" y="{:.1}">{symbol}{star}{}</text></g>"#,
-        classes(spot, health),
-        title(spot),
+        classes(map_node, health),
+        title(map_node),
         size.x,
         size.y,
         at.x,
         at.y - 3.0,
         at.x,
         at.y + 15.0,
-        markup(&role(spot)),
+        markup(&role(map_node)),
     )
 }
 
-fn dot(spot: &MapNode, health: Health, at: Point, pitch: f64, out: &mut dyn Write) -> io::Result<()> {
+fn dot(map_node: &MapNode, health: Health, at: Point, pitch: f64, out: &mut dyn Write) -> io::Result<()> {
     let radius = pitch * if health > Health::Healthy { 0.46 } else { 0.32 };
-    let corner = if spot.role <= Role::Manager { 0.0 } else { radius };
+    let corner = if map_node.role <= Role::Manager { 0.0 } else { radius };
     writeln!(
         out,
         r#"<g class="dot {}"><title>{}</title><rect class="shape" x="{:.1}" y="{:.1}" width="{:.1}" height="{:.1}" rx="{corner:.1}"/></g>"#,
-        classes(spot, health),
-        title(spot),
+        classes(map_node, health),
+        title(map_node),
         at.x - radius,
         at.y - radius,
         radius * 2.0,
@@ -357,7 +357,7 @@ fn dot(spot: &MapNode, health: Health, at: Point, pitch: f64, out: &mut dyn Writ
 }
 
 /// The name of an unhealthy node, above it or, in the first row, below it.
-fn name(spot: &MapNode, at: Point, layout: &Layout, out: &mut dyn Write) -> io::Result<()> {
+fn name(map_node: &MapNode, at: Point, layout: &Layout, out: &mut dyn Write) -> io::Result<()> {
     let above = at.y > layout.pitch;
     let y = if above { at.y - layout.pitch * 0.6 } else { at.y + layout.pitch * 1.2 };
     // At the edges a centred name would be cut off.
@@ -366,7 +366,7 @@ fn name(spot: &MapNode, at: Point, layout: &Layout, out: &mut dyn Write) -> io::
         0.85.. => "end",
         _ => "middle",
     };
-    let text = clean(&spot.label, false);
+    let text = clean(&map_node.label, false);
     let text = markup(&cut(&text, 20, false));
     // Written twice, so that what is behind does not run into the letters.
     ["tag halo", "tag"].iter().try_for_each(|class| {

@@ -197,7 +197,7 @@ pub(super) fn paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
         write!(out, "<th>{layer}</th>")?;
     }
     writeln!(out, "</tr></thead>\n<tbody>")?;
-    let label = |at: usize| map.spots.get(at).map(|spot| markup(&spot.label)).unwrap_or_default();
+    let label = |at: usize| map.spots.get(at).map(|map_node| markup(&map_node.label)).unwrap_or_default();
     let listed = map.links.iter().filter(|link| few || link.state() == State::Refuted).take(MANY);
     for link in listed {
         write!(out, "<tr><td>{}</td><td>{}</td>", label(link.from), label(link.to))?;

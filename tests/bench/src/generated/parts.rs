@@ -104,7 +104,7 @@ pub(super) fn choose(lab: &Lab, random: &mut Random, count: usize) -> Result<Vec
         let on = if *layer == Layer::Service { "node1" } else { node.name() };
         // A setting replaces the tasks, and a fault inside one of them goes with it.
         let of_same_service =
-            |other: &Break| services.iter().any(|it| other.names.iter().any(|name| name == it));
+            |other: &Break| services.iter().any(|service| other.names.iter().any(|name| name == service));
         if chosen.iter().any(|other| other.on == on || of_same_service(other)) {
             continue;
         }
@@ -211,7 +211,7 @@ fn engine(node: &Node, _: &Node) -> Result<Ways> {
         for rule in rules
             .lines()
             .filter(|rule| rule.contains("8081") || rule.ends_with("-j DOCKER"))
-            .filter_map(|it| it.strip_prefix("-A "))
+            .filter_map(|line| line.strip_prefix("-A "))
         {
             ways.push(way(
                 format!("iptables -t {table} -D {rule}"),

@@ -52,32 +52,32 @@ impl Workloads {
         }
         for number in 1..=6 {
             let kind = *random.pick(&[
-                Kind::Placed,
-                Kind::Placed,
-                Kind::Restarted,
-                Kind::Restarted,
-                Kind::Volume,
-                Kind::Folder,
-                Kind::Image,
-                Kind::Job,
+                WorkloadKind::Placed,
+                WorkloadKind::Placed,
+                WorkloadKind::Restarted,
+                WorkloadKind::Restarted,
+                WorkloadKind::Volume,
+                WorkloadKind::Folder,
+                WorkloadKind::Image,
+                WorkloadKind::Job,
             ]);
             let name = format!("{kind:?}{number}").to_lowercase();
             let volume = format!("--container-label data --mount source={name}-{trial},target=/data");
             let mut image = swarm_lab::IMAGE;
             let options = match kind {
-                Kind::Placed => (*random.pick(&placements)).to_owned(),
-                Kind::Restarted => {
+                WorkloadKind::Placed => (*random.pick(&placements)).to_owned(),
+                WorkloadKind::Restarted => {
                     let policy = *random.pick(&restart_policies);
                     if policy != restart_policies[0] && *random.pick(&[true, true, false]) {
                         all.crashing.push(name.clone());
                     }
                     policy.to_owned()
                 }
-                Kind::Volume => format!("{volume} {}", random.pick(&placements)),
-                Kind::Folder => {
+                WorkloadKind::Volume => format!("{volume} {}", random.pick(&placements)),
+                WorkloadKind::Folder => {
                     format!("{volume},volume-opt=type=none,volume-opt=o=bind,volume-opt=device={FOLDER}")
                 }
-                Kind::Image => {
+                WorkloadKind::Image => {
                     image = &all.lone_image;
                     // Swarm leaves the tasks where they are when a constraint is removed.
                     let _ = writeln!(
@@ -86,7 +86,7 @@ impl Workloads {
                     );
                     format!("--constraint node.hostname=={node}")
                 }
-                Kind::Job => format!("--mode replicated-job {}", random.pick(&[host_port, &reserve])),
+                WorkloadKind::Job => format!("--mode replicated-job {}", random.pick(&[host_port, &reserve])),
             };
             let _ = writeln!(
                 all.script,
@@ -105,7 +105,7 @@ impl Workloads {
 
 /// What makes a service hard to move.
 #[derive(Clone, Copy, Debug)]
-enum Kind {
+enum WorkloadKind {
     Placed,
     Restarted,
     Volume,

@@ -53,7 +53,7 @@ impl State {
             ["services", id] => self.services.get(*id).cloned().ok_or_else(absent),
             ["networks"] => Ok(list(&self.networks)),
             ["networks", name] => {
-                self.networks.values().find(|it| it["Name"] == *name).cloned().ok_or_else(absent)
+                self.networks.values().find(|value| value["Name"] == *name).cloned().ok_or_else(absent)
             }
             _ => Err(absent()),
         }

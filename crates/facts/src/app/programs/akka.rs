@@ -46,8 +46,9 @@ fn akka(settings: &Settings, _: Version) -> Config {
         .map(seed)
         .collect();
     // `<getHostAddress>` is the container's own address.
-    let host =
-        |setting: Option<&Setting>| setting.filter(|it| !it.value.starts_with('<')).map(HostSetting::of);
+    let host = |setting: Option<&Setting>| {
+        setting.filter(|setting| !setting.value.starts_with('<')).map(HostSetting::of)
+    };
     Config {
         clustered: !peers.is_empty(),
         endpoints: vec![Endpoint {

@@ -93,7 +93,7 @@ mod tests {
         config
             .endpoints
             .iter()
-            .filter_map(|it| it.bind.as_ref())
+            .filter_map(|endpoint| endpoint.bind.as_ref())
             .map(|host_setting| host_setting.host.as_str())
             .collect()
     }
@@ -102,7 +102,7 @@ mod tests {
         config
             .endpoints
             .iter()
-            .filter_map(|it| it.advertise.as_ref())
+            .filter_map(|endpoint| endpoint.advertise.as_ref())
             .map(|host_setting| host_setting.host.as_str())
             .collect()
     }

@@ -106,8 +106,8 @@ fn of_sentinel(settings: &Settings) -> Option<Settings> {
         if let Origin::File { path, .. } = &setting.origin { Some(path) } else { None }
     }
     let own: BTreeSet<_> =
-        settings.entries.iter().filter(|it| it.name == "sentinel").filter_map(file).collect();
-    let entries = settings.entries.iter().filter(|it| file(it).is_none_or(|path| own.contains(path)));
+        settings.entries.iter().filter(|entry| entry.name == "sentinel").filter_map(file).collect();
+    let entries = settings.entries.iter().filter(|entry| file(entry).is_none_or(|path| own.contains(path)));
     (!own.is_empty()).then(|| Settings { entries: entries.cloned().collect(), files: settings.files.clone() })
 }
 

@@ -43,8 +43,8 @@ impl ContainerSpec {
             let path = Path::new(folder).join(&file.name).display().to_string();
             (Changed::File(path), format!("{name} {}:{} {}", file.uid, file.gid, file.mode))
         };
-        let secrets = self.secrets.iter().map(|it| file("/run/secrets", it));
-        let configs = self.configs.iter().map(|it| file("/", it));
+        let secrets = self.secrets.iter().map(|secret| file("/run/secrets", secret));
+        let configs = self.configs.iter().map(|config| file("/", config));
         let mount = |mount: &MountSpec| {
             let (driver, size) = (&mount.volume_options.driver_config, mount.tmpfs_options.size_bytes);
             let settings =

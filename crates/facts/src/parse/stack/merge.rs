@@ -3,7 +3,7 @@
 //! The rules are those that `docker stack config` of 28.2 and 29.7 shows. They differ from those of `docker compose`.
 
 use super::service::{mount, ports};
-use super::yaml::{Kind, Style, Yaml};
+use super::yaml::{Style, Yaml, YamlValue};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
@@ -18,9 +18,9 @@ pub(super) fn merge(base: &mut Yaml, over: Yaml) {
 
 /// Adds the keys that are new, and combines the values of the others.
 fn by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) {
-    let Kind::Map(entries) = &mut base.kind else { return *base = over };
-    let Kind::Map(added) = over.kind else { return };
-    let places: BTreeMap<String, usize> = entries.iter().map(|it| it.0.clone()).zip(0..).collect();
+    let YamlValue::Map(entries) = &mut base.kind else { return *base = over };
+    let YamlValue::Map(added) = over.kind else { return };
+    let places: BTreeMap<String, usize> = entries.iter().map(|entry| entry.0.clone()).zip(0..).collect();
     for (key, line, value) in added {
         match places.get(&key).and_then(|at| entries.get_mut(*at)) {
             Some((_, own_line, own)) => {
@@ -38,7 +38,7 @@ fn by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) 
 fn service(base: &mut Yaml, over: Yaml) {
     by_key(base, over, &setting);
     // Docker keeps one entry for each published number, whatever its protocol, even where only one file has ports.
-    let Kind::Map(entries) = &mut base.kind else { return };
+    let YamlValue::Map(entries) = &mut base.kind else { return };
     for (key, _, list) in entries {
         match key.as_str() {
             "ports" => {
@@ -80,16 +80,16 @@ fn setting(key: &str, base: &mut Yaml, over: Yaml) {
                     .into_iter()
                     .filter(|it| key != "environment" || has_value(it) || !known.contains(&name(it))),
             );
-            base.kind = Kind::List(all);
+            base.kind = YamlValue::List(all);
             keep_last(base, |entry| name(entry).into_iter().collect());
         }
         "dns" | "dns_search" | "env_file" | "extra_hosts" | "tmpfs" => append(base, &over),
         _ => match &over.kind {
-            Kind::Map(_) => by_key(base, over, &setting),
-            Kind::List(_) => append(base, &over),
+            YamlValue::Map(_) => by_key(base, over, &setting),
+            YamlValue::List(_) => append(base, &over),
             // Go cannot tell these from a key that is absent.
-            Kind::Scalar(text, _) if matches!(text.as_str(), "" | "0" | "false") => {}
-            Kind::Scalar(..) => *base = over,
+            YamlValue::Scalar(text, _) if matches!(text.as_str(), "" | "0" | "false") => {}
+            YamlValue::Scalar(..) => *base = over,
         },
     }
 }
@@ -100,12 +100,12 @@ fn has_other_driver(base: &Yaml, over: &Yaml) -> bool {
 }
 
 fn append(base: &mut Yaml, over: &Yaml) {
-    base.kind = Kind::List([as_list(base, ':'), as_list(over, ':')].concat());
+    base.kind = YamlValue::List([as_list(base, ':'), as_list(over, ':')].concat());
 }
 
 /// Removes each item that shares a key with a later one.
 fn keep_last<K: Ord>(list: &mut Yaml, keys: impl Fn(&Yaml) -> Vec<K>) {
-    let Kind::List(items) = &mut list.kind else { return };
+    let YamlValue::List(items) = &mut list.kind else { return };
     let mut later = BTreeSet::new();
     let mut is_last = |item: &Yaml| {
         let keys = keys(item);
@@ -121,23 +121,23 @@ fn keep_last<K: Ord>(list: &mut Yaml, keys: impl Fn(&Yaml) -> Vec<K>) {
 fn as_list(yaml: &Yaml, between: char) -> Vec<Yaml> {
     let entry = |(key, line, value): &(String, u32, Yaml)| Yaml {
         line: *line,
-        kind: Kind::Scalar(format!("{key}{between}{}", value.text().unwrap_or_default()), Style::Quoted),
+        kind: YamlValue::Scalar(format!("{key}{between}{}", value.text().unwrap_or_default()), Style::Quoted),
     };
     match &yaml.kind {
-        Kind::Map(entries) => entries.iter().map(entry).collect(),
-        Kind::List(items) => items.clone(),
-        Kind::Scalar(..) => yaml.text().map(|_| yaml.clone()).into_iter().collect(),
+        YamlValue::Map(entries) => entries.iter().map(entry).collect(),
+        YamlValue::List(items) => items.clone(),
+        YamlValue::Scalar(..) => yaml.text().map(|_| yaml.clone()).into_iter().collect(),
     }
 }
 
 /// A list of names as a mapping without values.
 fn as_map(yaml: &Yaml) -> Yaml {
     let entry = |item: &Yaml| {
-        let nothing = Yaml { line: item.line, kind: Kind::Scalar(String::new(), Style::Plain) };
+        let nothing = Yaml { line: item.line, kind: YamlValue::Scalar(String::new(), Style::Plain) };
         Some((item.text()?.to_owned(), item.line, nothing))
     };
     let entries = yaml.entries().iter().cloned().chain(yaml.items().iter().filter_map(entry));
-    Yaml { line: yaml.line, kind: Kind::Map(entries.collect()) }
+    Yaml { line: yaml.line, kind: YamlValue::Map(entries.collect()) }
 }
 
 #[cfg(test)]

@@ -160,7 +160,7 @@ fn load(
     let last = u32::try_from(text.lines().count()).unwrap_or(u32::MAX).max(before + 1);
     let mut root = parse_noting(&text, notes)
         .map_err(|fault| in_secret(ParseError { line: fault.line.min(last), ..fault }, &text))?;
-    let yaml::Kind::Map(entries) = &mut root.kind else {
+    let yaml::YamlValue::Map(entries) = &mut root.kind else {
         let what = "the file must be a mapping with the key services".into();
         return Err(ParseError { line: root.line.clamp(before + 1, last), column: 0, what });
     };
@@ -325,7 +325,7 @@ fn replace(
     met: &mut Vec<Variable>,
 ) -> Result<(), ParseError> {
     match &mut value.kind {
-        yaml::Kind::Scalar(text, style) if text.contains('$') => {
+        yaml::YamlValue::Scalar(text, style) if text.contains('$') => {
             let line = value.line;
             *style = yaml::Style::Replaced;
             *text = interpolate::interpolate(text, line, variables, met).map_err(|what| ParseError {
@@ -334,9 +334,11 @@ fn replace(
                 what,
             })?;
         }
-        yaml::Kind::Scalar(..) => {}
-        yaml::Kind::List(items) => items.iter_mut().try_for_each(|item| replace(item, variables, met))?,
-        yaml::Kind::Map(entries) => {
+        yaml::YamlValue::Scalar(..) => {}
+        yaml::YamlValue::List(items) => {
+            items.iter_mut().try_for_each(|item| replace(item, variables, met))?
+        }
+        yaml::YamlValue::Map(entries) => {
             entries.iter_mut().try_for_each(|(_, _, value)| replace(value, variables, met))?;
         }
     }

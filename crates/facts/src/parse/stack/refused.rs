@@ -3,7 +3,7 @@
 
 use super::refused_at;
 use super::service::{at_text, is_true, mount, ports, resources, target};
-use super::yaml::{Kind as Value, Yaml};
+use super::yaml::{Yaml, YamlValue};
 use crate::host::Address;
 use crate::stack::{Kind, Refused, WithLine, is_image_reference};
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ const LOCAL_DRIVERS: [&str; 3] = ["bridge", "macvlan", "ipvlan"];
 
 /// What is refused of a service.
 pub(super) fn of_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
-    if !matches!(yaml.kind, Value::Map(_)) {
+    if !matches!(yaml.kind, YamlValue::Map(_)) {
         return Vec::new();
     }
     let path = |keys: &[&str]| path(&[&["services", name], keys].concat());

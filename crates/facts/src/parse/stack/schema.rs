@@ -2,7 +2,7 @@
 
 use super::refused_at;
 use super::service::size;
-use super::yaml::{Kind, Style, Yaml};
+use super::yaml::{Style, Yaml, YamlValue};
 use crate::stack::{Refused, WithLine};
 use std::collections::BTreeSet;
 
@@ -281,7 +281,7 @@ pub(super) fn judge(root: &Yaml) -> Judged {
 }
 
 fn map(value: &Yaml, line: u32, keys: &[Key], path: &[String], out: &mut Judged) {
-    let Kind::Map(entries) = &value.kind else { return refuse(line, path, "must be a mapping", out) };
+    let YamlValue::Map(entries) = &value.kind else { return refuse(line, path, "must be a mapping", out) };
     for (name, line, value) in entries {
         let below = joined(path, name);
         match keys.iter().find(|(key, ..)| key == name) {
@@ -302,15 +302,15 @@ fn map(value: &Yaml, line: u32, keys: &[Key], path: &[String], out: &mut Judged)
 }
 
 fn named(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judged) {
-    let Kind::Map(entries) = &value.kind else { return refuse(line, path, "must be a mapping", out) };
+    let YamlValue::Map(entries) = &value.kind else { return refuse(line, path, "must be a mapping", out) };
     for (name, line, value) in entries {
         check(value, *line, shape, &joined(path, name), out);
     }
 }
 
 fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judged) {
-    let is_list = matches!(value.kind, Kind::List(_));
-    let is_map = matches!(value.kind, Kind::Map(_));
+    let is_list = matches!(value.kind, YamlValue::List(_));
+    let is_map = matches!(value.kind, YamlValue::Map(_));
     match shape {
         Any => {}
         Maybe(shape) if !value.is_null() => check(value, line, shape, path, out),
@@ -319,7 +319,7 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
             check(value, line, shape, path, out);
             unique(value, path, out);
         }
-        Literal(_) if matches!(value.kind, Kind::Scalar(_, Style::Replaced)) => {
+        Literal(_) if matches!(value.kind, YamlValue::Scalar(_, Style::Replaced)) => {
             refuse(line, path, "has a variable, which docker reads as a string there; write the value", out);
         }
         Literal(shape) => check(value, line, shape, path, out),
@@ -399,7 +399,7 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
 }
 
 fn list(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judged) {
-    let Kind::List(items) = &value.kind else { return refuse(line, path, "must be a list", out) };
+    let YamlValue::List(items) = &value.kind else { return refuse(line, path, "must be a list", out) };
     for (number, item) in items.iter().enumerate() {
         check(item, item.line, shape, &joined(path, &number.to_string()), out);
     }
@@ -418,8 +418,8 @@ fn unique(value: &Yaml, path: &[String], out: &mut Judged) {
 
 /// Why a value is not of the kind; `None` where it is.
 fn scalar(value: &Yaml, shape: &Shape) -> Option<String> {
-    let Kind::Scalar(text, style) = &value.kind else {
-        let found = if matches!(value.kind, Kind::Map(_)) { "a mapping" } else { "a list" };
+    let YamlValue::Scalar(text, style) = &value.kind else {
+        let found = if matches!(value.kind, YamlValue::Map(_)) { "a mapping" } else { "a list" };
         let wanted = kind(shape).split(';').next().unwrap_or_default();
         return Some(format!("must be {wanted}, and is {found}"));
     };
@@ -462,13 +462,13 @@ const YAML_1_2: u32 = 28;
 
 /// The truth value that a bare `yes` or `off` was before [`YAML_1_2`].
 fn old_truth(value: &Yaml) -> Option<Yaml> {
-    let Kind::Scalar(text, Style::Plain) = &value.kind else { return None };
+    let YamlValue::Scalar(text, Style::Plain) = &value.kind else { return None };
     let truth = match text.to_ascii_lowercase().as_str() {
         "y" | "yes" | "on" => "true",
         "n" | "no" | "off" => "false",
         _ => return None,
     };
-    Some(Yaml { line: value.line, kind: Kind::Scalar(truth.to_owned(), Style::Plain) })
+    Some(Yaml { line: value.line, kind: YamlValue::Scalar(truth.to_owned(), Style::Plain) })
 }
 
 /// Whether a secret was taken out of the value, so that its kind is not known.

@@ -1,6 +1,6 @@
 //! One service of a compose file.
 
-use super::yaml::{Kind as Value, Yaml};
+use super::yaml::{Yaml, YamlValue};
 use crate::host::Protocol;
 use crate::service::Resources;
 use crate::stack::{Ignored, Kind, LogServer, StackMount, StackPort, StackService, WithLine};
@@ -173,7 +173,7 @@ fn environment(yaml: Option<&Yaml>) -> BTreeMap<String, WithLine<String>> {
 /// One entry of `ports`, which may be a range.
 pub(super) fn ports(yaml: &Yaml) -> Vec<WithLine<StackPort>> {
     let at = |value: StackPort| WithLine { line: yaml.line, value };
-    if let Value::Map(_) = yaml.kind {
+    if let YamlValue::Map(_) = yaml.kind {
         let port = |key: &str| yaml.get(key).and_then(Yaml::text).and_then(|text| text.parse().ok());
         let Some(target) = port("target") else { return Vec::new() };
         let text = |key: &str| yaml.get(key).and_then(Yaml::text);
@@ -222,7 +222,7 @@ fn range(text: &str) -> Option<RangeInclusive<u16>> {
 
 /// One entry of `volumes`, with the options after it.
 pub(super) fn mount(yaml: &Yaml) -> Option<(WithLine<StackMount>, String)> {
-    let (mount, options) = if let Value::Map(_) = yaml.kind {
+    let (mount, options) = if let YamlValue::Map(_) = yaml.kind {
         let text = |key: &str| yaml.get(key).and_then(Yaml::text).unwrap_or_default().to_owned();
         let bind = text("type") == "bind";
         (StackMount { source: text("source"), target: text("target"), bind }, String::new())

@@ -25,7 +25,7 @@ const TAB_AFTER_COLON: &str = "':' must be followed by a valid YAML whitespace";
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Yaml {
     pub(super) line: u32,
-    pub(super) kind: Kind,
+    pub(super) kind: YamlValue,
 }
 
 /// How a scalar is written.
@@ -41,7 +41,7 @@ pub(super) enum Style {
 
 /// What a value is.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Kind {
+pub(super) enum YamlValue {
     /// Text. Without quotes it may be a number, a truth value or nothing.
     Scalar(String, Style),
     List(Vec<Yaml>),
@@ -53,19 +53,19 @@ impl Yaml {
     /// The text of a scalar; `None` for what YAML takes for nothing, and for lists and mappings.
     pub(super) fn text(&self) -> Option<&str> {
         match &self.kind {
-            Kind::Scalar(text, _) => (!self.is_null()).then_some(text.as_str()),
+            YamlValue::Scalar(text, _) => (!self.is_null()).then_some(text.as_str()),
             _ => None,
         }
     }
 
     /// Whether YAML takes it for nothing.
     pub(super) fn is_null(&self) -> bool {
-        matches!(&self.kind, Kind::Scalar(text, Style::Plain) if is_null(text))
+        matches!(&self.kind, YamlValue::Scalar(text, Style::Plain) if is_null(text))
     }
 
     /// Whether it stands without quotes and reads as a number.
     pub(super) fn is_number(&self) -> bool {
-        matches!(&self.kind, Kind::Scalar(text, Style::Plain) if text.parse::<f64>().is_ok())
+        matches!(&self.kind, YamlValue::Scalar(text, Style::Plain) if text.parse::<f64>().is_ok())
     }
 
     /// The value of a key.
@@ -76,7 +76,7 @@ impl Yaml {
     /// The keys and values of a mapping.
     pub(super) fn entries(&self) -> &[(String, u32, Yaml)] {
         match &self.kind {
-            Kind::Map(entries) => entries,
+            YamlValue::Map(entries) => entries,
             _ => &[],
         }
     }
@@ -84,7 +84,7 @@ impl Yaml {
     /// The values of a list.
     pub(super) fn items(&self) -> &[Yaml] {
         match &self.kind {
-            Kind::List(items) => items,
+            YamlValue::List(items) => items,
             _ => &[],
         }
     }
@@ -102,9 +102,9 @@ impl Size {
     fn add(&mut self, value: &Yaml) {
         self.values += 1;
         match &value.kind {
-            Kind::Scalar(text, _) => self.bytes += text.len(),
-            Kind::List(items) => items.iter().for_each(|item| self.add(item)),
-            Kind::Map(entries) => {
+            YamlValue::Scalar(text, _) => self.bytes += text.len(),
+            YamlValue::List(items) => items.iter().for_each(|item| self.add(item)),
+            YamlValue::Map(entries) => {
                 for (key, _, value) in entries {
                     self.bytes += key.len();
                     self.add(value);
@@ -199,7 +199,7 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
                 let is_text = tag.is_some_and(|tag| tag.is_yaml_core_schema() && tag.suffix == "str");
                 let style =
                     if style == ScalarStyle::Plain && !is_text { Style::Plain } else { Style::Quoted };
-                (Yaml { line, kind: Kind::Scalar(text.into_owned(), style) }, anchor)
+                (Yaml { line, kind: YamlValue::Scalar(text.into_owned(), style) }, anchor)
             }
             Event::Alias(id) => {
                 let of = "an alias of what is not complete yet";
@@ -218,7 +218,8 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
             }
             Event::SequenceEnd | Event::MappingEnd => {
                 let Some(Open { line, anchor, items, mapping }) = open.pop() else { continue };
-                let kind = if mapping { Kind::Map(mapped(items, notes)?) } else { Kind::List(items) };
+                let kind =
+                    if mapping { YamlValue::Map(mapped(items, notes)?) } else { YamlValue::List(items) };
                 (Yaml { line, kind }, anchor)
             }
             Event::DocumentEnd | Event::StreamEnd => break,
@@ -240,7 +241,7 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
             None => return Ok(done),
         }
     }
-    Ok(Yaml { line: 1, kind: Kind::Scalar(String::new(), Style::Plain) })
+    Ok(Yaml { line: 1, kind: YamlValue::Scalar(String::new(), Style::Plain) })
 }
 
 /// Docker reads on after a line that ends with an unquoted value, and refuses a tab there, even on an empty line or before a comment.
@@ -262,7 +263,7 @@ fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)
     let mut has_merge = false;
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
-        let Kind::Scalar(name, style) = key.kind else {
+        let YamlValue::Scalar(name, style) = key.kind else {
             return Err(fault(key.line, 0, "a key that is a list or a mapping"));
         };
         if style == Style::Plain && (is_number(&name) || is_bool(&name) || is_null(&name)) {
@@ -275,10 +276,10 @@ fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)
             }
             has_merge = true;
             let maps = match value.kind {
-                Kind::List(list) => list,
+                YamlValue::List(list) => list,
                 _ => vec![value],
             };
-            if maps.iter().any(|map| !matches!(map.kind, Kind::Map(_))) {
+            if maps.iter().any(|map| !matches!(map.kind, YamlValue::Map(_))) {
                 let what = "the merge key << takes only a mapping or a list of mappings".to_owned();
                 notes.faults.push(Refused { line: key.line, path: Vec::new(), what });
             }

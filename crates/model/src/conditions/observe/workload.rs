@@ -25,7 +25,7 @@ pub(super) fn reads(
     evidence: String,
     ctx: &CheckContext<'_>,
 ) -> Observation {
-    let node = ClientService::called(name, ctx).and_then(|caller| Some(caller.container?.1));
+    let node = ClientService::called(name, ctx).and_then(|client_service| Some(client_service.container?.1));
     let host = ctx.snapshot.hosts.iter().find(|host| Some(&host.name) == node);
     let observer = host.map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
     observer.reads(condition, Subject::workload(name), Ok((state, evidence)))
@@ -42,12 +42,17 @@ pub fn unseen(
 }
 
 /// Whether a container runs whose service is not listed.
-pub fn container_runs(caller: &ClientService<'_>, ctx: &CheckContext<'_>) -> Observation {
-    match caller.container {
-        Some((_, node)) => reads(Condition::Running, caller.name, State::Holds, format!("on {node}"), ctx),
-        None => {
-            unseen(Condition::Running, caller.name, "its container is on a node that was not examined", ctx)
+pub fn container_runs(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> Observation {
+    match client_service.container {
+        Some((_, node)) => {
+            reads(Condition::Running, client_service.name, State::Holds, format!("on {node}"), ctx)
         }
+        None => unseen(
+            Condition::Running,
+            client_service.name,
+            "its container is on a node that was not examined",
+            ctx,
+        ),
     }
 }
 
@@ -113,7 +118,7 @@ pub fn intermittent_failures(
             && requests.lapsed.is_some()
             && ctx.age_of(requests.lapsed) <= MAX_FAILURE_AGE
     };
-    let Requests { failed, total, .. } = proxy.read?.0.requests.iter().find(is_unsteady)?;
+    let Requests { failed, total, .. } = proxy.log_source?.0.requests.iter().find(is_unsteady)?;
     let evidence = format!("{failed} of the last {total} for {route} failed, says the log of {name}");
     Some(unseen(Condition::Serving, name, evidence, ctx))
 }

@@ -104,8 +104,10 @@ impl<'a> Expected<'a> {
     /// Those with an address on the network.
     pub fn running_on(&self, network: &Network, host: &Host) -> impl Iterator<Item = &'a Task> {
         self.tasks.value.iter().filter(|task| {
-            let is_attached =
-                task.attachments.iter().any(|it| it.network == network.id && !it.addresses.is_empty());
+            let is_attached = task
+                .attachments
+                .iter()
+                .any(|attachment| attachment.network == network.id && !attachment.addresses.is_empty());
             is_attached && self.has_settled(task, host)
         })
     }

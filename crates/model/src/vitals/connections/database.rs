@@ -13,18 +13,18 @@ use swarm_facts::service::Service;
 
 pub(super) fn severity(
     trace: &Trace<'_, '_>,
-    callers: &[ClientService<'_>],
+    client_services: &[ClientService<'_>],
     ctx: &CheckContext<'_>,
 ) -> Option<Severity> {
-    if trace.caller.exits || !matches!(trace.dependency.origin, Origin::Variable { .. }) {
+    if trace.client_service.exits || !matches!(trace.dependency.origin, Origin::Variable { .. }) {
         return None;
     }
-    if_misdirected(trace, callers).or_else(|| if_cut_off(trace, ctx))
+    if_misdirected(trace, client_services).or_else(|| if_cut_off(trace, ctx))
 }
 
 /// The severity if the variable is right and the database cannot be reached, whichever hop fails.
 fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity> {
-    let (client, server) = (trace.caller.service?, trace.server.as_ref()?);
+    let (client, server) = (trace.client_service.service?, trace.server.as_ref()?);
     // `dns/no-common-network` reports a database on another network.
     if server.network.is_none() {
         return None;
@@ -43,11 +43,10 @@ fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity>
     {
         return None;
     }
-    let has_spare = trace
-        .caller
-        .dependencies
-        .iter()
-        .any(|other| other.port == Some(port) && Trace::of(trace.caller, other, ctx).has_connected());
+    let has_spare =
+        trace.client_service.dependencies.iter().any(|other| {
+            other.port == Some(port) && Trace::of(trace.client_service, other, ctx).has_connected()
+        });
     // A cache may have been stopped because nothing uses it.
     let is_certain =
         if database.replicas == Some(0) { is_database } else { trace.dependency.probe.is_some() };
@@ -63,14 +62,14 @@ fn has_settled(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Service) -
 }
 
 /// The severity if the last update turned the variable away from the database, or if nothing uses the database of the stack.
-fn if_misdirected(trace: &Trace<'_, '_>, callers: &[ClientService<'_>]) -> Option<Severity> {
+fn if_misdirected(trace: &Trace<'_, '_>, client_services: &[ClientService<'_>]) -> Option<Severity> {
     let Origin::Variable { variable, port_variable } = &trace.dependency.origin else { return None };
-    let (client, (database, port)) = (trace.caller.service?, meant(trace)?);
+    let (client, (database, port)) = (trace.client_service.service?, meant(trace)?);
     let leads_there = |known: &Dependency| {
         database.is_called(known.host.trim_start_matches("tasks."))
             && known.port.is_none_or(|own| own == port)
     };
-    if trace.caller.dependencies.iter().any(leads_there) {
+    if trace.client_service.dependencies.iter().any(leads_there) {
         return None;
     }
     let mut before = Service { env: client.env.clone(), ..Service::default() };
@@ -82,7 +81,7 @@ fn if_misdirected(trace: &Trace<'_, '_>, callers: &[ClientService<'_>]) -> Optio
     let was_right = before.named_servers().iter().any(leads_there);
 
     let stack = client.stack();
-    let mut of_stack = callers.iter().filter(|other| other.service.and_then(Service::stack) == stack);
+    let mut of_stack = client_services.iter().filter(|other| other.service.and_then(Service::stack) == stack);
     let is_unused = stack.is_some()
         && database.stack() == stack
         && !of_stack.any(|other| other.dependencies.iter().any(leads_there));

@@ -20,7 +20,7 @@ pub(super) fn note<'a>(
     if !note_name(vital, trace, ctx) {
         return;
     }
-    let client = Subject::workload(trace.caller.name);
+    let client = Subject::workload(trace.client_service.name);
     if let Some(server) = &trace.server {
         let (state, evidence) = match server.instances.len() {
             0 if server.are_tasks_known(ctx) => (State::Broken, "no task runs".to_owned()),
@@ -39,7 +39,7 @@ pub(super) fn note<'a>(
         (Some(_), None, Some(connect), _) => (State::Broken, connect.outcome.to_string()),
         (Some(PathFailure::Unanswered(_)), Some(_), ..) => (State::Broken, "no answer".to_owned()),
         (.., Some(took)) => (State::Holds, took),
-        (.., None) => (State::Unknown, unprobed(trace.caller, vital, ctx)),
+        (.., None) => (State::Unknown, unprobed(trace.client_service, vital, ctx)),
     };
     let Some(server) = &trace.server else {
         vital.saw(Condition::Reach, client, state, evidence);
@@ -63,11 +63,11 @@ fn note_name<'a>(vital: &mut Vital, trace: &Trace<'a, '_>, ctx: &CheckContext<'a
         .as_ref()
         .and_then(|server| Some(format!("to {} on {}", server.name, network_name(server.network?, ctx))));
     let resolved = on_network.or_else(|| Some(format!("to {}", join_names(trace.resolved()?))));
-    let client = Subject::workload(trace.caller.name);
+    let client = Subject::workload(trace.client_service.name);
     let (condition, state, evidence) = match (&trace.fault, resolved) {
         (Some(NoSharedNetwork), _) => (Condition::Name, State::Broken, "no shared network".to_owned()),
         (Some(NoSuchName(_) | DesktopName | OnlyInHosts(_) | NoRecord | Outside(None)), _) => {
-            (Condition::Name, State::Broken, format!("not in {}", trace.caller.name))
+            (Condition::Name, State::Broken, format!("not in {}", trace.client_service.name))
         }
         (Some(GaveUp(_)), _) => (Condition::Working, State::Broken, "it has given up".to_owned()),
         (Some(fault @ Stray(_)), _) => (Condition::Reach, State::Broken, summary(trace, fault, ctx)),
@@ -80,7 +80,7 @@ fn note_name<'a>(vital: &mut Vital, trace: &Trace<'a, '_>, ctx: &CheckContext<'a
         }
         (_, Some(resolved)) => (Condition::Name, State::Holds, resolved),
         (_, None) => {
-            let evidence = unprobed(trace.caller, vital, ctx);
+            let evidence = unprobed(trace.client_service, vital, ctx);
             vital.saw(Condition::Name, client, State::Unknown, evidence);
             return false;
         }
@@ -117,7 +117,7 @@ fn note_vip(vital: &mut Vital, trace: &Trace<'_, '_>, server: &Server<'_>, balan
     if trace.dependency.origin == Origin::Label {
         return;
     }
-    if let Some((network, (_, node))) = server.network.zip(trace.caller.container) {
+    if let Some((network, (_, node))) = server.network.zip(trace.client_service.container) {
         let own = balancers
             .iter()
             .find(|balancer| balancer.network.id.as_str() == network && balancer.host.name == *node);
@@ -138,9 +138,15 @@ fn note_vip(vital: &mut Vital, trace: &Trace<'_, '_>, server: &Server<'_>, balan
 }
 
 /// Says why no probe was sent from a container of the client.
-pub(super) fn unprobed<'a>(caller: &ClientService<'a>, vital: &mut Vital, ctx: &CheckContext<'a>) -> String {
-    match caller.service {
-        Some(service) if caller.container.is_none() => unexamined(&Server::of(service, &[], ctx), vital, ctx),
+pub(super) fn unprobed<'a>(
+    client_service: &ClientService<'a>,
+    vital: &mut Vital,
+    ctx: &CheckContext<'a>,
+) -> String {
+    match client_service.service {
+        Some(service) if client_service.container.is_none() => {
+            unexamined(&Server::of(service, &[], ctx), vital, ctx)
+        }
         _ => "it was not probed".to_owned(),
     }
 }

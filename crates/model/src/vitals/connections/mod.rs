@@ -10,7 +10,7 @@ pub(super) use hops::unexamined;
 use super::balancers::Balancer;
 use super::{Connection, Health, Part, Vital};
 use crate::conditions::observe::Observer;
-use crate::paths::{ClientService, PathFailure, Trace, callers, summary};
+use crate::paths::{ClientService, PathFailure, Trace, client_services, summary};
 use crate::requests::{self, SentRequest};
 use crate::{CheckContext, Severity};
 use swarm_facts::connection::request::Reply;
@@ -31,33 +31,33 @@ impl WeighedConnection {
     /// Its path in detail, for a finding.
     pub fn trace<'a, 'c>(
         &self,
-        callers: &'c [ClientService<'a>],
+        client_services: &'c [ClientService<'a>],
         ctx: &CheckContext<'a>,
     ) -> Option<Trace<'a, 'c>> {
-        let caller = callers.get(self.position.0)?;
-        Some(Trace::of(caller, caller.dependencies.get(self.position.1)?, ctx))
+        let client_service = client_services.get(self.position.0)?;
+        Some(Trace::of(client_service, client_service.dependencies.get(self.position.1)?, ctx))
     }
 }
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
-    let callers = callers(ctx, |_, _| ());
+    let client_services = client_services(ctx, |_, _| ());
     let mut failed_requests: Vec<SentRequest<'_>> = requests::sent(ctx);
     failed_requests.retain(|sent| matches!(sent.request.front.reply, Reply::Status(500..) | Reply::Silent));
     let balancers = Balancer::all(ctx);
 
     let mut measured = Vec::new();
-    for (caller_at, caller) in callers.iter().enumerate() {
-        for (at, dependency) in caller.dependencies.iter().enumerate() {
-            if !is_of_interest(caller, dependency, ctx) {
+    for (caller_at, client_service) in client_services.iter().enumerate() {
+        for (at, dependency) in client_service.dependencies.iter().enumerate() {
+            if !is_of_interest(client_service, dependency, ctx) {
                 continue;
             }
-            let trace = Trace::of(caller, dependency, ctx);
+            let trace = Trace::of(client_service, dependency, ctx);
             let is_in_question = trace.fault.is_some() && is_in_question(&trace, &failed_requests, ctx);
             let weight =
-                trace.fault.as_ref().map(|fault| weigh(&trace, fault, is_in_question, &callers, ctx));
+                trace.fault.as_ref().map(|fault| weigh(&trace, fault, is_in_question, &client_services, ctx));
             let severity = weight.and_then(Weight::severity);
             let vital = vital(&trace, weight, &balancers, ctx);
-            let order = (!is_in_question, !trace.is_tried(), caller.name);
+            let order = (!is_in_question, !trace.is_tried(), client_service.name);
             measured.push((order, WeighedConnection { vital, severity, position: (caller_at, at) }));
         }
     }
@@ -66,12 +66,19 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
 }
 
 /// Settings name many hosts outside the swarm, which only a failure makes interesting.
-fn is_of_interest(caller: &ClientService<'_>, dependency: &Dependency, ctx: &CheckContext<'_>) -> bool {
+fn is_of_interest(
+    client_service: &ClientService<'_>,
+    dependency: &Dependency,
+    ctx: &CheckContext<'_>,
+) -> bool {
     let is_service = || ctx.services_called(dependency.host.trim_start_matches("tasks.")).next().is_some();
     let is_used = dependency.failure.is_some() || dependency.is_polled() || dependency.probe.is_some();
-    is_asked(caller, dependency)
+    is_asked(client_service, dependency)
         || dependency.origin != Origin::Asked
-            && (is_used || is_service() || dependency.is_inner_database() || caller.routing().is_some())
+            && (is_used
+                || is_service()
+                || dependency.is_inner_database()
+                || client_service.routing().is_some())
 }
 
 fn vital<'a>(
@@ -80,22 +87,23 @@ fn vital<'a>(
     balancers: &[Balancer<'a>],
     ctx: &CheckContext<'a>,
 ) -> Vital {
-    let Trace { caller, dependency, .. } = *trace;
+    let Trace { client_service, dependency, .. } = *trace;
     let connection = Connection {
-        client: caller.name.to_owned(),
+        client: client_service.name.to_owned(),
         host: dependency.host.clone(),
         port: dependency.port,
         target: dependency.to_string(),
         server: trace.target().to_owned(),
     };
     let part = if trace.is_forwarding() { Part::Route(connection) } else { Part::Dependency(connection) };
-    let host =
-        caller.container.and_then(|(_, node)| ctx.snapshot.hosts.iter().find(|host| host.name == *node));
+    let host = client_service
+        .container
+        .and_then(|(_, node)| ctx.snapshot.hosts.iter().find(|host| host.name == *node));
     let observer = host.map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
-    let mut vital = Vital::new(part, observer, caller.source());
+    let mut vital = Vital::new(part, observer, client_service.source());
     hops::note(&mut vital, trace, balancers, ctx);
 
-    let is_other_workload = trace.server.as_ref().is_some_and(|server| server.name != caller.name);
+    let is_other_workload = trace.server.as_ref().is_some_and(|server| server.name != client_service.name);
     // Traefik connects to the tasks, and not to their VIP.
     let fault = trace
         .fault
@@ -109,7 +117,7 @@ fn vital<'a>(
         } else if trace.has_connected() {
             vital.with(Health::Holds, "a probe connects")
         } else {
-            let evidence = hops::unprobed(caller, &mut vital, ctx);
+            let evidence = hops::unprobed(client_service, &mut vital, ctx);
             vital.with(Health::NotTried, evidence)
         };
     };
@@ -122,7 +130,7 @@ fn vital<'a>(
     match weight {
         Weight::Matters(Severity::Error) => vital.with(Health::Broken, evidence),
         Weight::Starting { is_needed } => {
-            let (server, client) = (trace.target(), caller.name);
+            let (server, client) = (trace.target(), client_service.name);
             let evidence =
                 format!("{server} has just started, and does not accept connections from {client} yet");
             vital.with(Health::Starting, evidence).open_if(is_needed)

@@ -35,11 +35,11 @@ pub(super) fn verdict(
     if trace.dependency.origin == Origin::Label && is_judged_by_labels(trace, fault, service) {
         return RouteVerdict::OfLabels;
     }
-    if trace.routes().next().is_none() || trace.target() == trace.caller.name {
+    if trace.routes().next().is_none() || trace.target() == trace.client_service.name {
         return RouteVerdict::NoRoute;
     }
     let is_probed = trace.connects().next().is_some();
-    let proxy_age = trace.caller.read.map(|(client, _)| ctx.age_of(client.started).as_secs());
+    let proxy_age = trace.client_service.log_source.map(|(client, _)| ctx.age_of(client.started).as_secs());
     let is_younger = |age: Option<i64>, time: SignedDuration| age.is_some_and(|age| age < time.as_secs());
     let (is_new, is_seen) = match fault {
         PathFailure::NoTask => {
@@ -78,7 +78,7 @@ pub(super) fn verdict(
         // The services of a stack are created one after the other.
         PathFailure::NoSuchName(_) => (is_younger(proxy_age, SET_UP_TIME), true),
         PathFailure::Itself(meant) => {
-            let image = trace.caller.service.map_or("", |proxy| &proxy.image);
+            let image = trace.client_service.service.map_or("", |proxy| &proxy.image);
             (meant.is_none() && is_younger(proxy_age, start_time(image)), is_probed)
         }
         PathFailure::NoRecord | PathFailure::Vip => {
@@ -125,10 +125,12 @@ fn without_task(trace: &Trace<'_, '_>, service: &Service) -> RouteVerdict {
     if service.replicas != Some(0) {
         return RouteVerdict::NoRoute;
     }
-    if Platform::with_proxy(trace.caller.name).is_some() || trace.routes().any(|route| route.is_on_demand) {
+    if Platform::with_proxy(trace.client_service.name).is_some()
+        || trace.routes().any(|route| route.is_on_demand)
+    {
         return RouteVerdict::StoppedOnPurpose(Severity::Info);
     }
-    let others = trace.caller.routing().into_iter().flat_map(|table| &table.routes);
+    let others = trace.client_service.routing().into_iter().flat_map(|table| &table.routes);
     let mut working = others.filter(|route| has_other_backend(route, trace)).peekable();
     // A site of its own can be stopped while the proxy serves others. A part of a site cannot.
     if working.peek().is_some() && working.all(|other| trace.routes().all(|route| route.hosts != other.hosts))
@@ -145,5 +147,7 @@ fn has_other_backend(route: &Route, trace: &Trace<'_, '_>) -> bool {
         known.probe.iter().flat_map(|probe| &probe.connects).any(|connect| connect.outcome == Outcome::Open)
     };
     let others = route.backends.iter().filter(|backend| !backend.is(trace.dependency));
-    others.filter_map(|backend| trace.caller.dependency(&backend.host, Some(backend.port))).any(is_open)
+    others
+        .filter_map(|backend| trace.client_service.dependency(&backend.host, Some(backend.port)))
+        .any(is_open)
 }

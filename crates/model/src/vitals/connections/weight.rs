@@ -36,7 +36,7 @@ pub(super) fn weigh(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
     is_in_question: bool,
-    callers: &[ClientService<'_>],
+    client_services: &[ClientService<'_>],
     ctx: &CheckContext<'_>,
 ) -> Weight {
     let severity = match (routes::verdict(trace, fault, ctx), severity(trace, fault, ctx)) {
@@ -46,10 +46,10 @@ pub(super) fn weigh(
         (RouteVerdict::StoppedOnPurpose(severity), _) => Some(severity),
         (RouteVerdict::Starting, None) => return Weight::Starting { is_needed: true },
         (RouteVerdict::Starting | RouteVerdict::NoRoute, usual) => {
-            usual.max(database::severity(trace, callers, ctx))
+            usual.max(database::severity(trace, client_services, ctx))
         }
     };
-    let is_own_port = trace.target() == trace.caller.name;
+    let is_own_port = trace.target() == trace.client_service.name;
     match severity {
         Some(severity) => Weight::Matters(severity),
         None if is_too_new(trace, fault) && !is_own_port => {
@@ -79,10 +79,10 @@ pub(super) fn may_recover(fault: &PathFailure<'_>) -> bool {
 }
 
 /// Whether it is the dependency that stands for the connection in a question.
-pub(super) fn is_asked(caller: &ClientService<'_>, dependency: &Dependency) -> bool {
-    let asked = caller.dependencies.iter().filter(|other| other.origin == Origin::Asked);
+pub(super) fn is_asked(client_service: &ClientService<'_>, dependency: &Dependency) -> bool {
+    let asked = client_service.dependencies.iter().filter(|other| other.origin == Origin::Asked);
     asked
-        .filter_map(|asked| caller.dependency(&asked.host, asked.port))
+        .filter_map(|asked| client_service.dependency(&asked.host, asked.port))
         .any(|best| std::ptr::eq(best, dependency))
 }
 
@@ -92,11 +92,11 @@ pub(super) fn is_in_question(
     failed: &[SentRequest<'_>],
     ctx: &CheckContext<'_>,
 ) -> bool {
-    let (caller, dependency) = (trace.caller, trace.dependency);
+    let (client_service, dependency) = (trace.client_service, trace.dependency);
     if matches!(trace.fault, Some(PathFailure::Stray(StrayAddress::JustVacated))) {
         return false;
     }
-    if is_asked(caller, dependency) {
+    if is_asked(client_service, dependency) {
         return true;
     }
     // The probes come after the request. By then, a task that was killed has lost its name and its address.
@@ -106,7 +106,8 @@ pub(super) fn is_in_question(
     }
     let is_logged_meanwhile =
         dependency.failure.as_ref().is_some_and(|failure| failure.at >= Some(ctx.snapshot.taken));
-    let through_caller = failed.iter().filter(|sent| sent.request.service.as_deref() == Some(caller.name));
+    let through_caller =
+        failed.iter().filter(|sent| sent.request.service.as_deref() == Some(client_service.name));
     let mut backends = through_caller.flat_map(|sent| &sent.request.backends);
     trace.is_tried() && is_logged_meanwhile && !trace.is_forwarding()
         || backends.any(|backend| backend.host == dependency.host && Some(backend.port) == dependency.port)
@@ -114,16 +115,16 @@ pub(super) fn is_in_question(
 
 /// The severity of a fault; `None` where it may be the normal state, or another check has better words for it.
 fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> Option<Severity> {
-    let (caller, tried) = (trace.caller, trace.is_tried());
+    let (client_service, tried) = (trace.client_service, trace.is_tried());
     let is_route = trace.dependency.origin == Origin::Label;
     // The members of a cluster name each other; the checks of applications know their rules.
-    if trace.server.as_ref().is_some_and(|server| server.name == caller.name) {
+    if trace.server.as_ref().is_some_and(|server| server.name == client_service.name) {
         return None;
     }
     // A member opens its ports one after the other, and some only while it is the leader.
     let program = |service: Option<&Service>| Some(Program::of_service(service?, &Default::default())?.name);
-    let is_peer = program(caller.service)
-        .is_some_and(|own| program(trace.server.as_ref().and_then(|it| it.service)) == Some(own));
+    let is_peer = program(client_service.service)
+        .is_some_and(|own| program(trace.server.as_ref().and_then(|server| server.service)) == Some(own));
     if is_peer
         && matches!(
             fault,
@@ -139,27 +140,29 @@ fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'
         // `service/traefik-route` compares the labels with what examined tasks listen on.
         PathFailure::Refused(task, _) if is_route && task.netns.is_some() => false,
         PathFailure::Refused(_, Some(ListenerMismatch::Silent) | None)
-            if caller.exits || !(tried || is_route) =>
+            if client_service.exits || !(tried || is_route) =>
         {
             false
         }
         PathFailure::Refused(task, _) | PathFailure::Unanswered(task) => {
             (tried || task.age.is_some()) && !is_too_new(trace, fault)
         }
-        PathFailure::Itself(meant) => tried && (meant.is_some() || !caller.exits && !caller.is_plain()),
+        PathFailure::Itself(meant) => {
+            tried && (meant.is_some() || !client_service.exits && !client_service.is_plain())
+        }
         PathFailure::NoSuchName(Some(_))
         | PathFailure::DesktopName
         | PathFailure::Shadowed(..)
         | PathFailure::OfNode(_)
             if !is_route =>
         {
-            tried && !caller.is_plain()
+            tried && !client_service.is_plain()
         }
         PathFailure::Stray(_) => false,
         // `service/crash-loop` reads the last lines of a program that exits.
-        _ if caller.exits || is_route => false,
+        _ if client_service.exits || is_route => false,
         // `dns/no-common-network` reads the settings of services.
-        PathFailure::NoSharedNetwork if caller.is_plain() => {
+        PathFailure::NoSharedNetwork if client_service.is_plain() => {
             tried || trace.server.as_ref().is_some_and(|server| server.name == trace.dependency.host)
         }
         PathFailure::NoSharedNetwork => {
@@ -168,7 +171,7 @@ fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'
         PathFailure::NoSuchName(_)
         | PathFailure::DesktopName
         | PathFailure::Shadowed(..)
-        | PathFailure::Outside(_) => tried && !caller.is_plain(),
+        | PathFailure::Outside(_) => tried && !client_service.is_plain(),
         PathFailure::NoTask
         | PathFailure::NoRecord
         | PathFailure::OwnHostname
@@ -183,7 +186,9 @@ fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'
         _ if may_quote_a_visitor(trace, fault) => false,
         PathFailure::Outside(_) => is_internal(trace, ctx),
         PathFailure::Itself(None) => false,
-        PathFailure::GaveUp(_) => caller.container.is_some_and(|(client, _)| client.silent_since.is_some()),
+        PathFailure::GaveUp(_) => {
+            client_service.container.is_some_and(|(client, _)| client.silent_since.is_some())
+        }
         // Only the output of the client shows these.
         PathFailure::Unanswered(_) | PathFailure::Refused(_, None) => trace.connects().next().is_some(),
         PathFailure::NoSuchName(None) => trace.dependency.origin != Origin::Output,
@@ -197,12 +202,12 @@ fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'
 
 /// Whether only a stray line names the host, in the output of a program that goes on and takes requests.
 fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
-    let (caller, dependency) = (trace.caller, trace.dependency);
+    let (client_service, dependency) = (trace.client_service, trace.dependency);
     let is_stray = dependency.failure.as_ref().is_some_and(|failure| failure.earlier < 2);
-    let is_closed = caller.container.is_some_and(|(client, _)| {
+    let is_closed = client_service.container.is_some_and(|(client, _)| {
         client.unread_inside.is_none() && sockets(&client.listeners).next().is_none()
     });
     // A proxy logs the address that it has cached, and its settings have the name.
-    let is_cached = caller.is_proxy() && matches!(fault, PathFailure::Gone(..));
-    dependency.origin == Origin::Output && is_stray && !(caller.exits || is_closed || is_cached)
+    let is_cached = client_service.is_proxy() && matches!(fault, PathFailure::Gone(..));
+    dependency.origin == Origin::Output && is_stray && !(client_service.exits || is_closed || is_cached)
 }
