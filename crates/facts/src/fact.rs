@@ -84,6 +84,19 @@ pub struct Source {
     pub origin: String,
 }
 
+impl Source {
+    /// Says on which of several examined nodes it was read. Reports store that as the start of the origin.
+    pub fn set_node(&mut self, node: impl std::fmt::Display) {
+        self.origin = format!("{node}: {}", self.origin);
+    }
+
+    /// The node from [`Self::set_node`], for an answer of the engine or the kernel.
+    pub fn node(&self) -> Option<&str> {
+        let (node, _) = self.origin.split_once(": ")?;
+        (node != "netlink" && !node.contains(' ')).then_some(node)
+    }
+}
+
 /// A fact that is missing, and why; `?` carries it out of a check.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Gap {

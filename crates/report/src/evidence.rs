@@ -5,7 +5,7 @@ use regex::Regex;
 use std::io;
 use std::sync::LazyLock;
 use swarm_facts::stack::STANDARD_INPUT;
-use swarm_facts::{FactGroup, Timestamp};
+use swarm_facts::{FactGroup, Source, Timestamp};
 use swarm_model::{Evidence, Finding};
 use swarm_terminal::text::{columns, count, cut, duration, utc};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
@@ -44,7 +44,7 @@ pub(super) fn write_beside(
     let text = match piece {
         Evidence::Line { source, line, text, .. } => format!(" {}:{line}: {text}", source.origin),
         Evidence::Value { shown, .. } => format!(" {}", without_ids(shown)),
-        Evidence::Absent { what, .. } => format!(" {}{what}", place(piece, Timestamp::UNIX_EPOCH)),
+        Evidence::Absent { source, what, .. } => format!(" {}: {what}", plain_name(source)),
     };
     let text = shortened(&text, 2, writer);
     writer.flow(Indent(0, 2), &[heading, Span::plain(text)])
@@ -119,26 +119,34 @@ fn shortened(text: &str, indent: usize, writer: &ReportWriter<'_>) -> String {
 
 /// Where a piece was seen, with a colon. How it was read from the engine or the kernel is left to `-v`.
 fn place(evidence: &Evidence, taken: Timestamp) -> String {
-    use FactGroup::{
-        Apps, Connections, Containers, Disk, Firewall, Info, Interfaces, Networks, Nodes, Ping, Routes,
-        Services, Sockets, Swarm, Tasks, Version,
-    };
-    let (Evidence::Value { source, .. } | Evidence::Absent { source, .. }) = evidence else {
-        return format!("{}: ", origin(evidence, taken));
-    };
-    let is_value = matches!(evidence, Evidence::Value { .. });
-    let what = match source.need {
+    use FactGroup::{Apps, Connections, Nodes, Services, Tasks};
+    match evidence {
+        Evidence::Line { .. } => format!("{}: ", origin(evidence, taken)),
         // These name their service or node themselves.
-        Apps | Connections | Nodes | Services | Tasks if is_value => return String::new(),
-        Containers | Disk | Firewall | Info | Interfaces | Networks | Nodes | Ping | Routes | Services
-        | Sockets | Swarm | Tasks | Version => source.need.name(),
-        _ if source.origin.contains("netlink") => source.need.name(),
-        _ => return format!("{}: ", source.origin),
+        Evidence::Value {
+            source: Source { need: Apps | Connections | Nodes | Services | Tasks, .. },
+            ..
+        } => String::new(),
+        Evidence::Value { source, .. } | Evidence::Absent { source, .. } => {
+            format!("{}: ", plain_name(source))
+        }
+    }
+}
+
+/// A file goes by its path, and an answer of the engine or the kernel by what it is about.
+fn plain_name(source: &Source) -> String {
+    use FactGroup::{
+        Conntrack, Containers, Disk, Firewall, Info, Interfaces, Neighbours, Networks, Nodes, Overlays, Ping,
+        Routes, Services, Sockets, Swarm, Tasks, Version,
     };
-    // Where several nodes were examined, an origin begins with its node.
-    match source.origin.split_once(": ").filter(|(node, _)| *node != "netlink" && !node.contains(' ')) {
-        Some((node, _)) => format!("{what} on {node}: "),
-        None => format!("{what}: "),
+    let what = match source.need {
+        Conntrack | Containers | Disk | Firewall | Info | Interfaces | Neighbours | Networks | Nodes
+        | Overlays | Ping | Routes | Services | Sockets | Swarm | Tasks | Version => source.need.name(),
+        _ => return source.origin.clone(),
+    };
+    match source.node() {
+        Some(node) => format!("{what} on {node}"),
+        None => what.to_owned(),
     }
 }
 
@@ -152,7 +160,6 @@ pub(super) fn without_ids(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use swarm_facts::Source;
 
     #[test]
     fn ids_and_handles_are_left_out() {

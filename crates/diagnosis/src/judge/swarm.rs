@@ -239,7 +239,7 @@ impl<'a, 'p> Judging<'a, 'p> {
             let mut judged = run_check(out.check, &ctx, &[]);
             locate(&mut judged, |source| {
                 if of_cluster(source.need) {
-                    source.origin = format!("{}: {}", manifest.host, source.origin);
+                    source.set_node(&manifest.host);
                 }
             });
             out.add(OF_SWARM, judged, began.elapsed());
@@ -348,7 +348,7 @@ pub(super) fn of_cluster(need: FactGroup) -> bool {
 fn locate_on(out: &mut Findings<'_>, host: Option<&Host>) {
     let name = host.map(|host| host.name.as_str()).unwrap_or_default();
     out.found.iter_mut().for_each(|finding| finding.vantage = Some(name.into()));
-    locate(out, |source| source.origin = format!("{name}: {}", source.origin));
+    locate(out, |source| source.set_node(&name));
 }
 
 /// Changes where each thing was seen.
