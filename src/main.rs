@@ -25,7 +25,11 @@ fn main() -> process::ExitCode {
     };
     let overview = match &words[..] {
         [_, option, ..] if option == "--help" || option == "-h" => Some(OVERVIEW),
-        [_, command, option] if command == "run" && option == "-h" => Some(RUN_OVERVIEW),
+        [_, command, options @ ..]
+            if (command == "run" || command == "check") && options.contains(&"-h".into()) =>
+        {
+            Some(RUN_OVERVIEW)
+        }
         _ => None,
     };
     if let Some(overview) = overview {

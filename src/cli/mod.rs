@@ -42,8 +42,8 @@ macro_rules! exit_codes {
   2    usage error, or a file that cannot be read or written
   3    a check is incomplete, and nothing worse was found
   4    warnings only, with --fail-on warning
-  5    a fix was not confirmed or not allowed, or it was rolled back
-  130  interrupted"
+  5    a fix was declined, not allowed or rolled back, or it failed
+  130  interrupted; a fix exits with 129 on SIGHUP and 143 on SIGTERM"
     };
 }
 
@@ -94,6 +94,7 @@ pub enum Command {
     /// Apply the remedy of one check
     ///
     /// Like `run --fix` for a single check. Without a check, it is `run --fix`.
+    #[command(override_usage = "swarm-doctor fix [OPTIONS] [CHECK]")]
     Fix(Fix),
     /// Roll back a fix
     Undo {
@@ -124,6 +125,7 @@ pub enum Command {
     ///
     /// Changes nothing, neither on this host nor on the manager. Without --join and --stack it checks this host, and on a
     /// manager prints how another host joins. `preflight FILE` is short for `preflight --stack FILE`.
+    #[command(override_usage = "swarm-doctor preflight [FILE] [OPTIONS]")]
     Preflight(Box<Preflight>),
     /// Show the network paths to the other nodes by layer
     ///

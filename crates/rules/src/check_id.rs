@@ -10,6 +10,8 @@ use swarm_terminal::spelling::hint;
 const MAX_LISTED: usize = 8;
 /// A shorter word would match by chance.
 const MIN_TOPIC: usize = 3;
+/// Options of docker by which people know a recovery, each with the check that offers it.
+const RECOVERIES: &[(&str, &str)] = &[("force-new-cluster", "swarm/lost-quorum")];
 
 /// A check, with the old id if it was selected by that.
 #[derive(Clone, Copy)]
@@ -65,8 +67,8 @@ pub fn about(topic: &str, catalogue: &Catalogue) -> impl Iterator<Item = &'stati
 
 /// The check of an id, of an old id, or of a part that only one id has.
 pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
-    if text.trim_start_matches('-') == "force-new-cluster" {
-        return exact("swarm/lost-quorum", catalogue);
+    if let Some((_, id)) = RECOVERIES.iter().find(|(option, _)| *option == text.trim_start_matches('-')) {
+        return exact(id, catalogue);
     }
     let error = match exact(text, catalogue) {
         Ok(found) => return Ok(found),

@@ -38,7 +38,7 @@ struct Chosen {
 }
 
 impl Selection {
-    /// Selects ids, categories and topics; `!` before one excludes it, also as a possible cause.
+    /// Selects ids, categories and topics. `!` before an id or a category excludes it, also as a possible cause.
     pub fn of(words: &[String], by: &str, catalogue: &Catalogue) -> Result<Self, String> {
         let mut wanted = BTreeSet::new();
         let mut refused = BTreeSet::new();
