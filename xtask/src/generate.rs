@@ -74,10 +74,11 @@ fn readme() -> anyhow::Result<String> {
     with_part(&text, "figures", &figures(&measurements)?)
 }
 
-/// The report of `demo`, in its colours.
+/// The report of `demo` in its colours, as the node itself prints it.
 fn picture() -> anyhow::Result<String> {
     let mut report = b"$ sudo swarm-doctor run\n".to_vec();
-    let page = Page { terminal: Terminal { color: true, ..Terminal::PLAIN }, ..Page::PLAIN };
+    let here = Some(swarm_doctor::report::Here { fixable: true });
+    let page = Page { terminal: Terminal { color: true, ..Terminal::PLAIN }, here, ..Page::PLAIN };
     Human { page }.render(&demo::diagnosis().map_err(anyhow::Error::msg)?, &mut report)?;
     Ok(anstyle_svg::Term::new().palette(anstyle_svg::WIN10_CONSOLE).render_svg(&String::from_utf8(report)?))
 }

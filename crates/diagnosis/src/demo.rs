@@ -1,11 +1,9 @@
 //! The demonstration: a bundle recorded from a lab swarm that was really broken.
 
-use crate::diagnose_by;
+use crate::diagnose;
 use crate::judge::Diagnosis;
-use crate::policy::{Policy, Selection};
 use swarm_bundle::embedded;
 use swarm_facts::bundle::Bundle;
-use swarm_rules::Catalogue;
 use swarm_terminal::error::ExpectedError;
 
 const BUNDLE: &[u8] = include_bytes!("../../../fixtures/demo.tar.zst");
@@ -15,12 +13,9 @@ pub fn bundle() -> Result<Bundle, ExpectedError> {
     embedded(BUNDLE)
 }
 
-/// Its diagnosis, without the check that would report the lab's kernel. The report says so.
+/// Its diagnosis.
 pub fn diagnosis() -> Result<Diagnosis, ExpectedError> {
-    let selection = Selection::of(&["!host/ipvs-missing".into()], "demo", &Catalogue::default());
-    let mut diagnosis = diagnose_by(&bundle()?, &Policy::from(selection.map_err(ExpectedError::usage)?));
-    diagnosis.notes = vec!["host/ipvs-missing is left out: the recorded kernel has no IPVS".into()];
-    Ok(diagnosis)
+    Ok(diagnose(&bundle()?))
 }
 
 /// A manager whose two fellow managers are down, for tests that need many findings and gaps.
