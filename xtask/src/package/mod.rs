@@ -1,4 +1,4 @@
-//! `cargo xtask package`: for each processor the static binary, a .deb, an .rpm, a tar archive and an image, with their checksums.
+//! `cargo xtask package`: for each architecture the static binary, a .deb, an .rpm, a tar archive and an image, with their checksums.
 //! The same sources and binary give the same bytes.
 
 mod archive;
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use swarm_package::{Architecture, Source, VERSION, debian, tree};
 
-/// Packs static binaries. Where none is named, it builds them for these processors, or else for all.
+/// Packs static binaries. Where none is named, it builds them for these architectures, or else for all.
 pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> anyhow::Result<()> {
     if binaries.is_empty() {
         let wanted = if wanted.is_empty() { &Architecture::ALL } else { wanted };
@@ -31,8 +31,15 @@ pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> an
         let source = Source { binary, notices, time: time()?, folder: folder.clone() };
         let program = folder.join(format!("swarm-doctor-{VERSION}-{}", source.architecture()?.name));
         std::fs::copy(&source.binary, &program)?;
+        // The bare binary has no place for its notices.
+        let notices =
+            folder.join(format!("swarm-doctor-{VERSION}-{}-notices.txt", source.architecture()?.name));
+        let with_heading =
+            |(name, text): &(&str, Vec<u8>)| [format!("\n======== {name}\n\n").as_bytes(), text].concat();
+        std::fs::write(&notices, source.notices.iter().flat_map(with_heading).collect::<Vec<u8>>())?;
         made.extend([
             program,
+            notices,
             debian::package(&source, debian::Compression::Xz)?,
             rpm::package(&source)?,
             archive::archive(&source)?,
