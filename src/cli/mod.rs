@@ -42,8 +42,8 @@ macro_rules! exit_codes {
   2    usage error, or a file that cannot be read or written
   3    a check is incomplete, and nothing worse was found
   4    warnings only, with --fail-on warning
-  5    a fix was declined, not allowed or rolled back, or it failed
-  130  interrupted; a fix exits with 129 on SIGHUP and 143 on SIGTERM"
+  5    a fix was refused, was not agreed to, or failed
+  130  interrupted; 129 by SIGHUP, and 143 by SIGTERM"
     };
 }
 

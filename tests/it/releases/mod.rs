@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use swarm_doctor::cli::Cli;
 use swarm_release::Interface;
 
-/// Lines of a9f26d8 to which 78b1bd62 gave another value, by their end. `docs/compatibility.md` has a row for each. The list
+/// Lines of a9f26d8 to which 78b1bd62 gave another value, by their end. `docs/previews.md` has a row for each. The list
 /// is closed: nothing that a later release has may change.
 const SUPERSEDED: &[&str] = &[
     ".summary.checks number",
