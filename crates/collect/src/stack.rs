@@ -285,7 +285,7 @@ fn content(path: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{BTreeSet, decoded, look};
+    use super::*;
 
     #[test]
     fn only_known_files_of_a_mounted_folder_are_read() {
@@ -294,7 +294,7 @@ mod tests {
             std::fs::write(folder.path().join(name), "a").unwrap();
         }
         let path = folder.path().to_str().unwrap();
-        let mounted = look([path.to_owned()].into(), BTreeSet::new(), BTreeSet::new(), &BTreeSet::new());
+        let mounted = look(NamedPaths { binds: [path.to_owned()].into(), ..NamedPaths::default() });
         assert_eq!(mounted.files, [(format!("{path}/prometheus.yml"), b"a".to_vec())]);
     }
 
