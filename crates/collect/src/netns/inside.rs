@@ -54,7 +54,7 @@ pub(super) fn examine(
     // Since 28.0 the engine asks the servers of the node from the node, and says so in a comment of this file.
     let marks = resolv_conf.iter().flatten().map(|text| String::from_utf8_lossy(text)).collect::<String>();
     let forwards = has_embedded_dns && container.dns.is_empty();
-    let forwarded = if forwards { &upstream[..] } else { &[] };
+    let forwarded = if forwards { upstream } else { &[] };
     let (of_node, of_container): (Vec<IpAddr>, Vec<IpAddr>) =
         forwarded.iter().partition(|addr| marks.contains(&format!("host({addr})")));
     let of_node = dns::probe_servers(&of_node);

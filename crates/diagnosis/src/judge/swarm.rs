@@ -348,7 +348,7 @@ pub(super) fn of_cluster(need: FactGroup) -> bool {
 fn locate_on(out: &mut Findings<'_>, host: Option<&Host>) {
     let name = host.map(|host| host.name.as_str()).unwrap_or_default();
     out.found.iter_mut().for_each(|finding| finding.vantage = Some(name.into()));
-    locate(out, |source| source.set_node(&name));
+    locate(out, |source| source.set_node(name));
 }
 
 /// Changes where each thing was seen.

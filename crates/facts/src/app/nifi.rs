@@ -120,7 +120,7 @@ fn read(settings: &Settings, version: Version) -> Config {
             .map(|setting| setting.value.split(',').map(|it| host_of(it).to_owned()).collect())
             .unwrap_or_default(),
         tls: !plain,
-        host_check: host_check,
+        host_check,
         malformed: settings.entries.iter().filter(|setting| is_malformed(setting)).map(malformed).collect(),
         ..Config::default()
     }

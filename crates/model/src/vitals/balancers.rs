@@ -38,9 +38,7 @@ impl<'a> Balancer<'a> {
 
     /// Where IPVS sends the connections for a service.
     pub(super) fn backends(&self, service: &str) -> Option<Observation> {
-        if self.sandbox.backends.is_none() {
-            return None;
-        }
+        self.sandbox.backends.as_ref()?;
         let server = self.servers.get(service)?;
         let entry = if self.network.ingress { "its ports".to_owned() } else { format!("VIP {}", server.vip) };
         let active = self.sandbox.backends_of(server).filter(|backend| backend.weight > 0);

@@ -158,7 +158,7 @@ impl Publisher<'_, '_> {
     /// A probe of the mesh reaches only one task, so a task that refuses the load balancer counts too.
     fn without_failed_probe(&self, vital: Vital, port: &PublishedPort, probes: &[&PortProbe]) -> Vital {
         let (name, number) = (&self.service.name, port.published);
-        let balancers = if port.ingress { &self.mesh[..] } else { &[] };
+        let balancers = if port.ingress { self.mesh } else { &[] };
         let refusals = balancers.iter().flat_map(|balancer| balancer.refusals(number));
         let mut refusing = refusals.filter_map(|refusal| {
             let mut running =

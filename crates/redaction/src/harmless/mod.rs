@@ -221,10 +221,11 @@ impl Harmless {
             }
             rest = next;
         }
-        if has_value && !chunk.ends_with(',') && !chunk.ends_with('=') && !chunk.ends_with(':') {
-            if context.named.is_some() && !kept.split(is_delimiter).next_back().is_some_and(is_flag) {
-                context.named = None;
-            }
+        if has_value
+            && !chunk.ends_with([',', '=', ':'])
+            && !kept.split(is_delimiter).next_back().is_some_and(is_flag)
+        {
+            context.named = None;
         }
         // The marks and digits between withheld words are part of the same secret.
         let kept = if has_marks && !has_meaning { self.mark(inner) } else { kept };

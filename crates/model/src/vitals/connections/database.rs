@@ -26,10 +26,7 @@ pub(super) fn severity(
 fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity> {
     let (client, server) = (trace.client_service.service?, trace.server.as_ref()?);
     // `dns/no-common-network` reports a database on another network.
-    if server.network.is_none() {
-        return None;
-    }
-    let database = server.service?;
+    let (Some(database), Some(_)) = (server.service, server.network) else { return None };
     let port = trace.dependency.port.or(usual_port(&database.image))?;
     let is_database = DATABASE_PORTS.contains(&port);
     let is_peer = usual_port(&client.image) == Some(port)
