@@ -32,11 +32,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // A promoted node has no session until it is in raft.
     let down = node.state == NodeState::Down;
     let summary = if down {
-        format!(
-            "{} has the manager role but is down and not listed in raft: it left the swarm, or its promotion did not \
-             complete",
-            node.name
-        )
+        format!("{} has the manager role, but it is down and not a member of raft", node.name)
     } else {
         format!("{} was promoted, but raft has not added it as a manager", node.name)
     };
