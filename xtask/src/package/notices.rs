@@ -49,6 +49,10 @@ fn of_crates(architecture: Architecture) -> Result<String> {
             continue;
         }
         page += &format!("{name}: {}, {}\n", field("license"), field("repository"));
+        // Some crates name their licence, but ship no file with its copyright holders.
+        for author in package["authors"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+            page += &format!("    by {author}\n");
+        }
         let folder = Path::new(field("manifest_path")).parent().context("a crate has no folder")?;
         for file in walkdir::WalkDir::new(folder) {
             let file = file?;
