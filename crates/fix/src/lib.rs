@@ -223,7 +223,10 @@ pub fn fix<'a>(
                 )?;
             }
             if !plans_only {
-                ensure_answerable(fixing.yes, "--fix=safe --yes applies what is safe, --dry-run shows it")?;
+                ensure_answerable(
+                    fixing.yes,
+                    "--fix=safe --yes applies what is safe, --fix=disruptive --yes also what restarts tasks or dockerd, and --dry-run shows it",
+                )?;
             }
             let permission = Permission { yes: fixing.yes, level: allowed, confirm: &fixing.confirm };
             let session = Session {

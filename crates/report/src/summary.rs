@@ -16,7 +16,7 @@ pub(super) fn hints(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: 
     let Some(first) = diagnosis.findings.first() else { return Ok(()) };
     let check = &first.finding.check;
     let folder =
-        if super::is_built_in(check) || check.starts_with("change/") { "" } else { ", with any --checks" };
+        if super::is_built_in(check) || check.starts_with("change/") { "" } else { " [--checks DIR]" };
     let flag = if page.verbose { "" } else { "add -v, or run " };
     writer.flow(
         Indent(0, 2),

@@ -70,10 +70,10 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
         writer.blank()?;
         writer.flow(
             Indent(0, 2),
-            &[Span::plain(format!("More is to be seen on {node}. Ask there, or ask all nodes:"))],
+            &[Span::plain(format!("{node} may show more. If this answer is not enough, ask all nodes:"))],
         )?;
         let question = if answer.is_masked { "THE_SAME_URL" } else { &answer.question };
-        writer.line(2, Style::Cyan, &format!("swarm-doctor why {question} --all-nodes"))?;
+        writer.line(2, Style::Cyan, &format!("sudo swarm-doctor why {question} --all-nodes"))?;
     }
     Ok(())
 }

@@ -17,7 +17,12 @@ pub fn roll_back(service: &Service) -> Remedy {
 
 /// A sentence that names all that `docker service rollback` does: it restores the whole specification.
 pub fn reverts(service: &Service) -> String {
-    let mut settings: Vec<String> = service.changed.iter().map(ToString::to_string).collect();
+    let named = |changed: &Changed| match changed {
+        // A command to type follows this sentence.
+        Changed::Command => "the service's command".to_owned(),
+        _ => changed.to_string(),
+    };
+    let mut settings: Vec<String> = service.changed.iter().map(named).collect();
     // Two redacted values look the same.
     let is_named = |(name, _): &(String, usize)| service.changed.contains(&Changed::Variable(name.clone()));
     if service.hidden.login_changed && !service.hidden.logins.iter().any(is_named) {
