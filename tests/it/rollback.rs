@@ -4,6 +4,8 @@
 
 use crate::support::{fixtures, report, scenario};
 use serde_json::{Value, json};
+use swarm_diagnosis::policy::Policy;
+use swarm_doctor::examine::offline;
 
 const COMMAND: &str = "docker service rollback web";
 
@@ -71,4 +73,12 @@ fn the_rollback_of_an_image_with_data_warns_of_migrations() {
         }
     });
     assert!(report.contains("migrated"), "{report}");
+}
+
+#[test]
+fn a_restart_of_dockerd_does_not_blame_a_rollback_on_an_older_failure() {
+    let bundle = fixtures().join("restart-after-rollback.tar.zst");
+    let (_, diagnosis) = offline(&[bundle], &Policy::default()).unwrap();
+    let found: Vec<_> = diagnosis.all_findings().map(|finding| &finding.summary).collect();
+    assert!(found.is_empty(), "{found:?}");
 }

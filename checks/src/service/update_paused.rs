@@ -47,7 +47,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let paused = ctx.state_of(service).version == Version::Paused;
         let rolled_back = update_state.is_rollback() && !update_state.is_paused();
         let failed = failed_since(service, tasks, update.started);
-        let lately = failed.is_some() && ctx.age_of(update.started) < freshness::DAMAGE;
+        // A restart of dockerd gives old failures a new time, so it is the creation that ties a task to this update.
+        let lately = failed.is_some_and(|task| task.created >= update.started)
+            && ctx.age_of(update.started) < freshness::DAMAGE;
         if !(paused || rolled_back && lately) {
             continue;
         }
@@ -149,7 +151,7 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
     overlaps.then(|| Step::update(&service.name, text, [ServiceChange::StopFirst]))
 }
 
-/// The newest task of the service that failed after the update began.
+/// The newest task of the service that failed after the update began. One that the update created comes first.
 fn failed_since<'a>(
     service: &Service,
     tasks: &'a [Task],
@@ -160,7 +162,7 @@ fn failed_since<'a>(
             && matches!(task.state, TaskState::Failed | TaskState::Rejected)
             && task.since >= began
     });
-    failed.max_by_key(|task| (task.since, &task.id))
+    failed.max_by_key(|task| (task.created >= began, task.since, &task.id))
 }
 
 #[cfg(test)]
