@@ -23,7 +23,7 @@ pub struct WeighedConnection {
     pub vital: Vital,
     /// `None` if it does not fail, if that may be normal, or if the failure shows better elsewhere.
     pub severity: Option<Severity>,
-    /// The positions of the client among [`callers`], and of the dependency in that client.
+    /// The positions of the client among [`client_services`], and of the dependency in that client.
     position: (usize, usize),
 }
 
