@@ -21,7 +21,12 @@ pub fn start() {
         .with_target(false)
         .log_internal_errors(false)
         .with_writer(|| Redacting(io::stderr()));
-    drop(tracing_subscriber::registry().with(lines).with(own_crates).try_init());
+    drop(
+        tracing_subscriber::registry()
+            .with(lines)
+            .with(own_crates)
+            .try_init(),
+    );
 }
 
 /// Writes an event as one line, without secrets and control characters. The subscriber passes each event in a single call.
@@ -29,8 +34,11 @@ struct Redacting<W>(W);
 
 impl<W: Write> Write for Redacting<W> {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        let line = redact_output(&String::from_utf8_lossy(event)).trim_end().replace('\n', " ");
-        self.0.write_all(format!("{}\n", Printable::new(&line)).as_bytes())?;
+        let line = redact_output(&String::from_utf8_lossy(event))
+            .trim_end()
+            .replace('\n', " ");
+        self.0
+            .write_all(format!("{}\n", Printable::new(&line)).as_bytes())?;
         Ok(event.len())
     }
 
@@ -46,9 +54,17 @@ mod tests {
     #[test]
     fn an_event_is_one_line_without_secrets_or_escapes() {
         let mut writer = Redacting(Vec::new());
-        writer.write_all(b"refused: SWMTKN-1-abc-planted\n\x1b[2Jat https://bob:planted@db/\n").unwrap();
+        writer
+            .write_all(b"refused: SWMTKN-1-abc-planted\n\x1b[2Jat https://bob:planted@db/\n")
+            .unwrap();
         let text = String::from_utf8(writer.0).unwrap();
-        assert!(text.starts_with("refused: ") && text.ends_with("@db/\n"), "{text}");
-        assert!(!text.contains("planted") && !text.contains('\x1b') && text.lines().count() == 1, "{text}");
+        assert!(
+            text.starts_with("refused: ") && text.ends_with("@db/\n"),
+            "{text}"
+        );
+        assert!(
+            !text.contains("planted") && !text.contains('\x1b') && text.lines().count() == 1,
+            "{text}"
+        );
     }
 }

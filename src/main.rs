@@ -47,7 +47,11 @@ fn main() -> process::ExitCode {
             match suggestion(&error) {
                 Some(text) => notice(&text),
                 // If standard error is closed as well, the error cannot be reported.
-                None => drop(write!(std::io::stderr(), "{}", Printable::new(&error.render().to_string()))),
+                None => drop(write!(
+                    std::io::stderr(),
+                    "{}",
+                    Printable::new(&error.render().to_string())
+                )),
             }
             return process::ExitCode::from(2);
         }
@@ -55,13 +59,16 @@ fn main() -> process::ExitCode {
     if debug {
         swarm_doctor::debug_log::start();
     }
-    let plugin = command.output().is_some_and(|output| output.format == Format::Nagios);
+    let plugin = command
+        .output()
+        .is_some_and(|output| output.format == Format::Nagios);
     if plugin {
         swarm_doctor::watchdog::exit_as_plugin();
     }
     // A report says so itself.
-    let lacks_root =
-        command.output().is_none() && command.is_about_this_host() && !rustix::process::geteuid().is_root();
+    let lacks_root = command.output().is_none()
+        && command.is_about_this_host()
+        && !rustix::process::geteuid().is_root();
     let code = execute(command, began).unwrap_or_else(|error| {
         notice(&error.to_string());
         error.exit()
@@ -69,5 +76,9 @@ fn main() -> process::ExitCode {
     if lacks_root {
         notice("without root, most of the node cannot be read; run this command with sudo");
     }
-    process::ExitCode::from(if plugin { code.of_plugin() } else { code.number() })
+    process::ExitCode::from(if plugin {
+        code.of_plugin()
+    } else {
+        code.number()
+    })
 }

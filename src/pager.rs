@@ -38,10 +38,18 @@ fn through<'a>(
         command.env("LESS", "FRX");
     }
     let mut child = command.spawn()?;
-    let written = child.stdin.take().map_or(Ok(()), |mut stdin| stdin.write_all(text));
+    let written = child
+        .stdin
+        .take()
+        .map_or(Ok(()), |mut stdin| stdin.write_all(text));
     let ended = child.wait();
     // The user may quit the pager before everything was written.
-    let written =
-        written.or_else(|error| if error.kind() == io::ErrorKind::BrokenPipe { Ok(()) } else { Err(error) });
+    let written = written.or_else(|error| {
+        if error.kind() == io::ErrorKind::BrokenPipe {
+            Ok(())
+        } else {
+            Err(error)
+        }
+    });
     Ok(written.and(ended.map(drop)))
 }

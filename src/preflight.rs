@@ -35,13 +35,25 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     let deploy = stack.as_ref().map(deploying);
     // Files alone do not show that a deployment would work.
     let is_whole = !preflight.stack.offline;
-    let asked = ExtraFacts { join: join.clone(), stack, clocks: false };
+    let asked = ExtraFacts {
+        join: join.clone(),
+        stack,
+        clocks: false,
+    };
     let (snapshot, mut diagnosis) = examine(preflight, policy, asked).await?;
     if snapshot.stack.peek().is_some() {
         set_aside_running_services(&mut diagnosis);
     }
-    if is_whole && diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
-        let token = if preflight.join.show_token { join.and_then(|join| join.token) } else { None };
+    if is_whole
+        && diagnosis
+            .all_findings()
+            .all(|finding| finding.severity < Severity::Error)
+    {
+        let token = if preflight.join.show_token {
+            join.and_then(|join| join.token)
+        } else {
+            None
+        };
         let token = token.as_ref().map_or(MASKED, |token| token.0.trim());
         diagnosis.next = deploy.map_or_else(|| next(&snapshot, token), |step| vec![step]);
     }
@@ -55,31 +67,48 @@ fn set_aside_running_services(diagnosis: &mut Diagnosis) {
         swarm_checks::built_in()
             .any(|check| check.meta.id == id && !check.meta.needs.contains(&FactGroup::Stack))
     };
-    let is_of_running =
-        |finding: &Finding| matches!(finding.subject, Subject::Service(_)) && judges_swarm(&finding.check);
+    let is_of_running = |finding: &Finding| {
+        matches!(finding.subject, Subject::Service(_)) && judges_swarm(&finding.check)
+    };
     let (aside, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut diagnosis.findings)
         .into_iter()
         .partition(|cause| cause.findings().all(is_of_running));
     diagnosis.verdicts.retain(|verdict| {
         let is_in = |causes: &[Cause]| {
-            causes.iter().flat_map(Cause::findings).any(|finding| finding.check == verdict.check)
+            causes
+                .iter()
+                .flat_map(Cause::findings)
+                .any(|finding| finding.check == verdict.check)
         };
         let is_open_for_services = verdict.is_open()
             && judges_swarm(&verdict.check)
-            && verdict.open().all(|(subject, _)| matches!(subject, Subject::Service(_)));
+            && verdict
+                .open()
+                .all(|(subject, _)| matches!(subject, Subject::Service(_)));
         is_in(&kept) || !(is_in(&aside) || is_open_for_services)
     });
-    for cause in aside.iter().filter(|cause| cause.severity() == Severity::Error).take(MAX_NOTES) {
-        diagnosis.notes.push(format!("before this deployment, {}", cause.finding.summary));
+    for cause in aside
+        .iter()
+        .filter(|cause| cause.severity() == Severity::Error)
+        .take(MAX_NOTES)
+    {
+        diagnosis
+            .notes
+            .push(format!("before this deployment, {}", cause.finding.summary));
     }
     diagnosis.findings = kept;
 }
 
 /// Notes what a stack needs and this host cannot see, such as a folder on another node.
 fn note_unread(diagnosis: &mut Diagnosis) {
-    let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
+    let gaps = diagnosis
+        .verdicts
+        .iter()
+        .flat_map(|verdict| &verdict.unknown);
     let unread = gaps.filter_map(|(_, gap)| match &gap.why {
-        GapReason::NotAsked { reason } if gap.source.need == FactGroup::Stack => Some(reason.clone()),
+        GapReason::NotAsked { reason } if gap.source.need == FactGroup::Stack => {
+            Some(reason.clone())
+        }
         _ => None,
     });
     let unread: BTreeSet<String> = unread.collect();
@@ -109,22 +138,33 @@ async fn examine(
         return Ok((snapshot, diagnosis));
     }
     // What is wrong with this host does not matter to a stack that is deployed elsewhere.
-    let by = if is_offline { "--offline" } else { "preflight, because this host is in no swarm" };
+    let by = if is_offline {
+        "--offline"
+    } else {
+        "preflight, because this host is in no swarm"
+    };
     let of_files = policy.clone().asking_only("stack", by)?;
     let mut diagnosis = judged(&snapshot, &manifest, &of_files);
     let rules = Vec::from_iter(policy.catalogue.rules().map(|rule| rule.meta().id.as_ref()));
     if !rules.is_empty() {
-        diagnosis
-            .notes
-            .push(format!("rules judge a running swarm, so these did not run: {}", rules.join(", ")));
+        diagnosis.notes.push(format!(
+            "rules judge a running swarm, so these did not run: {}",
+            rules.join(", ")
+        ));
     }
     if is_offline {
         let selected = of_files.selection.note();
-        diagnosis.notes.retain(|note| Some(note) != selected.as_ref());
-        diagnosis.notes.push("nodes, ports in use and external resources are not checked offline".into());
+        diagnosis
+            .notes
+            .retain(|note| Some(note) != selected.as_ref());
+        diagnosis
+            .notes
+            .push("nodes, ports in use and external resources are not checked offline".into());
         note_unread(&mut diagnosis);
     } else if diagnosis.open().next().is_some() {
-        diagnosis.notes.push("to check the files alone, without a swarm, add --offline".into());
+        diagnosis
+            .notes
+            .push("to check the files alone, without a swarm, add --offline".into());
     }
     Ok((snapshot, diagnosis))
 }
@@ -145,13 +185,18 @@ async fn files_alone(
 fn is_node(host: &Host) -> bool {
     match host.info.get() {
         Ok(info) => info.swarm.state != LocalState::Inactive,
-        Err(_) => host.swarm_state.get().is_ok_and(|state| state.value.is_some()),
+        Err(_) => host
+            .swarm_state
+            .get()
+            .is_ok_and(|state| state.value.is_some()),
     }
 }
 
 /// The swarm to join, with its token from the option, the file or the environment.
 fn target(join: &cli::Join) -> Result<Option<Target>, ExpectedError> {
-    let Some(manager) = join.manager.clone() else { return Ok(None) };
+    let Some(manager) = join.manager.clone() else {
+        return Ok(None);
+    };
     let token = match (&join.token, &join.token_file) {
         (Some(token), _) => Some(token.clone()),
         (None, Some(file)) => {
@@ -160,14 +205,19 @@ fn target(join: &cli::Join) -> Result<Option<Target>, ExpectedError> {
         }
         (None, None) => std::env::var("SWARM_JOIN_TOKEN").ok(),
     };
-    Ok(Some(Target { manager, token: token.as_deref().map(bare_token).map(Secret) }))
+    Ok(Some(Target {
+        manager,
+        token: token.as_deref().map(bare_token).map(Secret),
+    }))
 }
 
 /// The token in a text that may be the whole output of `docker swarm join-token`, and may be wrapped.
 fn bare_token(text: &str) -> String {
     /// The length of a whole token of version 1.
     const WHOLE: usize = 85;
-    let Some(start) = text.find("SWMTKN-") else { return text.to_owned() };
+    let Some(start) = text.find("SWMTKN-") else {
+        return text.to_owned();
+    };
     let mut token = String::new();
     for line in text[start..].lines() {
         let line = line.trim();
@@ -183,23 +233,52 @@ fn bare_token(text: &str) -> String {
 /// The stack to deploy, read from its files.
 fn stack(stack: &cli::Stack) -> Result<Option<StackFile>, ExpectedError> {
     if stack.files.len() > MAX_STACK_FILES {
-        return Err(ExpectedError::usage(format!("--stack takes at most {MAX_STACK_FILES} files")));
+        return Err(ExpectedError::usage(format!(
+            "--stack takes at most {MAX_STACK_FILES} files"
+        )));
     }
-    if stack.files.iter().filter(|path| *path == Path::new("-")).count() > 1 {
+    if stack
+        .files
+        .iter()
+        .filter(|path| *path == Path::new("-"))
+        .count()
+        > 1
+    {
         return Err(ExpectedError::usage("--stack - can be given only once"));
     }
     let read = |path: &PathBuf| {
-        let content = if path == Path::new("-") { standard_input() } else { input::STACK.bytes(path) };
-        Ok((path.clone(), content.map_err(|error| ExpectedError::file("read", path, &error))?))
+        let content = if path == Path::new("-") {
+            standard_input()
+        } else {
+            input::STACK.bytes(path)
+        };
+        Ok((
+            path.clone(),
+            content.map_err(|error| ExpectedError::file("read", path, &error))?,
+        ))
     };
-    let files: Vec<_> = stack.files.iter().map(read).collect::<Result<_, ExpectedError>>()?;
+    let files: Vec<_> = stack
+        .files
+        .iter()
+        .map(read)
+        .collect::<Result<_, ExpectedError>>()?;
     if !input::STACK.allows(files.iter().map(|(_, content)| content.len()).sum()) {
-        return Err(ExpectedError::usage("the stack files together are larger than 1 MiB"));
+        return Err(ExpectedError::usage(
+            "the stack files together are larger than 1 MiB",
+        ));
     }
     let mut files = files.into_iter();
-    let Some((path, content)) = files.next() else { return Ok(None) };
+    let Some((path, content)) = files.next() else {
+        return Ok(None);
+    };
     let (name, offline) = (stack.name.clone(), stack.offline);
-    Ok(Some(StackFile { path, content, overrides: files.collect(), name, offline }))
+    Ok(Some(StackFile {
+        path,
+        content,
+        overrides: files.collect(),
+        name,
+        offline,
+    }))
 }
 
 /// It is read once: `--wait` and `--watch` examine it again.
@@ -214,20 +293,31 @@ fn standard_input() -> io::Result<Vec<u8>> {
 
 /// The command that deploys the stack.
 fn deploying(stack: &StackFile) -> Step {
-    let name = stack.name.as_deref().map_or_else(|| "NAME".to_owned(), shell_quote);
-    let files = stack.all().map(|(path, _)| format!("-c {}", shell_quote(&path.to_string_lossy())));
+    let name = stack
+        .name
+        .as_deref()
+        .map_or_else(|| "NAME".to_owned(), shell_quote);
+    let files = stack
+        .all()
+        .map(|(path, _)| format!("-c {}", shell_quote(&path.to_string_lossy())));
     let files = files.collect::<Vec<_>>().join(" ");
-    step!("stack/deploy", swarm_model::Target::AnyManager)
-        .running([format!("docker stack deploy --with-registry-auth {files} {name}")])
+    step!("stack/deploy", swarm_model::Target::AnyManager).running([format!(
+        "docker stack deploy --with-registry-auth {files} {name}"
+    )])
 }
 
 /// The commands to run when nothing was found.
 fn next(snapshot: &Snapshot, token: &str) -> Vec<Step> {
-    let Some(host) = snapshot.hosts.first() else { return Vec::new() };
+    let Some(host) = snapshot.hosts.first() else {
+        return Vec::new();
+    };
     match host.join.get() {
         Ok(join) => match &join.found {
             Resolution::Resolved(manager) => {
-                let from = manager.from.map(|from| format!("--advertise-addr {from} ")).unwrap_or_default();
+                let from = manager
+                    .from
+                    .map(|from| format!("--advertise-addr {from} "))
+                    .unwrap_or_default();
                 let command = format!(
                     "docker swarm join --token {} {from}{}",
                     shell_quote(token),
@@ -245,7 +335,10 @@ fn next(snapshot: &Snapshot, token: &str) -> Vec<Step> {
 fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
     let mut steps = Vec::new();
     if !token {
-        steps.push(step!("join/print-token-for-role", swarm_model::Target::AnyManager));
+        steps.push(step!(
+            "join/print-token-for-role",
+            swarm_model::Target::AnyManager
+        ));
     }
     steps.push(step!("join/try-token", swarm_model::Target::from(&host.name)).running([command]));
     steps
@@ -253,13 +346,21 @@ fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
 
 /// On a manager that others join.
 fn inviting(host: &Host) -> Vec<Step> {
-    let Ok(info) = host.info.get() else { return Vec::new() };
+    let Ok(info) = host.info.get() else {
+        return Vec::new();
+    };
     if !info.swarm.control_available {
         return Vec::new();
     }
-    let Some(addr) = info.swarm.node_addr else { return Vec::new() };
+    let Some(addr) = info.swarm.node_addr else {
+        return Vec::new();
+    };
     vec![
         step!("join/print-tokens", host),
-        step!("join/check-with-token", swarm_model::Target::Described("the joining host"), addr),
+        step!(
+            "join/check-with-token",
+            swarm_model::Target::Described("the joining host"),
+            addr
+        ),
     ]
 }

@@ -18,7 +18,10 @@ pub struct Voice(Console);
 impl Voice {
     /// One that writes to standard output, or with `aside` to standard error.
     pub fn new(terminal: Terminal, aside: bool) -> Self {
-        Self(Console::new(terminal, if aside { Stream::Error } else { Stream::Output }))
+        Self(Console::new(
+            terminal,
+            if aside { Stream::Error } else { Stream::Output },
+        ))
     }
 
     /// Writes how long a run took.

@@ -27,7 +27,10 @@ pub async fn wait(
         let left = limit.saturating_sub(began.elapsed());
         let passes = diagnosis.exit_code(policy.fail_on, policy.allow_unknown) == ExitCode::Healthy;
         let why = if passes {
-            diagnosis.awaited().next().map(|vital| vital.evidence.clone())
+            diagnosis
+                .awaited()
+                .next()
+                .map(|vital| vital.evidence.clone())
         } else {
             Some(fails(&diagnosis))
         };
@@ -39,7 +42,10 @@ pub async fn wait(
             }
         };
         if printed.as_ref() != Some(&why) {
-            console.say(MessageKind::Plain, &format!("Waiting, {} s left: {why}", left.as_secs()));
+            console.say(
+                MessageKind::Plain,
+                &format!("Waiting, {} s left: {why}", left.as_secs()),
+            );
             printed = Some(why);
         }
         sleep(POLL_INTERVAL.min(left)).await;
@@ -53,18 +59,27 @@ fn fails(diagnosis: &Diagnosis) -> String {
         && worst_of(diagnosis) > Some(Severity::Info)
     {
         let more = diagnosis.all_findings().count() - 1;
-        let more = if more > 0 { format!(", and {more} more") } else { String::new() };
+        let more = if more > 0 {
+            format!(", and {more} more")
+        } else {
+            String::new()
+        };
         return format!("{} on {}{more}", first.check, first.subject);
     }
-    let mut open =
-        diagnosis.verdicts.iter().flat_map(|verdict| verdict.open().map(move |(_, gap)| (verdict, gap)));
+    let mut open = diagnosis
+        .verdicts
+        .iter()
+        .flat_map(|verdict| verdict.open().map(move |(_, gap)| (verdict, gap)));
     open.next()
         .map(|(verdict, gap)| format!("{} is incomplete: {}", verdict.check, gap.why))
         .unwrap_or_default()
 }
 
 fn worst_of(diagnosis: &Diagnosis) -> Option<Severity> {
-    diagnosis.all_findings().map(|finding| finding.severity).max()
+    diagnosis
+        .all_findings()
+        .map(|finding| finding.severity)
+        .max()
 }
 
 /// Runs at an interval. `report` gets every run but the first, with the changes since the one before.
@@ -112,11 +127,25 @@ impl Unresolved {
         let found = keyed(now);
         let mut changes = Vec::new();
         for (key, finding) in &found {
-            let named = format!("{} · {} · {}", finding.severity.as_str(), finding.check, finding.subject);
-            match self.0.insert(key.clone(), (finding.severity, Sighting::of(finding, now))) {
-                None => changes.push((MessageKind::Bad, format!("{at} + {named}: {}", finding.summary))),
+            let named = format!(
+                "{} · {} · {}",
+                finding.severity.as_str(),
+                finding.check,
+                finding.subject
+            );
+            match self
+                .0
+                .insert(key.clone(), (finding.severity, Sighting::of(finding, now)))
+            {
+                None => changes.push((
+                    MessageKind::Bad,
+                    format!("{at} + {named}: {}", finding.summary),
+                )),
                 Some((old, _)) if old != finding.severity => {
-                    changes.push((MessageKind::Bad, format!("{at} ~ {named}, was {}", old.as_str())));
+                    changes.push((
+                        MessageKind::Bad,
+                        format!("{at} ~ {named}, was {}", old.as_str()),
+                    ));
                 }
                 Some(_) => {}
             }
@@ -124,7 +153,10 @@ impl Unresolved {
         self.0.retain(|key, (_, sighting)| {
             let is_resolved = !found.contains_key(key) && sighting.is_rechecked_by(now);
             if is_resolved {
-                changes.push((MessageKind::Good, format!("{at} - {} · {} is resolved", key.0, key.1)));
+                changes.push((
+                    MessageKind::Good,
+                    format!("{at} - {} · {} is resolved", key.0, key.1),
+                ));
             }
             !is_resolved
         });
@@ -145,10 +177,16 @@ fn changed_gaps(before: &Diagnosis, now: &Diagnosis) -> Vec<(MessageKind, String
     };
     let (old, new) = (open(before), open(now));
     for (check, why) in new.iter().filter(|(check, _)| !old.contains_key(*check)) {
-        changes.push((MessageKind::Plain, format!("{at} ? {check} is incomplete: {why}")));
+        changes.push((
+            MessageKind::Plain,
+            format!("{at} ? {check} is incomplete: {why}"),
+        ));
     }
     for check in old.keys().filter(|check| !new.contains_key(*check)) {
-        changes.push((MessageKind::Plain, format!("{at} ? {check} is complete again")));
+        changes.push((
+            MessageKind::Plain,
+            format!("{at} ? {check} is complete again"),
+        ));
     }
     changes
 }

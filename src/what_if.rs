@@ -9,19 +9,31 @@ use swarm_examine::{live, members};
 use swarm_terminal::error::ExpectedError;
 
 /// Examines this host or the bundles, and predicts.
-pub(crate) async fn what_if(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
+pub(crate) async fn what_if(
+    preflight: &Preflight,
+    policy: &Policy,
+) -> Result<Diagnosis, ExpectedError> {
     let members = match preflight.bundle.as_slice() {
         [] => vec![
-            live(&preflight.source, preflight.save.as_deref(), &Policy::default(), ExtraFacts::default())
-                .await?,
+            live(
+                &preflight.source,
+                preflight.save.as_deref(),
+                &Policy::default(),
+                ExtraFacts::default(),
+            )
+            .await?,
         ],
         paths => members(paths)?,
     };
     let mut diagnosis = predict(&preflight.change, members, policy)?;
     if let Some(node) = preflight.change.reboot.as_ref()
         && preflight.bundle.is_empty()
-        && let Some(findings) =
-            swarm_fix::temporary_fixes(node, &preflight.source, &preflight.fixing.receipts.state_dir).await
+        && let Some(findings) = swarm_fix::temporary_fixes(
+            node,
+            &preflight.source,
+            &preflight.fixing.receipts.state_dir,
+        )
+        .await
     {
         diagnosis.add_first(findings, policy);
     }

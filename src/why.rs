@@ -16,13 +16,25 @@ pub use swarm_diagnosis::why::{Explanation, explain};
 pub(crate) type Answered = (Explanation, Diagnosis);
 
 /// Examines what the options name, and answers.
-pub(crate) async fn why(why: &WhyArgs, subject: &str, policy: Policy) -> Result<Answered, ExpectedError> {
+pub(crate) async fn why(
+    why: &WhyArgs,
+    subject: &str,
+    policy: Policy,
+) -> Result<Answered, ExpectedError> {
     let question = Question::of(subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
     let mut scope = asking(&masking(why, &policy), question.clone());
     let policy = policy.for_question(question.interest());
     scope.source.request.take_if(|_| why.no_request);
     let seen = examination_by(&scope, why.save.as_deref(), &policy).await?;
-    Ok((explain(subject, why.target.as_deref(), &seen.snapshot, &seen.diagnosis)?, seen.diagnosis))
+    Ok((
+        explain(
+            subject,
+            why.target.as_deref(),
+            &seen.snapshot,
+            &seen.diagnosis,
+        )?,
+        seen.diagnosis,
+    ))
 }
 
 /// Follows a deployment until its outcome is known or the time is over, and prints its progress.
@@ -38,7 +50,10 @@ pub(crate) async fn deployed(
     let (began, mut seen) = (Instant::now(), examination_by(&scope, save, &policy).await?);
     let (deployment, mut printed) = (Deployment::find(name, &seen)?, Vec::new());
     loop {
-        let Progress { mut answer, is_final } = deployment.verdict(&seen);
+        let Progress {
+            mut answer,
+            is_final,
+        } = deployment.verdict(&seen);
         // Until the new version runs, a request would only try the old one.
         if answer.state() == State::Holds && why.sites && !policy.sites {
             policy = policy.with_sites(true);
@@ -47,13 +62,17 @@ pub(crate) async fn deployed(
         }
         if is_final || began.elapsed() >= limit {
             if !is_final && answer.state() == State::Unknown {
-                answer.note = Some(format!("The outcome is still open after {} s.", limit.as_secs()));
+                answer.note = Some(format!(
+                    "The outcome is still open after {} s.",
+                    limit.as_secs()
+                ));
             }
             return Ok((answer.with_missing_nodes(&seen.diagnosis), seen.diagnosis));
         }
         let open = answer.hops.iter().filter(|hop| hop.state != State::Holds);
-        let lines: Vec<String> =
-            open.map(|hop| format!("Waiting for {}: {}", hop.what, hop.detail)).collect();
+        let lines: Vec<String> = open
+            .map(|hop| format!("Waiting for {}: {}", hop.what, hop.detail))
+            .collect();
         for line in lines.iter().filter(|line| !printed.contains(*line)) {
             console.say(MessageKind::Plain, line);
         }
@@ -65,5 +84,8 @@ pub(crate) async fn deployed(
 
 /// The scope, set to take the secret parts of the configured URLs out of logs.
 fn masking(why: &WhyArgs, policy: &Policy) -> Scope {
-    Scope { source: masking_listed(&why.scope.source, policy), ..why.scope.clone() }
+    Scope {
+        source: masking_listed(&why.scope.source, policy),
+        ..why.scope.clone()
+    }
 }

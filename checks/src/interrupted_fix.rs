@@ -43,9 +43,17 @@ impl InterruptedFixes {
     /// One finding for each receipt of this host.
     pub fn findings(&self, host: &NodeName) -> Findings<'static> {
         let mut out = Findings::new(&META);
-        for OpenReceipt { id, is_undo, operations } in &self.receipts {
-            let source =
-                Source { need: FactGroup::Info, artifact: String::new(), origin: format!("receipt {id}") };
+        for OpenReceipt {
+            id,
+            is_undo,
+            operations,
+        } in &self.receipts
+        {
+            let source = Source {
+                need: FactGroup::Info,
+                artifact: String::new(),
+                origin: format!("receipt {id}"),
+            };
             let evidence = operations.iter().map(|operation| Evidence::Value {
                 source: source.clone(),
                 shown: format!("not rolled back: {operation}"),
@@ -53,10 +61,15 @@ impl InterruptedFixes {
             let what = if *is_undo { "the undo of" } else { "the fix" };
             let summary = format!("{what} {id} was interrupted and may be only half done");
             // A receipt without such an operation has left nothing behind.
-            let Some(finding) = out.report_all(Subject::Node(host.clone()), summary, evidence) else {
+            let Some(finding) = out.report_all(Subject::Node(host.clone()), summary, evidence)
+            else {
                 continue;
             };
-            finding.remedy(remedy!("shared/finish-interrupted-fix", host, state_dir = self.state_dir));
+            finding.remedy(remedy!(
+                "shared/finish-interrupted-fix",
+                host,
+                state_dir = self.state_dir
+            ));
         }
         out
     }

@@ -22,8 +22,8 @@ pub mod what_if;
 // The types of a finding, under the names that earlier releases gave them.
 pub use renamed::{RENAMED, renamed};
 pub use swarm_model::{
-    BuiltIn, Check, CheckContext, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk, Severity,
-    Step, Str, Subject, Target, Thresholds,
+    BuiltIn, Check, CheckContext, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk,
+    Severity, Step, Str, Subject, Target, Thresholds,
 };
 
 // For programs that were written against earlier releases.

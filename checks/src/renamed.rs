@@ -7,14 +7,20 @@ pub const RENAMED: &[(&str, &str)] = &[
     ("dns/server-silent", "dns/server-unreachable"),
     ("engine/containerd-silent", "engine/containerd-unresponsive"),
     ("engine/files-exhausted", "engine/file-limit-reached"),
-    ("engine/unsupported-platform", "host/unsupported-environment"),
+    (
+        "engine/unsupported-platform",
+        "host/unsupported-environment",
+    ),
     ("host/clock-unsynced", "host/clock-not-synchronised"),
     ("join/authority-untold", "join/root-ca-unavailable"),
     ("join/clock-apart", "join/clock-skew"),
     ("join/protocol-unnamed", "join/not-a-swarm-manager-port"),
     ("network/address-taken", "network/duplicate-ip"),
     ("network/hardware-address-shared", "network/duplicate-mac"),
-    ("network/neighbour-pinned", "network/permanent-neighbour-entry"),
+    (
+        "network/neighbour-pinned",
+        "network/permanent-neighbour-entry",
+    ),
     ("network/vip-silent", "network/vip-unreachable"),
     ("service/nobody-listens", "service/target-port-closed"),
     ("service/replicas-short", "service/replicas-missing"),
@@ -26,7 +32,10 @@ pub const RENAMED: &[(&str, &str)] = &[
 
 /// The present id of a check that was renamed.
 pub fn renamed(id: &str) -> Option<&'static str> {
-    RENAMED.iter().find(|(old, _)| *old == id).map(|(_, new)| *new)
+    RENAMED
+        .iter()
+        .find(|(old, _)| *old == id)
+        .map(|(_, new)| *new)
 }
 
 #[cfg(test)]

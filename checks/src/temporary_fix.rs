@@ -21,14 +21,30 @@ pub static META: Meta = Meta {
 };
 
 /// Reports one receipt, with the steps that make its fix last.
-pub fn report(receipt: &str, title: &str, steps: Vec<Step>, host: &NodeName, out: &mut Findings<'_>) {
-    let source =
-        Source { need: FactGroup::Info, artifact: String::new(), origin: format!("receipt {receipt}") };
-    let evidence = Evidence::Value { source, shown: "the boot configuration was not changed".to_owned() };
-    out.report(Subject::Node(host.clone()), format!("a reboot may undo the fix \"{title}\""), evidence)
-        .remedy(Remedy::new(
-            "Make the fix last, unless you have done so",
-            "Running tasks are not affected.",
-            steps,
-        ));
+pub fn report(
+    receipt: &str,
+    title: &str,
+    steps: Vec<Step>,
+    host: &NodeName,
+    out: &mut Findings<'_>,
+) {
+    let source = Source {
+        need: FactGroup::Info,
+        artifact: String::new(),
+        origin: format!("receipt {receipt}"),
+    };
+    let evidence = Evidence::Value {
+        source,
+        shown: "the boot configuration was not changed".to_owned(),
+    };
+    out.report(
+        Subject::Node(host.clone()),
+        format!("a reboot may undo the fix \"{title}\""),
+        evidence,
+    )
+    .remedy(Remedy::new(
+        "Make the fix last, unless you have done so",
+        "Running tasks are not affected.",
+        steps,
+    ));
 }

@@ -4,13 +4,20 @@ use swarm_model::vitals::{Channel, Part, Vital};
 use swarm_model::{Confidence, Finding, Findings, Flow, Role, Subject};
 
 pub(crate) fn restate<'f>(vital: &Vital, out: &'f mut Findings<'_>) -> &'f mut Finding {
-    let finding = out.report(vital.part.subject(), vital.part.failure(), vital.as_evidence());
+    let finding = out.report(
+        vital.part.subject(),
+        vital.part.failure(),
+        vital.as_evidence(),
+    );
     finding.role = Role::showing(vital.part.conditions());
     finding.restates = Some(vital.part.clone());
     match &vital.part {
-        Part::Link { channel: Channel::GossipTcp, .. } => {
-            finding.flows.push(Flow::tcp(swarm_facts::swarm::GOSSIP_PORT))
-        }
+        Part::Link {
+            channel: Channel::GossipTcp,
+            ..
+        } => finding
+            .flows
+            .push(Flow::tcp(swarm_facts::swarm::GOSSIP_PORT)),
         Part::Port { port, .. } => {
             let closed = vital.failed_hops().filter_map(|hop| match &hop.subject {
                 Subject::Node(node) => Some(node.clone()),
@@ -19,10 +26,15 @@ pub(crate) fn restate<'f>(vital: &Vital, out: &'f mut Findings<'_>) -> &'f mut F
             finding.about(*port).on_nodes(closed);
         }
         Part::Route(to) | Part::Dependency(to) => {
-            finding.needs_service(&to.server).connections.push((to.client.clone(), to.target.clone()));
+            finding
+                .needs_service(&to.server)
+                .connections
+                .push((to.client.clone(), to.target.clone()));
         }
         Part::Site(site) => finding.urls.push(site.digest.clone()),
         _ => {}
     }
-    finding.confidence(Confidence::Medium).suspect("the cause is not known".to_owned())
+    finding
+        .confidence(Confidence::Medium)
+        .suspect("the cause is not known".to_owned())
 }

@@ -16,10 +16,17 @@ fn main() -> io::Result<()> {
     env::set_current_dir("../..")?;
     let history = git(&["rev-parse", "--git-path", "logs/HEAD"]);
     for path in SOURCES.into_iter().chain(history.as_deref()) {
-        println!("cargo::rerun-if-changed={}", std::path::absolute(path)?.display());
+        println!(
+            "cargo::rerun-if-changed={}",
+            std::path::absolute(path)?.display()
+        );
     }
-    let is_changed =
-        git(&[&["--no-optional-locks", "status", "--porcelain", "--"][..], &SOURCES].concat()).is_some();
+    let is_changed = git(&[
+        &["--no-optional-locks", "status", "--porcelain", "--"][..],
+        &SOURCES,
+    ]
+    .concat())
+    .is_some();
     let build = match git(&["rev-parse", "--short=12", "HEAD"]) {
         Some(commit) if is_changed => format!("{commit} with changes (sources {:016x})", digest()?),
         Some(commit) => commit,
@@ -28,7 +35,9 @@ fn main() -> io::Result<()> {
     println!("cargo::rustc-env=SWARM_DOCTOR_COMMIT={build}");
 
     println!("cargo::rerun-if-env-changed=SOURCE_DATE_EPOCH");
-    let date = env::var("SOURCE_DATE_EPOCH").ok().map(|seconds| format!("@{seconds}"));
+    let date = env::var("SOURCE_DATE_EPOCH")
+        .ok()
+        .map(|seconds| format!("@{seconds}"));
     if let Some(date) = date.or_else(|| git(&["log", "-1", "--format=%cI"])) {
         println!("cargo::rustc-env=SWARM_DOCTOR_DATE={date}");
     }
@@ -36,16 +45,25 @@ fn main() -> io::Result<()> {
 }
 
 /// The output of git, if there is any. An unpacked archive may lie inside another repository, which does not count.
-#[expect(clippy::disallowed_methods, reason = "git runs at build time, not on a node")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "git runs at build time, not on a node"
+)]
 fn git(arguments: &[&str]) -> Option<String> {
-    let output = Command::new("git").arg("--git-dir=.git").args(arguments).output().ok()?;
+    let output = Command::new("git")
+        .arg("--git-dir=.git")
+        .args(arguments)
+        .output()
+        .ok()?;
     let text = String::from_utf8(output.stdout).ok()?.trim().to_owned();
     (output.status.success() && !text.is_empty()).then_some(text)
 }
 
 fn digest() -> io::Result<u64> {
     let mut hasher = DefaultHasher::new();
-    SOURCES.iter().try_for_each(|path| add(Path::new(path), &mut hasher))?;
+    SOURCES
+        .iter()
+        .try_for_each(|path| add(Path::new(path), &mut hasher))?;
     Ok(hasher.finish())
 }
 
@@ -54,7 +72,9 @@ fn add(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
         (path, fs::read(path).ok()).hash(hasher);
         return Ok(());
     }
-    let mut entries = fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    let mut entries = fs::read_dir(path)?
+        .map(|entry| Ok(entry?.path()))
+        .collect::<io::Result<Vec<_>>>()?;
     entries.sort();
     entries.iter().try_for_each(|entry| add(entry, hasher))
 }

@@ -54,8 +54,16 @@ Exits with 0 if all is well, 1 for an error, and 3 if a check is incomplete.
 
 /// Words from other tools, each with what does that here.
 const GUESSES: [(&[&str], &str); 10] = [
-    (&["status", "health", "diagnose", "doctor", "analyze", "scan"], "run"),
-    (&["inspect", "describe", "logs", "log", "ps", "ls", "info", "get"], "show"),
+    (
+        &["status", "health", "diagnose", "doctor", "analyze", "scan"],
+        "run",
+    ),
+    (
+        &[
+            "inspect", "describe", "logs", "log", "ps", "ls", "info", "get",
+        ],
+        "show",
+    ),
     (&["drain"], "preflight --drain"),
     (&["deploy", "wait"], "why STACK --wait 5m"),
     (&["lint", "validate"], "preflight --stack FILE --offline"),
@@ -69,20 +77,28 @@ const GUESSES: [(&[&str], &str); 10] = [
 /// A better message for a command or an option that does not exist.
 pub fn suggestion(error: &clap::Error) -> Option<String> {
     let is_command = error.kind() == ErrorKind::InvalidSubcommand;
-    let wrong = error.get(if is_command { ContextKind::InvalidSubcommand } else { ContextKind::InvalidArg });
+    let wrong = error.get(if is_command {
+        ContextKind::InvalidSubcommand
+    } else {
+        ContextKind::InvalidArg
+    });
     if !is_command && error.kind() != ErrorKind::UnknownArgument {
         return None;
     }
     let ContextValue::String(typed) = wrong? else {
         return None;
     };
-    let known = if is_command { super::command_names() } else { vec!["--fix".to_owned()] };
+    let known = if is_command {
+        super::command_names()
+    } else {
+        vec!["--fix".to_owned()]
+    };
     let guessed = GUESSES
         .iter()
         .find(|(words, _)| words.contains(&typed.as_str()) && is_command != typed.starts_with('-'));
-    let meant = guessed
-        .map(|(_, meant)| *meant)
-        .or_else(|| nearest(typed, known.iter().map(String::as_str)).filter(|near| near != typed))?;
+    let meant = guessed.map(|(_, meant)| *meant).or_else(|| {
+        nearest(typed, known.iter().map(String::as_str)).filter(|near| near != typed)
+    })?;
     Some(format!(
         "there is no {} {typed:?}; did you mean `{meant}`?",
         if is_command { "command" } else { "option" }
@@ -98,16 +114,25 @@ mod tests {
     fn the_overview_has_every_command_on_one_screen() {
         assert!(OVERVIEW.lines().count() < 24 && OVERVIEW.lines().all(|line| line.len() <= 80));
         for command in crate::cli::command_names() {
-            assert!(OVERVIEW.split([' ', ',', '\n']).any(|word| word == command), "{command}");
+            assert!(
+                OVERVIEW.split([' ', ',', '\n']).any(|word| word == command),
+                "{command}"
+            );
         }
     }
 
     #[test]
     fn the_overview_of_run_has_real_options_on_one_screen() {
-        assert!(RUN_OVERVIEW.lines().count() < 24 && RUN_OVERVIEW.lines().all(|line| line.len() <= 80));
-        let whole =
-            crate::cli::Cli::try_parse_from(["swarm-doctor", "run", "--help"]).unwrap_err().to_string();
-        for option in RUN_OVERVIEW.split([' ', ',', '`']).filter(|word| word.starts_with("--")) {
+        assert!(
+            RUN_OVERVIEW.lines().count() < 24 && RUN_OVERVIEW.lines().all(|line| line.len() <= 80)
+        );
+        let whole = crate::cli::Cli::try_parse_from(["swarm-doctor", "run", "--help"])
+            .unwrap_err()
+            .to_string();
+        for option in RUN_OVERVIEW
+            .split([' ', ',', '`'])
+            .filter(|word| word.starts_with("--"))
+        {
             assert!(whole.contains(option), "{option}");
         }
     }
@@ -123,9 +148,16 @@ mod tests {
             ("run --json", "-o json"),
             ("run --all", "--all-nodes"),
         ] {
-            let error = crate::cli::Cli::try_parse_from(["swarm-doctor"].into_iter().chain(typed.split(' ')))
-                .unwrap_err();
-            assert!(suggestion(&error).unwrap().ends_with(&format!("`{meant}`?")), "{typed}");
+            let error = crate::cli::Cli::try_parse_from(
+                ["swarm-doctor"].into_iter().chain(typed.split(' ')),
+            )
+            .unwrap_err();
+            assert!(
+                suggestion(&error)
+                    .unwrap()
+                    .ends_with(&format!("`{meant}`?")),
+                "{typed}"
+            );
         }
     }
 }

@@ -176,7 +176,12 @@ pub enum Command {
         #[arg(value_name = "WHAT", allow_hyphen_values = true)]
         check: Option<String>,
         /// A text, a file or -, even if a check has that name
-        #[arg(long, value_name = "TEXT", conflicts_with = "check", allow_hyphen_values = true)]
+        #[arg(
+            long,
+            value_name = "TEXT",
+            conflicts_with = "check",
+            allow_hyphen_values = true
+        )]
         log: Option<String>,
         /// Where rules are.
         #[command(flatten)]
@@ -218,7 +223,10 @@ pub enum Command {
     /// Print the version, the commit and the target
     Version,
     /// Let the engine of this node start `collect-host`
-    #[command(hide = true, override_usage = "swarm-doctor relay [OPTIONS] -- [ARGUMENT]...")]
+    #[command(
+        hide = true,
+        override_usage = "swarm-doctor relay [OPTIONS] -- [ARGUMENT]..."
+    )]
     Relay(Relay),
     /// Enter the namespaces of the host and collect
     #[command(hide = true)]
@@ -252,7 +260,9 @@ impl Command {
             Self::Backup(backup) => &backup.source,
             Self::Restore(restore) => &restore.source,
             // A stack file needs no right on the host.
-            Self::Preflight(preflight) if preflight.bundle.is_empty() && preflight.stack.files.is_empty() => {
+            Self::Preflight(preflight)
+                if preflight.bundle.is_empty() && preflight.stack.files.is_empty() =>
+            {
                 &preflight.source
             }
             Self::Collect(collect) => &collect.source,
@@ -321,8 +331,12 @@ pub enum Document {
 pub fn command_names() -> Vec<String> {
     use clap::CommandFactory as _;
     let cli = Cli::command();
-    let listed = cli.get_subcommands().filter(|command| !command.is_hide_set());
-    listed.map(|command| command.get_name().to_owned()).collect()
+    let listed = cli
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set());
+    listed
+        .map(|command| command.get_name().to_owned())
+        .collect()
 }
 
 /// Every page of help, as `--help` prints it on a terminal of 100 columns.
@@ -330,11 +344,19 @@ pub fn help_pages() -> String {
     use clap::CommandFactory as _;
     let mut cli = Cli::command().term_width(100);
     cli.build();
-    let names: Vec<String> = cli.get_subcommands().map(|command| command.get_name().to_owned()).collect();
-    let mut pages =
-        format!("$ swarm-doctor --help\n{OVERVIEW}\n$ swarm-doctor help\n{}", cli.render_long_help());
+    let names: Vec<String> = cli
+        .get_subcommands()
+        .map(|command| command.get_name().to_owned())
+        .collect();
+    let mut pages = format!(
+        "$ swarm-doctor --help\n{OVERVIEW}\n$ swarm-doctor help\n{}",
+        cli.render_long_help()
+    );
     for name in names.iter().filter(|name| *name != "help") {
-        if let Some(command) = cli.find_subcommand_mut(name).filter(|command| !command.is_hide_set()) {
+        if let Some(command) = cli
+            .find_subcommand_mut(name)
+            .filter(|command| !command.is_hide_set())
+        {
             let page = command.clone().term_width(100).render_long_help();
             pages.push_str(&format!("\n$ swarm-doctor {name} --help\n{page}"));
         }

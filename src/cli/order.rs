@@ -15,7 +15,10 @@ pub fn ordered(words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
         match word.to_str() {
             Some("-h" | "--help" | "-V" | "--version") if command == 1 => return words,
             Some(option) if option.len() > 1 && option.starts_with('-') && option != "--" => {
-                let known: Vec<&Arg> = cli.get_subcommands().flat_map(clap::Command::get_arguments).collect();
+                let known: Vec<&Arg> = cli
+                    .get_subcommands()
+                    .flat_map(clap::Command::get_arguments)
+                    .collect();
                 command += 1 + usize::from(takes_next(&known, option));
             }
             _ => break,
@@ -39,7 +42,10 @@ pub fn ordered(words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
 
 /// Writes out two short forms: `fix` without a check is `run --fix`, and `preflight FILE` is `preflight --stack FILE`.
 fn expand(cli: &clap::Command, name: &OsString, arguments: &[OsString]) -> Vec<OsString> {
-    let commands = cli.find_subcommand(name).into_iter().chain(cli.find_subcommand("run"));
+    let commands = cli
+        .find_subcommand(name)
+        .into_iter()
+        .chain(cli.find_subcommand("run"));
     let known: Vec<&Arg> = commands.flat_map(clap::Command::get_arguments).collect();
     let mut words = vec![name.clone()];
     let (mut is_bare, mut rest) = (name == "fix", arguments.iter());
@@ -78,18 +84,26 @@ fn as_run(options: &[OsString]) -> Vec<OsString> {
 /// Whether an option takes the next word as its value.
 fn takes_next(known: &[&Arg], option: &str) -> bool {
     let valued = |arg: &&Arg| {
-        let optional = arg.get_num_args().is_some_and(|number| number.min_values() == 0);
+        let optional = arg
+            .get_num_args()
+            .is_some_and(|number| number.min_values() == 0);
         arg.get_action().takes_values() && !optional
     };
     if let Some(long) = option.strip_prefix("--") {
-        return known.iter().any(|arg| arg.get_long() == Some(long) && valued(arg));
+        return known
+            .iter()
+            .any(|arg| arg.get_long() == Some(long) && valued(arg));
     }
     // Of several letters in one word, the first that takes a value takes the rest of the word, if there is any.
     let letters = option.trim_start_matches('-');
-    let mut letters =
-        letters.char_indices().map(|(at, letter)| (letters.len() == at + letter.len_utf8(), letter));
-    let first =
-        letters.find(|(_, letter)| known.iter().any(|arg| arg.get_short() == Some(*letter) && valued(arg)));
+    let mut letters = letters
+        .char_indices()
+        .map(|(at, letter)| (letters.len() == at + letter.len_utf8(), letter));
+    let first = letters.find(|(_, letter)| {
+        known
+            .iter()
+            .any(|arg| arg.get_short() == Some(*letter) && valued(arg))
+    });
     first.is_some_and(|(last, _)| last)
 }
 
@@ -99,8 +113,10 @@ mod tests {
 
     fn line(words: &str) -> String {
         let words = words.split(' ').map(OsString::from);
-        let ordered: Vec<String> =
-            ordered(words).into_iter().map(|word| word.into_string().unwrap()).collect();
+        let ordered: Vec<String> = ordered(words)
+            .into_iter()
+            .map(|word| word.into_string().unwrap())
+            .collect();
         ordered.join(" ")
     }
 
@@ -120,10 +136,16 @@ mod tests {
             ("sd --root /mnt", "sd run --root /mnt"),
             ("sd --root", "sd run --root"),
             ("sd fix", "sd run --fix"),
-            ("sd fix -y --level safe --stack a.yml", "sd run --fix=safe -y --stack a.yml"),
+            (
+                "sd fix -y --level safe --stack a.yml",
+                "sd run --fix=safe -y --stack a.yml",
+            ),
             ("sd fix -y live-restore", "sd fix -y live-restore"),
             ("sd fix -h", "sd fix -h"),
-            ("sd preflight a.yml -o json --stack b.yml", "sd preflight --stack a.yml -o json --stack b.yml"),
+            (
+                "sd preflight a.yml -o json --stack b.yml",
+                "sd preflight --stack a.yml -o json --stack b.yml",
+            ),
             ("sd lst", "sd lst"),
         ] {
             assert_eq!(line(typed), parsed);

@@ -25,9 +25,11 @@ pub enum Invocation {
 /// What these words ask for. An option of docker that this program does not have is an error.
 pub fn invocation(words: impl IntoIterator<Item = OsString>) -> Result<Invocation, String> {
     let words: Vec<OsString> = words.into_iter().collect();
-    let is_plugin = words
-        .first()
-        .is_some_and(|program| Path::new(program).file_name().is_some_and(|name| name == PROGRAM));
+    let is_plugin = words.first().is_some_and(|program| {
+        Path::new(program)
+            .file_name()
+            .is_some_and(|name| name == PROGRAM)
+    });
     if !is_plugin {
         return Ok(Invocation::Arguments(ordered(words)));
     }
@@ -46,7 +48,11 @@ pub fn invocation(words: impl IntoIterator<Item = OsString>) -> Result<Invocatio
     let takes = |name: &str| {
         let command = Cli::command();
         let command = own.get(1).and_then(|word| command.find_subcommand(word));
-        command.is_some_and(|command| command.get_arguments().any(|arg| arg.get_long() == Some(name)))
+        command.is_some_and(|command| {
+            command
+                .get_arguments()
+                .any(|arg| arg.get_long() == Some(name))
+        })
     };
     let chosen: Vec<OsString> = chosen
         .into_iter()
@@ -80,7 +86,9 @@ fn engine(options: &[OsString]) -> Result<Vec<(&'static str, OsString)>, String>
                 drop(value.or_else(|| options.next().cloned()));
                 continue;
             }
-            "--config" => return Err("docker --config is not passed on; set DOCKER_CONFIG instead".into()),
+            "--config" => {
+                return Err("docker --config is not passed on; set DOCKER_CONFIG instead".into());
+            }
             _ if name.starts_with("--tls") => {
                 return Err(format!(
                     "docker {name} is not passed on; set DOCKER_TLS_VERIFY and DOCKER_CERT_PATH, or use a docker context"
@@ -89,7 +97,10 @@ fn engine(options: &[OsString]) -> Result<Vec<(&'static str, OsString)>, String>
             _ => return Err(format!("docker {name} is not known to {PROGRAM}")),
         };
         let value = value.or_else(|| options.next().cloned());
-        chosen.push((own, value.ok_or_else(|| format!("docker {name} needs a value"))?));
+        chosen.push((
+            own,
+            value.ok_or_else(|| format!("docker {name} needs a value"))?,
+        ));
     }
     Ok(chosen)
 }
@@ -111,9 +122,11 @@ mod tests {
 
     fn line(words: &str) -> Result<String, String> {
         match invocation(words.split(' ').map(OsString::from))? {
-            Invocation::Arguments(words) => {
-                Ok(words.into_iter().map(|word| word.into_string().unwrap()).collect::<Vec<_>>().join(" "))
-            }
+            Invocation::Arguments(words) => Ok(words
+                .into_iter()
+                .map(|word| word.into_string().unwrap())
+                .collect::<Vec<_>>()
+                .join(" ")),
             Invocation::Metadata(text) => Ok(text),
         }
     }
@@ -122,15 +135,36 @@ mod tests {
     fn the_engine_of_docker_is_taken_over() {
         for (docker, own) in [
             ("/p/docker-doctor doctor", "/p/docker-doctor run"),
-            ("/p/docker-doctor doctor run dns -v", "/p/docker-doctor run dns -v"),
-            ("/p/docker-doctor --context prod doctor run dns", "/p/docker-doctor run --context=prod dns"),
-            ("/p/docker-doctor -c prod doctor", "/p/docker-doctor run --context=prod"),
-            ("/p/docker-doctor -H tcp://a:1 doctor matrix", "/p/docker-doctor matrix --host=tcp://a:1"),
-            ("/p/docker-doctor --host=tcp://a:1 doctor -q", "/p/docker-doctor run --host=tcp://a:1 -q"),
-            ("/p/docker-doctor -D -l debug --context x doctor list", "/p/docker-doctor list"),
+            (
+                "/p/docker-doctor doctor run dns -v",
+                "/p/docker-doctor run dns -v",
+            ),
+            (
+                "/p/docker-doctor --context prod doctor run dns",
+                "/p/docker-doctor run --context=prod dns",
+            ),
+            (
+                "/p/docker-doctor -c prod doctor",
+                "/p/docker-doctor run --context=prod",
+            ),
+            (
+                "/p/docker-doctor -H tcp://a:1 doctor matrix",
+                "/p/docker-doctor matrix --host=tcp://a:1",
+            ),
+            (
+                "/p/docker-doctor --host=tcp://a:1 doctor -q",
+                "/p/docker-doctor run --host=tcp://a:1 -q",
+            ),
+            (
+                "/p/docker-doctor -D -l debug --context x doctor list",
+                "/p/docker-doctor list",
+            ),
             ("/p/docker-doctor doctor --help", "/p/docker-doctor --help"),
             ("/p/docker-doctor run dns", "/p/docker-doctor run dns"),
-            ("/p/swarm-doctor --context prod run", "/p/swarm-doctor run --context prod"),
+            (
+                "/p/swarm-doctor --context prod run",
+                "/p/swarm-doctor run --context prod",
+            ),
         ] {
             assert_eq!(line(docker), Ok(own.to_owned()), "{docker}");
         }
@@ -138,8 +172,17 @@ mod tests {
 
     #[test]
     fn an_option_that_cannot_be_taken_over_is_an_error() {
-        for wrong in ["--config /x", "--tlsverify", "--tlscacert=/x", "--what", "-H"] {
-            assert!(line(&format!("/p/docker-doctor {wrong} doctor run")).is_err(), "{wrong}");
+        for wrong in [
+            "--config /x",
+            "--tlsverify",
+            "--tlscacert=/x",
+            "--what",
+            "-H",
+        ] {
+            assert!(
+                line(&format!("/p/docker-doctor {wrong} doctor run")).is_err(),
+                "{wrong}"
+            );
         }
     }
 
@@ -148,7 +191,11 @@ mod tests {
         let text = line("/p/docker-doctor docker-cli-plugin-metadata").unwrap();
         let metadata: serde_json::Value = serde_json::from_str(&text).unwrap();
         assert_eq!(metadata["SchemaVersion"], "0.1.0");
-        assert!(metadata["Vendor"].as_str().is_some_and(|vendor| !vendor.is_empty()));
+        assert!(
+            metadata["Vendor"]
+                .as_str()
+                .is_some_and(|vendor| !vendor.is_empty())
+        );
         assert!(
             line("/p/swarm-doctor docker-cli-plugin-metadata")
                 .unwrap()

@@ -34,7 +34,10 @@ pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
 }
 
 pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
-    let asked = ExtraFacts { clocks: collect.clocks || collect.fleet.all_nodes, ..ExtraFacts::default() };
+    let asked = ExtraFacts {
+        clocks: collect.clocks || collect.fleet.all_nodes,
+        ..ExtraFacts::default()
+    };
     interruptible(async {
         if collect.fleet.all_nodes {
             return collect_all(collect, asked).await;
@@ -56,9 +59,14 @@ pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
             collected = swarm_bundle::Pseudonyms::of(&collected).bundle(collected);
         }
         if is_stdout(&collect.file) {
-            let write = if collect.for_run { swarm_bundle::send_to } else { swarm_bundle::write_to };
-            write(&collected, io::stdout().lock())
-                .map_err(|error| ExpectedError::usage(format!("cannot write to standard output: {error}")))?;
+            let write = if collect.for_run {
+                swarm_bundle::send_to
+            } else {
+                swarm_bundle::write_to
+            };
+            write(&collected, io::stdout().lock()).map_err(|error| {
+                ExpectedError::usage(format!("cannot write to standard output: {error}"))
+            })?;
         } else {
             swarm_bundle::write(&collected, &collect.file)?;
         }
@@ -69,12 +77,25 @@ pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
 /// Saves the bundles of all nodes as one. A node that is missing makes the exit code unknown.
 async fn collect_all(collect: &Collect, asked: ExtraFacts) -> Result<ExitCode, ExpectedError> {
     if is_stdout(&collect.file) {
-        return Err(ExpectedError::usage("--all-nodes needs a file for the bundles, not standard output"));
+        return Err(ExpectedError::usage(
+            "--all-nodes needs a file for the bundles, not standard output",
+        ));
     }
-    let wanted = fleet::Wanted { save: Some(&collect.file), log_lines: collect.log_lines, progress: true };
+    let wanted = fleet::Wanted {
+        save: Some(&collect.file),
+        log_lines: collect.log_lines,
+        progress: true,
+    };
     let gathered = fleet::gather(&collect.source, &collect.fleet, asked, wanted).await?;
-    gathered.missing.iter().for_each(|missing| notice(&format!("not examined: {missing}")));
-    Ok(if gathered.missing.is_empty() { ExitCode::Healthy } else { ExitCode::Unknown })
+    gathered
+        .missing
+        .iter()
+        .for_each(|missing| notice(&format!("not examined: {missing}")));
+    Ok(if gathered.missing.is_empty() {
+        ExitCode::Healthy
+    } else {
+        ExitCode::Unknown
+    })
 }
 
 fn is_stdout(path: &Path) -> bool {

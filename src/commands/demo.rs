@@ -16,7 +16,12 @@ pub(super) fn demonstrate(
     let (site, terminal) = (demo::site()?, Terminal::stdout(color));
     match command {
         Demonstrated::Why => {
-            let answer = why::explain(name.unwrap_or(demo::URL), None, &site.snapshot, &site.diagnosis)?;
+            let answer = why::explain(
+                name.unwrap_or(demo::URL),
+                None,
+                &site.snapshot,
+                &site.diagnosis,
+            )?;
             print(|out| report::why(&answer, terminal, out))?;
             Ok(answer.exit_code())
         }

@@ -21,7 +21,8 @@ pub(super) fn explain(
     let text = match what.or(log) {
         Some(text) => text,
         None if io::stdin().is_terminal() => {
-            let usage = "name a check, a message in quotes or a file; with - it reads standard input";
+            let usage =
+                "name a check, a message in quotes or a file; with - it reads standard input";
             return Err(ExpectedError::usage(usage));
         }
         None => "-",
@@ -29,7 +30,11 @@ pub(super) fn explain(
     let catalogue = info::loaded(folders)?;
     let errors = catalogue.errors;
     let is_word = text != "-" && !text.contains(char::is_whitespace);
-    let maybe_check = if is_word { what.map(|id| info::explain(id, &catalogue)) } else { None };
+    let maybe_check = if is_word {
+        what.map(|id| info::explain(id, &catalogue))
+    } else {
+        None
+    };
     let no_check = match maybe_check {
         Some(Ok(code)) => return Ok(code),
         Some(Err(error)) => Some(error),
@@ -37,10 +42,17 @@ pub(super) fn explain(
     };
     let path = Path::new(text);
     if text == "-" {
-        return of_bytes(input::PASTE.read(io::stdin().lock()), "standard input", errors);
+        return of_bytes(
+            input::PASTE.read(io::stdin().lock()),
+            "standard input",
+            errors,
+        );
     }
     let is_path = is_word
-        && (text.starts_with(['/', '.']) || path.extension().is_some_and(|it| it == "log" || it == "txt"));
+        && (text.starts_with(['/', '.'])
+            || path
+                .extension()
+                .is_some_and(|it| it == "log" || it == "txt"));
     if is_path || path.exists() && !(path.is_dir() && no_check.is_some()) {
         return of_bytes(input::PASTE.bytes(path), text, errors);
     }
@@ -51,10 +63,18 @@ pub(super) fn explain(
     }
 }
 
-fn of_bytes(read: io::Result<Vec<u8>>, source: &str, errors: KnownErrors) -> Result<ExitCode, ExpectedError> {
+fn of_bytes(
+    read: io::Result<Vec<u8>>,
+    source: &str,
+    errors: KnownErrors,
+) -> Result<ExitCode, ExpectedError> {
     let bytes = read.map_err(|error| {
         // An error without a number is that of the limit.
-        let hint = if error.raw_os_error().is_none() { "; pass its end, as with tail -n 20000" } else { "" };
+        let hint = if error.raw_os_error().is_none() {
+            "; pass its end, as with tail -n 20000"
+        } else {
+            ""
+        };
         ExpectedError::usage(format!("cannot read {source}: {error}{hint}"))
     })?;
     show(&explain::explain(&bytes, errors)?)

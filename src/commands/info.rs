@@ -22,8 +22,12 @@ pub(super) fn list(
 ) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(When::Auto);
     let catalogue = loaded(folders)?;
-    let is_listed = |id: &str| category.is_none_or(|category| id.split('/').next() == Some(category));
-    let mut checks: Vec<_> = catalogue.metas().filter(|meta| is_listed(&meta.id)).collect();
+    let is_listed =
+        |id: &str| category.is_none_or(|category| id.split('/').next() == Some(category));
+    let mut checks: Vec<_> = catalogue
+        .metas()
+        .filter(|meta| is_listed(&meta.id))
+        .collect();
     if checks.is_empty()
         && let Some(topic) = category
     {
@@ -58,7 +62,10 @@ pub(super) fn explain(text: &str, catalogue: &Catalogue) -> Result<ExitCode, Exp
 /// All checks; what is wrong with a rule goes to standard error.
 pub(super) fn loaded(folders: &[PathBuf]) -> Result<Catalogue, ExpectedError> {
     let catalogue = Catalogue::load(folders)?;
-    catalogue.faults.iter().for_each(|fault| notice(&fault.to_string()));
+    catalogue
+        .faults
+        .iter()
+        .for_each(|fault| notice(&fault.to_string()));
     Ok(catalogue)
 }
 
@@ -69,7 +76,13 @@ pub(super) fn init(path: &Path, force: bool) -> Result<ExitCode, ExpectedError> 
     } else {
         format!("use it with --config {}", path.display())
     };
-    print(|out| writeln!(out, "{}", Printable::new(&format!("Wrote {}; {usage}.", path.display()))))
+    print(|out| {
+        writeln!(
+            out,
+            "{}",
+            Printable::new(&format!("Wrote {}; {usage}.", path.display()))
+        )
+    })
 }
 
 pub(super) fn man(of: Option<&str>) -> Result<ExitCode, ExpectedError> {
@@ -81,7 +94,9 @@ pub(super) fn man(of: Option<&str>) -> Result<ExitCode, ExpectedError> {
     };
     let page = page.ok_or_else(|| {
         let name = of.unwrap_or_default();
-        ExpectedError::usage(format!("there is no command {name:?}; swarm-doctor --help lists them"))
+        ExpectedError::usage(format!(
+            "there is no command {name:?}; swarm-doctor --help lists them"
+        ))
     })?;
     print(|out| clap_mangen::Man::new(page).render(&mut &mut *out))
 }

@@ -40,28 +40,38 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Mcp(scope) => interruptible(swarm_mcp::serve(&scope)),
         Command::Timeline(asked) => timeline::timeline(&asked),
         Command::Fix(fix) => report::fix(fix, began),
-        Command::Undo { receipt, source, receipts, confirmation } => {
-            report::undo(receipt.as_deref(), &source, &receipts, &confirmation)
-        }
+        Command::Undo {
+            receipt,
+            source,
+            receipts,
+            confirmation,
+        } => report::undo(receipt.as_deref(), &source, &receipts, &confirmation),
         Command::Backup(backup) => to_the_end(swarm_fix::backup::save(&backup, &console())),
         Command::Restore(restore) => to_the_end(swarm_fix::backup::restore(&restore, &console())),
         Command::History(receipts) => report::history(&receipts),
         Command::Preflight(preflight) => report::preflight(&preflight, began),
-        Command::Demo { command: Some(command), name, output } => {
-            demo::demonstrate(command, name.as_deref(), output.color)
-        }
+        Command::Demo {
+            command: Some(command),
+            name,
+            output,
+        } => demo::demonstrate(command, name.as_deref(), output.color),
         Command::Demo { output, .. } => report::demo(&output, began),
         Command::Merge(merge) => interruptible(async { report::merge(&merge, began) }),
         Command::Serve(serve) => report::serve(&serve),
         Command::Matrix(matrix) => bundles::matrix(&matrix),
         Command::Collect(collect) => bundles::collect(&collect),
         Command::Diff(diff) => interruptible(async { bundles::diff(&diff) }),
-        Command::List { category, verbose, json, rules: folders } => {
-            info::list(category.as_deref(), verbose, json, &folders.rules)
-        }
-        Command::Explain { check, log, rules: folders } => {
-            explain::explain(check.as_deref(), log.as_deref(), &folders.rules)
-        }
+        Command::List {
+            category,
+            verbose,
+            json,
+            rules: folders,
+        } => info::list(category.as_deref(), verbose, json, &folders.rules),
+        Command::Explain {
+            check,
+            log,
+            rules: folders,
+        } => explain::explain(check.as_deref(), log.as_deref(), &folders.rules),
         Command::Rules(command) => rules::execute(&command),
         Command::Init { file, force } => info::init(&file, force),
         Command::Schema { of } => {
@@ -140,9 +150,9 @@ fn to_the_end(
 fn print(write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<ExitCode, ExpectedError> {
     let mut out = io::BufWriter::new(io::stdout().lock());
     match write(&mut out).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            Err(ExpectedError::usage(format!("cannot write to standard output: {error}")))
-        }
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(ExpectedError::usage(
+            format!("cannot write to standard output: {error}"),
+        )),
         _ => Ok(ExitCode::Healthy),
     }
 }

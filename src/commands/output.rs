@@ -2,8 +2,8 @@
 
 use crate::cli::{self, Output};
 use crate::report::{
-    Format, Github, Here, Html, Human, Json, JsonLines, Junit, Markdown, Nagios, Page, Prometheus, Sarif,
-    Short,
+    Format, Github, Here, Html, Human, Json, JsonLines, Junit, Markdown, Nagios, Page, Prometheus,
+    Sarif, Short,
 };
 use std::io::{self, Write};
 use std::time::Instant;
@@ -17,7 +17,11 @@ use swarm_terminal::exit::ExitCode;
 
 /// Whether a fix begins where the remedy does. One that has only the last resort of a remedy must not be offered first.
 fn begins_here(plan: &Plan, diagnosis: &Diagnosis) -> bool {
-    let first = plan.finding.remedy.as_ref().and_then(|remedy| remedy.steps.first());
+    let first = plan
+        .finding
+        .remedy
+        .as_ref()
+        .and_then(|remedy| remedy.steps.first());
     let Some(first) = first else { return false };
     let is_manager = diagnosis.services.is_some();
     let is_here = first.target().is(&diagnosis.header.host)
@@ -36,9 +40,18 @@ pub fn write(
     out: &mut dyn Write,
 ) -> Result<(), ExpectedError> {
     let host = &diagnosis.header.host;
-    let fixable = || Plan::all(diagnosis, host).first().is_some_and(|plan| begins_here(plan, diagnosis));
-    let page = Page { here: live.then(|| Here { fixable: fixable() }), ..page(output, began) };
-    let shown = writer(output.format, page, policy).render(diagnosis, out).and_then(|()| out.flush());
+    let fixable = || {
+        Plan::all(diagnosis, host)
+            .first()
+            .is_some_and(|plan| begins_here(plan, diagnosis))
+    };
+    let page = Page {
+        here: live.then(|| Here { fixable: fixable() }),
+        ..page(output, began)
+    };
+    let shown = writer(output.format, page, policy)
+        .render(diagnosis, out)
+        .and_then(|()| out.flush());
     let mut failed = Vec::new();
     match shown {
         // A reader that has read enough, such as `head`, is no error.
@@ -48,12 +61,24 @@ pub fn write(
         _ => {}
     }
     failed.extend(save(output, diagnosis, policy).err());
-    if failed.is_empty() { Ok(()) } else { Err(ExpectedError::usage(failed.join("; "))) }
+    if failed.is_empty() {
+        Ok(())
+    } else {
+        Err(ExpectedError::usage(failed.join("; ")))
+    }
 }
 
 /// Writes the reports that go into files.
 pub(super) fn save(output: &Output, diagnosis: &Diagnosis, policy: &Policy) -> Result<(), String> {
-    save_all(&output.reports, Page { verbose: output.verbose, ..Page::PLAIN }, diagnosis, policy)
+    save_all(
+        &output.reports,
+        Page {
+            verbose: output.verbose,
+            ..Page::PLAIN
+        },
+        diagnosis,
+        policy,
+    )
 }
 
 pub(super) fn save_all(
@@ -66,16 +91,27 @@ pub(super) fn save_all(
     for wanted in reports {
         let format = writer(wanted.format, page, policy);
         if let Err(error) = atomic_file::write(&wanted.path, |out| format.render(diagnosis, out)) {
-            failed.push(format!("cannot write the report {}: {error}", wanted.path.display()));
+            failed.push(format!(
+                "cannot write the report {}: {error}",
+                wanted.path.display()
+            ));
         }
     }
-    if failed.is_empty() { Ok(()) } else { Err(failed.join("; ")) }
+    if failed.is_empty() {
+        Ok(())
+    } else {
+        Err(failed.join("; "))
+    }
 }
 
 /// The exit code.
 pub(super) fn exit_code(output: &Output, diagnosis: &Diagnosis, policy: &Policy) -> ExitCode {
     let plugin = output.format == cli::Format::Nagios;
-    let fail_on = if plugin { policy.fail_on.of_plugin() } else { policy.fail_on };
+    let fail_on = if plugin {
+        policy.fail_on.of_plugin()
+    } else {
+        policy.fail_on
+    };
     diagnosis.exit_code(fail_on, policy.allow_unknown)
 }
 
@@ -97,12 +133,15 @@ pub fn writer(format: cli::Format, page: Page, policy: &Policy) -> Box<dyn Forma
         cli::Format::Short => Box::new(Short { page }),
         cli::Format::Json | cli::Format::JsonV1 => Box::new(Json),
         cli::Format::Jsonl => Box::new(JsonLines),
-        cli::Format::Junit => Box::new(Junit { fail_on: policy.fail_on }),
+        cli::Format::Junit => Box::new(Junit {
+            fail_on: policy.fail_on,
+        }),
         cli::Format::Sarif => Box::new(Sarif),
         cli::Format::Prometheus => Box::new(Prometheus),
-        cli::Format::Nagios => {
-            Box::new(Nagios { fail_on: policy.fail_on, allow_unknown: policy.allow_unknown })
-        }
+        cli::Format::Nagios => Box::new(Nagios {
+            fail_on: policy.fail_on,
+            allow_unknown: policy.allow_unknown,
+        }),
         cli::Format::Github => Box::new(Github),
         cli::Format::Markdown => Box::new(Markdown),
         cli::Format::Html => Box::new(Html::default()),

@@ -2,7 +2,9 @@
 
 use super::output;
 use super::{interruptible, interruptible_with, to_the_end};
-use crate::cli::{Confirmation, Fix, Merge, Output, Preflight, Receipts, Run, Serve, Source, Via, When};
+use crate::cli::{
+    Confirmation, Fix, Merge, Output, Preflight, Receipts, Run, Serve, Source, Via, When,
+};
 use crate::report::{self, Progress};
 use crate::{preflight as preflights, serve as server, watch};
 use std::io::{self, IsTerminal as _};
@@ -40,20 +42,28 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
     })?;
     let policy = policy.with_sites(run.sites);
     if run.watch.is_none() && (run.notify.notify_test || !run.notify.urls.is_empty()) {
-        return Err(ExpectedError::usage("--notify needs --watch, such as --watch 30s"));
+        return Err(ExpectedError::usage(
+            "--notify needs --watch, such as --watch 30s",
+        ));
     }
     if run.fleet.all_nodes {
         let plans_only = run.fixing.dry_run || run.fixing.emit_script.is_some();
-        let uses_ssh = run.fleet.via == Via::Ssh || run.fleet.via == Via::Auto && run.fleet.image.is_none();
+        let uses_ssh =
+            run.fleet.via == Via::Ssh || run.fleet.via == Via::Auto && run.fleet.image.is_none();
         // A script that gives no consent gets the command for each node.
-        let applies =
-            run.fixing.yes || io::stdin().is_terminal() || run.fleet.via == Via::Ssh && run.fix != Some(None);
+        let applies = run.fixing.yes
+            || io::stdin().is_terminal()
+            || run.fleet.via == Via::Ssh && run.fix != Some(None);
         if let Some(level) = run.fix
             && uses_ssh
             && applies
             && !plans_only
         {
-            let level = level.unwrap_or(if run.fixing.yes { Level::Safe } else { Level::Disruptive });
+            let level = level.unwrap_or(if run.fixing.yes {
+                Level::Safe
+            } else {
+                Level::Disruptive
+            });
             return to_the_end(fix_and_report(run, Some(level), None, &policy, began));
         }
         if plans_only || run.fixing.yes {
@@ -69,7 +79,11 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
     }
 }
 
-async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Result<ExitCode, ExpectedError> {
+async fn examine_and_report(
+    run: &Run,
+    policy: &Policy,
+    began: Instant,
+) -> Result<ExitCode, ExpectedError> {
     let notifier = run
         .watch
         .map(|_| Notifier::start(&run.notify, policy.fail_on, &run.fixing.receipts.state_dir))
@@ -82,30 +96,46 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         drop(progress);
         let (snapshot, mut diagnosis) = examined?;
         if run.bundle.is_empty()
-            && let Some(findings) =
-                fixes::interrupted_fixes_on(&snapshot.hosts, &run.source, &run.fixing.receipts.state_dir)
+            && let Some(findings) = fixes::interrupted_fixes_on(
+                &snapshot.hosts,
+                &run.source,
+                &run.fixing.receipts.state_dir,
+            )
         {
             diagnosis.add_first(findings, policy);
         }
-        notifier.iter().for_each(|notifier| notifier.observe(&diagnosis));
+        notifier
+            .iter()
+            .for_each(|notifier| notifier.observe(&diagnosis));
         // The report does not wait while the facts of thousands of nodes are freed.
         drop(std::thread::Builder::new().spawn(move || drop(snapshot)));
         Ok(diagnosis)
     };
     let diagnosis = patiently(&examine, policy, run.wait, &run.output).await?;
-    let code = show(&diagnosis, policy, &run.output, swarm_examine::is_live(run), began)?;
+    let code = show(
+        &diagnosis,
+        policy,
+        &run.output,
+        swarm_examine::is_live(run),
+        began,
+    )?;
     if run.fix.is_some() {
         commands_by_node(&diagnosis, &console(&run.output));
     }
     if run.stats {
         stats(&diagnosis, &run.output);
     }
-    let Some(every) = run.watch else { return Ok(code) };
+    let Some(every) = run.watch else {
+        return Ok(code);
+    };
     report_changes(examine, diagnosis, every, policy, &run.output).await
 }
 
 fn stats(diagnosis: &Diagnosis, output: &Output) {
-    report::stats(diagnosis, &Console::new(Terminal::stdout(output.color), Stream::Error));
+    report::stats(
+        diagnosis,
+        &Console::new(Terminal::stdout(output.color), Stream::Error),
+    );
 }
 
 /// Examines at an interval: redraws a terminal, prints the changes into a log, and the whole report for programs.
@@ -126,9 +156,18 @@ async fn report_changes(
             const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[J";
             super::print(|out| out.write_all(CLEAR_SCREEN))?;
             let began = Instant::now().checked_sub(Duration::from_millis(diagnosis.header.took_ms));
-            show(diagnosis, policy, output, false, began.unwrap_or_else(Instant::now)).map(drop)
+            show(
+                diagnosis,
+                policy,
+                output,
+                false,
+                began.unwrap_or_else(Instant::now),
+            )
+            .map(drop)
         } else if output.format.is_prose() {
-            changes.iter().for_each(|(kind, change)| console.say(*kind, change));
+            changes
+                .iter()
+                .for_each(|(kind, change)| console.say(*kind, change));
             output::save(output, diagnosis, policy).map_err(ExpectedError::usage)
         } else {
             show(diagnosis, policy, output, false, Instant::now()).map(drop)
@@ -140,9 +179,15 @@ async fn report_changes(
 /// Prints the command that fixes the findings of each node there.
 fn commands_by_node(diagnosis: &Diagnosis, console: &Console) {
     let (host, members) = (&diagnosis.header.host, &diagnosis.header.members);
-    let nodes = if members.is_empty() { std::slice::from_ref(host) } else { members };
+    let nodes = if members.is_empty() {
+        std::slice::from_ref(host)
+    } else {
+        members
+    };
     for node in nodes {
-        let plans = Plan::all(diagnosis, node).into_iter().filter(|plan| !plan.here.is_empty());
+        let plans = Plan::all(diagnosis, node)
+            .into_iter()
+            .filter(|plan| !plan.here.is_empty());
         for plan in plans {
             let text = format!("On {node}: sudo swarm-doctor fix {}", plan.finding.check);
             console.say(MessageKind::Plain, &text);
@@ -178,7 +223,13 @@ pub(super) fn fix(fix: Fix, began: Instant) -> Result<ExitCode, ExpectedError> {
     if is_preview {
         return to_the_end(async { answer_node(&fixes::serve_preview(&run, found.id()).await?) });
     }
-    to_the_end(fix_and_report(&run, run.fix.flatten(), Some(found.id()), &policy, began))
+    to_the_end(fix_and_report(
+        &run,
+        run.fix.flatten(),
+        Some(found.id()),
+        &policy,
+        began,
+    ))
 }
 
 fn answer_node(answer: &str) -> Result<ExitCode, ExpectedError> {
@@ -203,7 +254,13 @@ fn report_fix(
     policy: &Policy,
     began: Instant,
 ) -> Result<ExitCode, ExpectedError> {
-    let fixes::Ended { diagnosis: Some(diagnosis), summary, exit, has_verdict } = ended else {
+    let fixes::Ended {
+        diagnosis: Some(diagnosis),
+        summary,
+        exit,
+        has_verdict,
+    } = ended
+    else {
         return Ok(ExitCode::Refused);
     };
     if run.fixing.dry_run && run.output.format.is_prose() {
@@ -215,9 +272,14 @@ fn report_fix(
     let is_brief = run.output.format == swarm_options::Format::Human
         && !run.output.verbose
         && (has_verdict || !diagnosis.findings.is_empty() || !diagnosis.open_steps.is_empty());
-    let output = Output { quiet: run.output.quiet || is_brief, ..run.output.clone() };
+    let output = Output {
+        quiet: run.output.quiet || is_brief,
+        ..run.output.clone()
+    };
     let code = show(&diagnosis, policy, &output, false, began)?;
-    summary.lines().for_each(|line| console(&run.output).say(MessageKind::Plain, line));
+    summary
+        .lines()
+        .for_each(|line| console(&run.output).say(MessageKind::Plain, line));
     // A fix that failed differs from a finding that was not touched.
     Ok(exit.unwrap_or(code))
 }
@@ -241,7 +303,11 @@ pub(super) fn undo(
 pub(super) fn history(receipts: &Receipts) -> Result<ExitCode, ExpectedError> {
     let (lines, readable) = fixes::history(receipts)?;
     Console::new(Terminal::stdout(When::Auto), Stream::Output).lines(&lines);
-    Ok(if readable { ExitCode::Healthy } else { ExitCode::Refused })
+    Ok(if readable {
+        ExitCode::Healthy
+    } else {
+        ExitCode::Refused
+    })
 }
 
 pub(super) fn preflight(preflight: &Preflight, began: Instant) -> Result<ExitCode, ExpectedError> {
@@ -251,7 +317,8 @@ pub(super) fn preflight(preflight: &Preflight, began: Instant) -> Result<ExitCod
     }
     interruptible(async {
         let examine = async || {
-            let progress = Progress::start(preflight.output.wants_progress(), "examining the target");
+            let progress =
+                Progress::start(preflight.output.wants_progress(), "examining the target");
             let diagnosis = preflights::preflight(preflight, &policy).await;
             drop(progress);
             diagnosis
@@ -261,14 +328,18 @@ pub(super) fn preflight(preflight: &Preflight, began: Instant) -> Result<ExitCod
         if preflight.stats {
             stats(&diagnosis, &preflight.output);
         }
-        let Some(every) = preflight.watch else { return Ok(code) };
+        let Some(every) = preflight.watch else {
+            return Ok(code);
+        };
         report_changes(examine, diagnosis, every, &policy, &preflight.output).await
     })
 }
 
 pub(super) fn merge(merge: &Merge, began: Instant) -> Result<ExitCode, ExpectedError> {
     match &merge.file {
-        Some(file) => swarm_bundle::merge(&merge.bundles, file, merge.anonymize).map(|()| ExitCode::Healthy),
+        Some(file) => {
+            swarm_bundle::merge(&merge.bundles, file, merge.anonymize).map(|()| ExitCode::Healthy)
+        }
         None => {
             let policy = Policy::of(&merge.gate, &[])?;
             let (_, diagnosis) = swarm_examine::offline(&merge.bundles, &policy)?;
@@ -302,7 +373,11 @@ pub(super) fn serve(serve: &Serve) -> Result<ExitCode, ExpectedError> {
 }
 
 fn console(output: &Output) -> Console {
-    let stream = if output.format.is_prose() { Stream::Output } else { Stream::Error };
+    let stream = if output.format.is_prose() {
+        Stream::Output
+    } else {
+        Stream::Error
+    };
     Console::new(Terminal::stdout(output.color), stream)
 }
 
@@ -313,6 +388,13 @@ fn show(
     live: bool,
     began: Instant,
 ) -> Result<ExitCode, ExpectedError> {
-    output::write(output, diagnosis, policy, live, began, &mut io::BufWriter::new(io::stdout().lock()))?;
+    output::write(
+        output,
+        diagnosis,
+        policy,
+        live,
+        began,
+        &mut io::BufWriter::new(io::stdout().lock()),
+    )?;
     Ok(output::exit_code(output, diagnosis, policy))
 }

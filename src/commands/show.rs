@@ -11,10 +11,10 @@ use swarm_terminal::exit::ExitCode;
 
 pub(super) fn show(show: &Show) -> Result<ExitCode, ExpectedError> {
     interruptible(async {
-        let scope = show
-            .name
-            .clone()
-            .map_or_else(|| show.scope.clone(), |name| asking(&show.scope, Question::Name(name)));
+        let scope = show.name.clone().map_or_else(
+            || show.scope.clone(),
+            |name| asking(&show.scope, Question::Name(name)),
+        );
         let examination = swarm_examine::examination(&scope, None).await?;
         for (node, gap) in examination.diagnosis.not_examined() {
             notice(&format!("{node} was not examined: {}", gap.why));

@@ -6,8 +6,16 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
 pub(super) fn version() -> Result<ExitCode, ExpectedError> {
-    let library = if cfg!(target_env = "musl") { "musl" } else { "gnu" };
-    let kind = if cfg!(target_feature = "crt-static") { "static" } else { "dynamic" };
+    let library = if cfg!(target_env = "musl") {
+        "musl"
+    } else {
+        "gnu"
+    };
+    let kind = if cfg!(target_feature = "crt-static") {
+        "static"
+    } else {
+        "dynamic"
+    };
     print(|out| {
         writeln!(out, "swarm-doctor {}", env!("CARGO_PKG_VERSION"))?;
         writeln!(out, "commit: {}", commit())?;

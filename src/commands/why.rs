@@ -11,9 +11,15 @@ use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, Stream, Terminal};
 
-pub(super) fn why(WhyCommand { question, reports }: &WhyCommand) -> Result<ExitCode, ExpectedError> {
+pub(super) fn why(
+    WhyCommand { question, reports }: &WhyCommand,
+) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(question.output.color);
-    let gate = Gate { config: question.config.clone(), rules: question.rules.clone(), ..Gate::default() };
+    let gate = Gate {
+        config: question.config.clone(),
+        rules: question.rules.clone(),
+        ..Gate::default()
+    };
     let policy = Policy::of(&gate, &[])?;
     interruptible(async {
         let (answer, diagnosis) = match (&question.subject, question.wait) {
@@ -34,8 +40,14 @@ pub(super) fn why(WhyCommand { question, reports }: &WhyCommand) -> Result<ExitC
             Layout::Json => report::why_json(&answer, out),
             Layout::Table => report::why(&answer, terminal, out),
         })?;
-        for finding in interrupted_fixes(question).iter().flat_map(|findings| &findings.found) {
-            notice(&format!("{}; `swarm-doctor run --fix` completes it or rolls it back", finding.summary));
+        for finding in interrupted_fixes(question)
+            .iter()
+            .flat_map(|findings| &findings.found)
+        {
+            notice(&format!(
+                "{}; `swarm-doctor run --fix` completes it or rolls it back",
+                finding.summary
+            ));
         }
         if !reports.is_empty() {
             save(reports, &answer.narrow(diagnosis, &policy), &policy)?;
@@ -51,13 +63,21 @@ async fn what_is_broken(
     terminal: Terminal,
 ) -> Result<ExitCode, ExpectedError> {
     let mut diagnosis =
-        swarm_examine::examination_by(&question.scope, question.save.as_deref(), policy).await?.diagnosis;
+        swarm_examine::examination_by(&question.scope, question.save.as_deref(), policy)
+            .await?
+            .diagnosis;
     if let Some(findings) = interrupted_fixes(question) {
         diagnosis.add_first(findings, policy);
     }
     print(|out| match question.output.format {
         Layout::Json => Json.render(&diagnosis, out),
-        Layout::Table => Human { page: Page { terminal, ..Page::PLAIN } }.render(&diagnosis, out),
+        Layout::Table => Human {
+            page: Page {
+                terminal,
+                ..Page::PLAIN
+            },
+        }
+        .render(&diagnosis, out),
     })?;
     save(reports, &diagnosis, policy)?;
     Ok(diagnosis.exit_code(policy.fail_on, policy.allow_unknown))
@@ -71,5 +91,8 @@ fn interrupted_fixes(question: &WhyArgs) -> Option<Findings<'static>> {
     if !question.scope.bundle.is_empty() {
         return None;
     }
-    swarm_fix::interrupted_fixes(&question.scope.source, &Receipts::from_environment().state_dir)
+    swarm_fix::interrupted_fixes(
+        &question.scope.source,
+        &Receipts::from_environment().state_dir,
+    )
 }

@@ -51,8 +51,13 @@ where
         return said(StatusCode::MISDIRECTED_REQUEST, text);
     }
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        let mut response = said(StatusCode::METHOD_NOT_ALLOWED, "only GET and HEAD are supported\n");
-        response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
+        let mut response = said(
+            StatusCode::METHOD_NOT_ALLOWED,
+            "only GET and HEAD are supported\n",
+        );
+        response
+            .headers_mut()
+            .insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
         return response;
     }
     if let Some(service) = request.uri().path().strip_prefix("/health/") {
@@ -60,7 +65,10 @@ where
             |why| (StatusCode::SERVICE_UNAVAILABLE, why),
             |(diagnosis, _)| health(&diagnosis, service),
         );
-        return said(status, &format!("{}\n", swarm_terminal::Printable::line(&text)));
+        return said(
+            status,
+            &format!("{}\n", swarm_terminal::Printable::line(&text)),
+        );
     }
     let shape = match request.uri().path() {
         "/" => {
@@ -68,7 +76,9 @@ where
                 return said(StatusCode::OK, PATHS);
             }
             let mut response = said(StatusCode::SEE_OTHER, "see /report\n");
-            response.headers_mut().insert(header::LOCATION, HeaderValue::from_static("/report"));
+            response
+                .headers_mut()
+                .insert(header::LOCATION, HeaderValue::from_static("/report"));
             return response;
         }
         "/healthz" => return said(StatusCode::OK, "ok\n"),
@@ -77,19 +87,32 @@ where
         "/report.json" => Shape::Json,
         "/report" => match preferred(request.headers()) {
             Some(shape) => shape,
-            None => return said(StatusCode::NOT_ACCEPTABLE, "available: text/html, application/json\n"),
+            None => {
+                return said(
+                    StatusCode::NOT_ACCEPTABLE,
+                    "available: text/html, application/json\n",
+                );
+            }
         },
-        _ => return said(StatusCode::NOT_FOUND, &format!("no such page; available:\n{PATHS}")),
+        _ => {
+            return said(
+                StatusCode::NOT_FOUND,
+                &format!("no such page; available:\n{PATHS}"),
+            );
+        }
     };
     match cache.diagnosis().await {
         Ok((diagnosis, age)) => {
             let mut response = shown(&diagnosis, shape, age);
             if matches!(shape, Shape::Html) {
-                response
-                    .headers_mut()
-                    .insert(header::REFRESH, HeaderValue::from(cache.fresh.as_secs().max(5)));
+                response.headers_mut().insert(
+                    header::REFRESH,
+                    HeaderValue::from(cache.fresh.as_secs().max(5)),
+                );
             }
-            response.headers_mut().insert(header::AGE, HeaderValue::from(age.as_secs()));
+            response
+                .headers_mut()
+                .insert(header::AGE, HeaderValue::from(age.as_secs()));
             response
         }
         Err(why) => said(StatusCode::SERVICE_UNAVAILABLE, &format!("{why}\n")),
@@ -99,7 +122,10 @@ where
 /// A service is up while it has a task and no error. So a rolling update is no outage.
 fn health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
     let Some(map) = &diagnosis.services else {
-        return (StatusCode::SERVICE_UNAVAILABLE, "unknown: no manager lists the services".to_owned());
+        return (
+            StatusCode::SERVICE_UNAVAILABLE,
+            "unknown: no manager lists the services".to_owned(),
+        );
     };
     let Some(service) = map.services.iter().find(|service| service.name == name) else {
         return (StatusCode::NOT_FOUND, "there is no such service".to_owned());
@@ -109,11 +135,17 @@ fn health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
     if service.error.is_none()
         && let Some((node, _)) = diagnosis.not_examined().find(|(node, _)| has_task_on(node))
     {
-        return (StatusCode::SERVICE_UNAVAILABLE, format!("unknown: {tasks}, but {node} was not examined"));
+        return (
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("unknown: {tasks}, but {node} was not examined"),
+        );
     }
     match &service.error {
         None if !service.tasks.is_empty() => (StatusCode::OK, format!("ok: {tasks}")),
-        error => (StatusCode::SERVICE_UNAVAILABLE, format!("down: {}", error.as_ref().unwrap_or(&tasks))),
+        error => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("down: {}", error.as_ref().unwrap_or(&tasks)),
+        ),
     }
 }
 
@@ -127,12 +159,19 @@ fn shown(diagnosis: &Diagnosis, shape: Shape, age: Duration) -> Response<Full<By
     let mut body = Vec::new();
     match format.render(diagnosis, &mut body) {
         Ok(()) => response(StatusCode::OK, kind, body),
-        Err(error) => said(StatusCode::INTERNAL_SERVER_ERROR, &format!("cannot write the report: {error}\n")),
+        Err(error) => said(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            &format!("cannot write the report: {error}\n"),
+        ),
     }
 }
 
 fn said(status: StatusCode, text: &str) -> Response<Full<Bytes>> {
-    response(status, "text/plain; charset=utf-8", text.as_bytes().to_vec())
+    response(
+        status,
+        "text/plain; charset=utf-8",
+        text.as_bytes().to_vec(),
+    )
 }
 
 fn response(status: StatusCode, kind: &'static str, body: Vec<u8>) -> Response<Full<Bytes>> {
@@ -142,13 +181,21 @@ fn response(status: StatusCode, kind: &'static str, body: Vec<u8>) -> Response<F
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(header::VARY, HeaderValue::from_static("accept"));
-    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    headers.insert(
+        header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
     response
 }
 
 /// Whether the request names this host by an address or by `localhost`.
 fn is_here(headers: &HeaderMap) -> bool {
-    let Some(host) = headers.get(header::HOST).and_then(|host| host.to_str().ok()) else { return true };
+    let Some(host) = headers
+        .get(header::HOST)
+        .and_then(|host| host.to_str().ok())
+    else {
+        return true;
+    };
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
@@ -159,14 +206,24 @@ fn is_here(headers: &HeaderMap) -> bool {
 
 /// HTML where it is preferred, as browsers do, else JSON, unless neither is accepted.
 fn preferred(headers: &HeaderMap) -> Option<Shape> {
-    let accept: Vec<&str> =
-        headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok()).collect();
+    let accept: Vec<&str> = headers
+        .get_all(header::ACCEPT)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .collect();
     if accept.is_empty() {
         return Some(Shape::Json);
     }
     let accept = accept.join(",");
-    let (html, json) = (liking(&accept, "text", "html"), liking(&accept, "application", "json"));
-    if html > json { Some(Shape::Html) } else { (json > 0.0).then_some(Shape::Json) }
+    let (html, json) = (
+        liking(&accept, "text", "html"),
+        liking(&accept, "application", "json"),
+    );
+    if html > json {
+        Some(Shape::Html)
+    } else {
+        (json > 0.0).then_some(Shape::Json)
+    }
 }
 
 /// The quality of a type, from 0 to 1: that of the type, else of its kind, else of all types.
@@ -174,15 +231,25 @@ fn liking(accept: &str, kind: &str, of: &str) -> f32 {
     let mut best = (0, 0.0);
     for item in accept.split(',') {
         let mut parts = item.split(';').map(str::trim);
-        let (wanted_kind, wanted) = parts.next().and_then(|name| name.split_once('/')).unwrap_or_default();
+        let (wanted_kind, wanted) = parts
+            .next()
+            .and_then(|name| name.split_once('/'))
+            .unwrap_or_default();
         let exact = |wanted: &str, name: &str| wanted.eq_ignore_ascii_case(name);
-        let how_exact = match (exact(wanted_kind, kind), exact(wanted, of), wanted_kind, wanted) {
+        let how_exact = match (
+            exact(wanted_kind, kind),
+            exact(wanted, of),
+            wanted_kind,
+            wanted,
+        ) {
             (true, true, ..) => 3,
             (true, false, _, "*") => 2,
             (_, _, "*", "*") => 1,
             _ => continue,
         };
-        let quality = parts.find_map(|part| part.strip_prefix("q=")).map_or(Some(1.0), |q| q.parse().ok());
+        let quality = parts
+            .find_map(|part| part.strip_prefix("q="))
+            .map_or(Some(1.0), |q| q.parse().ok());
         if how_exact > best.0 {
             best = (how_exact, quality.unwrap_or(0.0));
         }
@@ -206,7 +273,10 @@ mod tests {
 
     #[test]
     fn browsers_get_html_and_programs_json() {
-        assert_eq!(shape("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"), "html");
+        assert_eq!(
+            shape("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"),
+            "html"
+        );
         assert_eq!(shape("*/*"), "json");
         assert_eq!(shape("application/json"), "json");
         assert_eq!(shape("application/json;q=0.5, text/html;q=0.9"), "html");
@@ -223,10 +293,21 @@ mod tests {
             headers.insert(header::HOST, HeaderValue::from_static(host));
             is_here(&headers)
         };
-        for host in ["localhost", "localhost:9787", "127.0.0.1:9787", "[::1]:9787", "[::1]"] {
+        for host in [
+            "localhost",
+            "localhost:9787",
+            "127.0.0.1:9787",
+            "[::1]:9787",
+            "[::1]",
+        ] {
             assert!(here(host), "{host}");
         }
-        for host in ["evil.example.com", "evil.example.com:9787", "localhost.evil.example.com", ""] {
+        for host in [
+            "evil.example.com",
+            "evil.example.com:9787",
+            "localhost.evil.example.com",
+            "",
+        ] {
             assert!(!here(host), "{host}");
         }
     }

@@ -19,7 +19,11 @@ where
     F: Future<Output = Result<Diagnosis, String>>,
 {
     pub(super) fn new(fresh: Duration, look: L) -> Self {
-        Self { fresh, look, last: Mutex::new(None) }
+        Self {
+            fresh,
+            look,
+            last: Mutex::new(None),
+        }
     }
 
     /// The diagnosis and its age. A request during a run waits for it.

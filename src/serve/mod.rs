@@ -32,8 +32,12 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Serves until it is interrupted. `ready` gets the address.
-pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infallible, ExpectedError> {
-    let failed = |error| ExpectedError::usage(format!("cannot listen on {}: {error}", serve.address));
+pub async fn serve(
+    serve: &Serve,
+    ready: impl FnOnce(SocketAddr),
+) -> Result<Infallible, ExpectedError> {
+    let failed =
+        |error| ExpectedError::usage(format!("cannot listen on {}: {error}", serve.address));
     let listener = TcpListener::bind(serve.address).await.map_err(failed)?;
     let bound = listener.local_addr().map_err(failed)?;
     // A usage error is reported now and not to the first client.
@@ -41,14 +45,23 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
         request::options(&serve.source, ExtraFacts::default())?;
     }
     let policy = Policy::of(&serve.gate, &[])?.with_sites(serve.sites);
-    let notifier = swarm_notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
+    let notifier =
+        swarm_notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
     ready(bound);
     let shared = Rc::new((serve.clone(), policy));
     let look = move || {
         let shared = shared.clone();
-        async move { diagnose(&shared.0, &shared.1).await.map_err(|error| error.to_string()) }
+        async move {
+            diagnose(&shared.0, &shared.1)
+                .await
+                .map_err(|error| error.to_string())
+        }
     };
-    let access = if bound.ip().is_loopback() { Access::Here } else { Access::Anywhere };
+    let access = if bound.ip().is_loopback() {
+        Access::Here
+    } else {
+        Access::Anywhere
+    };
     let cache = Rc::new(Cache::new(serve.fresh, look));
     let watch = async {
         loop {
@@ -66,7 +79,10 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
 }
 
 async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
-    let asked = ExtraFacts { clocks: serve.fleet.all_nodes, ..ExtraFacts::default() };
+    let asked = ExtraFacts {
+        clocks: serve.fleet.all_nodes,
+        ..ExtraFacts::default()
+    };
     let source = swarm_examine::requesting(&serve.source, policy);
     let mut diagnosis = if serve.fleet.all_nodes {
         swarm_examine::all_nodes(

@@ -41,23 +41,54 @@ async fn ask(address: SocketAddr, request: &str) -> String {
 }
 
 async fn get(address: SocketAddr, path: &str, accept: &str) -> String {
-    ask(address, &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n")).await
+    ask(
+        address,
+        &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n"),
+    )
+    .await
 }
 
 #[tokio::test]
 async fn each_page_is_what_it_says() {
     with_server(Duration::from_secs(60), |address, looks| async move {
-        assert!(get(address, "/healthz", "*/*").await.ends_with("\r\n\r\nok\n"));
+        assert!(
+            get(address, "/healthz", "*/*")
+                .await
+                .ends_with("\r\n\r\nok\n")
+        );
         assert_eq!(looks.get().0, 0, "/healthz must not start a diagnosis");
         for (path, accept, kind, word) in [
-            ("/metrics", "*/*", "text/plain; version=0.0.4", "swarm_doctor_info{"),
+            (
+                "/metrics",
+                "*/*",
+                "text/plain; version=0.0.4",
+                "swarm_doctor_info{",
+            ),
             ("/report", "text/html", "text/html", "<!DOCTYPE html>"),
-            ("/report", "*/*", "application/json", "\"schema\": \"swarm-doctor.report/v1\""),
-            ("/report.html?x=1", "application/json", "text/html", "</html>"),
-            ("/report.json", "text/html", "application/json", "\"findings\""),
+            (
+                "/report",
+                "*/*",
+                "application/json",
+                "\"schema\": \"swarm-doctor.report/v1\"",
+            ),
+            (
+                "/report.html?x=1",
+                "application/json",
+                "text/html",
+                "</html>",
+            ),
+            (
+                "/report.json",
+                "text/html",
+                "application/json",
+                "\"findings\"",
+            ),
         ] {
             let answer = get(address, path, accept).await;
-            assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{path}: {answer}");
+            assert!(
+                answer.starts_with("HTTP/1.1 200 OK\r\n"),
+                "{path}: {answer}"
+            );
             assert!(answer.contains("\r\nage: "), "{path}: {answer}");
             assert!(
                 answer.contains(&format!("content-type: {kind}")) && answer.contains(word),
@@ -73,28 +104,59 @@ async fn each_page_is_what_it_says() {
 async fn a_bad_request_gets_a_clear_answer() {
     with_server(Duration::from_secs(60), |address, looks| async move {
         for (request, status, word) in [
-            ("GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n", "404", "/report.json"),
+            (
+                "GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n",
+                "404",
+                "/report.json",
+            ),
             (
                 "POST /report HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n",
                 "405",
                 "allow: GET, HEAD",
             ),
-            ("GET /report HTTP/1.1\r\nHost: localhost\r\nAccept: image/png\r\n\r\n", "406", "text/html"),
-            ("GET /report HTTP/1.1\r\nHost: evil.example.com\r\n\r\n", "421", "on this host only"),
+            (
+                "GET /report HTTP/1.1\r\nHost: localhost\r\nAccept: image/png\r\n\r\n",
+                "406",
+                "text/html",
+            ),
+            (
+                "GET /report HTTP/1.1\r\nHost: evil.example.com\r\n\r\n",
+                "421",
+                "on this host only",
+            ),
             ("nonsense\r\n\r\n", "400", ""),
         ] {
             let answer = ask(address, request).await;
-            assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{request}: {answer}");
+            assert!(
+                answer.starts_with(&format!("HTTP/1.1 {status} ")),
+                "{request}: {answer}"
+            );
             assert!(answer.contains(word), "{request}: {answer}");
         }
-        let browser = ask(address, "GET / HTTP/1.1\r\nHost: localhost\r\nAccept: text/html\r\n\r\n").await;
-        assert!(browser.starts_with("HTTP/1.1 303 ") && browser.contains("location: /report"), "{browser}");
+        let browser = ask(
+            address,
+            "GET / HTTP/1.1\r\nHost: localhost\r\nAccept: text/html\r\n\r\n",
+        )
+        .await;
+        assert!(
+            browser.starts_with("HTTP/1.1 303 ") && browser.contains("location: /report"),
+            "{browser}"
+        );
         let program = ask(address, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
-        assert!(program.starts_with("HTTP/1.1 200 ") && program.contains("/metrics"), "{program}");
-        let long = format!("GET /{} HTTP/1.1\r\nHost: localhost\r\n\r\n", "x".repeat(100_000));
+        assert!(
+            program.starts_with("HTTP/1.1 200 ") && program.contains("/metrics"),
+            "{program}"
+        );
+        let long = format!(
+            "GET /{} HTTP/1.1\r\nHost: localhost\r\n\r\n",
+            "x".repeat(100_000)
+        );
         assert!(ask(address, &long).await.starts_with("HTTP/1.1 4"));
         let head = ask(address, "HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
-        assert!(head.starts_with("HTTP/1.1 200 OK") && head.ends_with("\r\n\r\n"), "{head}");
+        assert!(
+            head.starts_with("HTTP/1.1 200 OK") && head.ends_with("\r\n\r\n"),
+            "{head}"
+        );
         assert_eq!(looks.get().0, 0);
     })
     .await;
@@ -105,7 +167,11 @@ async fn there_are_never_two_looks_at_once_and_none_while_one_is_fresh() {
     with_server(Duration::from_secs(60), |address, looks| async move {
         let asked = (0..20).map(|_| get(address, "/metrics", "*/*"));
         let answers = futures_util::future::join_all(asked).await;
-        assert!(answers.iter().all(|answer| answer.starts_with("HTTP/1.1 200")));
+        assert!(
+            answers
+                .iter()
+                .all(|answer| answer.starts_with("HTTP/1.1 200"))
+        );
         assert_eq!(looks.get(), (1, 1));
     })
     .await;

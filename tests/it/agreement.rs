@@ -22,19 +22,30 @@ use swarm_model::{CheckContext, Condition, Finding, Flow, Severity, Subject};
 /// The bundles that are not scenarios, by path.
 pub(crate) fn recordings() -> Vec<(String, Bundle)> {
     let mut all = Vec::new();
-    let paths =
-        |pattern| glob::glob(&format!("{}/{pattern}", fixtures().display())).unwrap().map(Result::unwrap);
+    let paths = |pattern| {
+        glob::glob(&format!("{}/{pattern}", fixtures().display()))
+            .unwrap()
+            .map(Result::unwrap)
+    };
     for path in paths("field/*.tar.zst").chain(paths("*.tar.zst")) {
-        swarm_bundle::each(&path, &mut |bundle| all.push((path.display().to_string(), bundle))).unwrap();
+        swarm_bundle::each(&path, &mut |bundle| {
+            all.push((path.display().to_string(), bundle))
+        })
+        .unwrap();
     }
     for path in paths("healthy/*/*/manifest.json") {
-        all.push((path.display().to_string(), folder_bundle(path.parent().unwrap())));
+        all.push((
+            path.display().to_string(),
+            folder_bundle(path.parent().unwrap()),
+        ));
     }
     all
 }
 
 pub(crate) fn seeded() -> fastrand::Rng {
-    fastrand::Rng::with_seed(std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()))
+    fastrand::Rng::with_seed(
+        std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()),
+    )
 }
 
 /// The words of a question, and what the findings on its path are about.
@@ -59,11 +70,12 @@ impl Asked {
         match self {
             Self::Name(_, subject) => finding.subject == *subject,
             Self::Port(port) => {
-                finding.flows.contains(&Flow::tcp(*port)) && finding.role.layer() >= Some(Layer::Data)
+                finding.flows.contains(&Flow::tcp(*port))
+                    && finding.role.layer() >= Some(Layer::Data)
             }
-            Self::Connection(client, target) => {
-                finding.connections.contains(&(client.clone(), target.clone()))
-            }
+            Self::Connection(client, target) => finding
+                .connections
+                .contains(&(client.clone(), target.clone())),
             Self::Url(url) => finding.urls.contains(&swarm_os::sha256::of(url)),
         }
     }
@@ -72,8 +84,19 @@ impl Asked {
 /// Each node, service, published port and connection, and the URL of each site.
 fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
     let mut questions = BTreeSet::new();
-    for name in snapshot.nodes.items().iter().map(|node| &node.name).chain([&snapshot.hosts[0].name]) {
-        if snapshot.services.items().iter().all(|service| service.name != name.as_str()) {
+    for name in snapshot
+        .nodes
+        .items()
+        .iter()
+        .map(|node| &node.name)
+        .chain([&snapshot.hosts[0].name])
+    {
+        if snapshot
+            .services
+            .items()
+            .iter()
+            .all(|service| service.name != name.as_str())
+        {
             questions.insert(Asked::Name(name.to_string(), Subject::Node(name.clone())));
         }
     }
@@ -82,7 +105,12 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
         questions.extend(service.ports.iter().map(|port| Asked::Port(port.published)));
     }
     for client_service in client_services(&CheckContext::new(snapshot), |_, _| ()) {
-        questions.extend(client_service.published().into_iter().map(|(port, _)| Asked::Port(port)));
+        questions.extend(
+            client_service
+                .published()
+                .into_iter()
+                .map(|(port, _)| Asked::Port(port)),
+        );
         questions.extend(
             client_service
                 .dependencies
@@ -94,14 +122,15 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
             .into_iter()
             .flat_map(|table| &table.routes)
             .flat_map(|route| &route.hosts);
-        questions.extend(
-            hosts.flat_map(|host| ["http", "https"].map(|scheme| Asked::Url(format!("{scheme}://{host}/")))),
-        );
+        questions.extend(hosts.flat_map(|host| {
+            ["http", "https"].map(|scheme| Asked::Url(format!("{scheme}://{host}/")))
+        }));
     }
     // A bundle has only the digest of its URL.
     if let Some(request) = snapshot.hosts[0].request.peek() {
         questions.extend(
-            ["products", "report"].map(|page| Asked::Url(format!("https://shop.example/api/{page}"))),
+            ["products", "report"]
+                .map(|page| Asked::Url(format!("https://shop.example/api/{page}"))),
         );
         questions.extend(request.url.iter().map(|url| Asked::Url(url.to_string())));
     }
@@ -112,8 +141,13 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
 fn add_request(snapshot: &mut Snapshot, random: &mut fastrand::Rng) -> Option<Asked> {
     let mut entrances = Vec::new();
     for client_service in client_services(&CheckContext::new(snapshot), |_, _| ()) {
-        let backend = |to: &Dependency| Some(json!({"host": to.host, "port": to.port?, "tasks": []}));
-        let backends = Vec::from_iter(random.choice(&client_service.dependencies).and_then(backend));
+        let backend =
+            |to: &Dependency| Some(json!({"host": to.host, "port": to.port?, "tasks": []}));
+        let backends = Vec::from_iter(
+            random
+                .choice(&client_service.dependencies)
+                .and_then(backend),
+        );
         entrances.extend(
             client_service
                 .published()
@@ -124,12 +158,19 @@ fn add_request(snapshot: &mut Snapshot, random: &mut fastrand::Rng) -> Option<As
     let (service, port, backends) = random.choice(entrances)?;
     let url: Url = format!("http://shop.example:{port}/").parse().ok()?;
     let statuses = [200, 302, 401, 404, 500, 502, 504].map(Reply::Status);
-    let reply =
-        random.choice([&statuses[..], &[Reply::Refused, Reply::Unreachable, Reply::Silent]].concat())?;
+    let reply = random.choice(
+        [
+            &statuses[..],
+            &[Reply::Refused, Reply::Unreachable, Reply::Silent],
+        ]
+        .concat(),
+    )?;
     let front = json!({"addr": format!("192.0.2.1:{port}"), "reply": reply, "took_ms": 3});
     let request = json!({"digest": swarm_os::sha256::of(url.to_string()), "url": url, "service": service, "front": front, "backends": backends});
-    snapshot.hosts[0].request =
-        snapshot.hosts[0].ping.clone().map(|_| serde_json::from_value(request).unwrap());
+    snapshot.hosts[0].request = snapshot.hosts[0]
+        .ping
+        .clone()
+        .map(|_| serde_json::from_value(request).unwrap());
     Some(Asked::Url(url.to_string()))
 }
 
@@ -151,37 +192,57 @@ fn ask(
         let (first, target) = asked.words();
         let question = format!("{first} {}", target.unwrap_or_default());
         // With a fact hidden, the name may be unknown.
-        let Ok(answer) = explain(&first, target, snapshot, run) else { continue };
+        let Ok(answer) = explain(&first, target, snapshot, run) else {
+            continue;
+        };
         wrong.extend(
-            disagreement(&answer, asked, run, snapshot).map(|what| format!("why {question}: {what}")),
+            disagreement(&answer, asked, run, snapshot)
+                .map(|what| format!("why {question}: {what}")),
         );
         for hop in answer.hops {
-            let best = states.entry(format!("why {question}: {}", hop.what)).or_insert(hop.state);
+            let best = states
+                .entry(format!("why {question}: {}", hop.what))
+                .or_insert(hop.state);
             *best = hop.state.min(*best);
         }
     }
     states
 }
 
-fn disagreement(answer: &Explanation, asked: &Asked, run: &Diagnosis, snapshot: &Snapshot) -> Option<String> {
+fn disagreement(
+    answer: &Explanation,
+    asked: &Asked,
+    run: &Diagnosis,
+    snapshot: &Snapshot,
+) -> Option<String> {
     let found: Vec<_> = run.all_findings().cloned().collect();
-    let model = Model { ctx: &CheckContext::new(snapshot), observed: &run.observed, found: &found };
+    let model = Model {
+        ctx: &CheckContext::new(snapshot),
+        observed: &run.observed,
+        found: &found,
+    };
     for hop in &answer.hops {
         if hop.detail.is_empty() || hop.observations.iter().all(|seen| seen.state != hop.state) {
             return Some(format!("a hop without an observation: {}", hop.what));
         }
         // A workload has many ports and connections, each with a state of its own.
-        let has_one_state =
-            |condition: Condition| condition.layer() < Layer::Data || condition == Condition::Replicas;
-        for seen in hop.observations.iter().filter(|seen| has_one_state(seen.condition)) {
+        let has_one_state = |condition: Condition| {
+            condition.layer() < Layer::Data || condition == Condition::Replicas
+        };
+        for seen in hop
+            .observations
+            .iter()
+            .filter(|seen| has_one_state(seen.condition))
+        {
             let states = [hop.state, model.state(seen.condition, &seen.subject)];
             if states.contains(&State::Holds) && states.contains(&State::Broken) {
                 return Some(format!("{:?} is {states:?}", seen.condition));
             }
         }
     }
-    let error =
-        found.iter().find(|finding| finding.severity == Severity::Error && asked.has_on_path(finding));
+    let error = found
+        .iter()
+        .find(|finding| finding.severity == Severity::Error && asked.has_on_path(finding));
     if (answer.state() != State::Broken || answer.causes.is_empty())
         && let Some(error) = error
     {
@@ -192,11 +253,21 @@ fn disagreement(answer: &Explanation, asked: &Asked, run: &Diagnosis, snapshot: 
     if let Some(hop) = broken.find(|hop| matches!(hop.observations[0].subject, Subject::Service(_)))
         && answer.causes.is_empty()
     {
-        return Some(format!("the run has nothing on this broken hop: {}", hop.what));
+        return Some(format!(
+            "the run has nothing on this broken hop: {}",
+            hop.what
+        ));
     }
-    let rank =
-        |finding: &Finding| run.findings.iter().position(|root| root.findings().any(|own| own == finding));
-    let ranks: Vec<_> = answer.causes.iter().map(|cause| rank(&cause.finding)).collect();
+    let rank = |finding: &Finding| {
+        run.findings
+            .iter()
+            .position(|root| root.findings().any(|own| own == finding))
+    };
+    let ranks: Vec<_> = answer
+        .causes
+        .iter()
+        .map(|cause| rank(&cause.finding))
+        .collect();
     if ranks.contains(&None) || error.is_some_and(|error| !ranks.contains(&rank(error))) {
         return Some("it names another cause".to_owned());
     }
@@ -207,33 +278,44 @@ fn disagreement(answer: &Explanation, asked: &Asked, run: &Diagnosis, snapshot: 
 fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
     let mut random = seeded();
     let (mut failures, mut ticks, mut requests) = (Vec::new(), 0, 0);
-    let mut test =
-        |name: &str, bundle: &Bundle, snapshot: &Snapshot, run: &Diagnosis, likely: &[FactGroup]| {
-            let (questions, mut wrong) = (questions(snapshot), Vec::new());
-            let before = ask(snapshot, run, &questions, &mut wrong);
-            if let Some(need) = random.choice(likely) {
-                let (snapshot, run) = judge(&hide(bundle, *need));
-                for (hop, state) in ask(&snapshot, &run, &questions, &mut wrong) {
-                    ticks += usize::from(state == State::Holds);
-                    if state == State::Holds && before.get(&hop) > Some(&State::Holds) {
-                        wrong.push(format!("without {need:?} it is a tick: {hop}"));
-                    }
+    let mut test = |name: &str,
+                    bundle: &Bundle,
+                    snapshot: &Snapshot,
+                    run: &Diagnosis,
+                    likely: &[FactGroup]| {
+        let (questions, mut wrong) = (questions(snapshot), Vec::new());
+        let before = ask(snapshot, run, &questions, &mut wrong);
+        if let Some(need) = random.choice(likely) {
+            let (snapshot, run) = judge(&hide(bundle, *need));
+            for (hop, state) in ask(&snapshot, &run, &questions, &mut wrong) {
+                ticks += usize::from(state == State::Holds);
+                if state == State::Holds && before.get(&hop) > Some(&State::Holds) {
+                    wrong.push(format!("without {need:?} it is a tick: {hop}"));
                 }
             }
-            let mut requested = snapshot.clone();
-            if let Some(url) = add_request(&mut requested, &mut random) {
-                let run = swarm_diagnosis::judged(&requested, &bundle.manifest, &Policy::default());
-                ask(&requested, &run, &[url].into(), &mut wrong);
-                requests += 1;
-            }
-            wrong.dedup();
-            failures.extend(wrong.iter().map(|what| format!("{name}: {what}")));
-        };
+        }
+        let mut requested = snapshot.clone();
+        if let Some(url) = add_request(&mut requested, &mut random) {
+            let run = swarm_diagnosis::judged(&requested, &bundle.manifest, &Policy::default());
+            ask(&requested, &run, &[url].into(), &mut wrong);
+            requests += 1;
+        }
+        wrong.dedup();
+        failures.extend(wrong.iter().map(|what| format!("{name}: {what}")));
+    };
     for scenario in swept_scenarios() {
         // The fault most likely rests on a fact that its check needs.
-        let check = swarm_checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
+        let check = swarm_checks::built_in()
+            .find(|check| check.meta.id == scenario.check)
+            .unwrap();
         let name = format!("{}/{}", scenario.check, scenario.kind);
-        test(&name, &scenario.bundle, scenario.snapshot(), scenario.diagnosis(), &check.meta.needs);
+        test(
+            &name,
+            &scenario.bundle,
+            scenario.snapshot(),
+            scenario.diagnosis(),
+            &check.meta.needs,
+        );
     }
     for (name, bundle) in recordings() {
         let (snapshot, run) = judge(&bundle);
@@ -248,22 +330,34 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
 #[test]
 fn a_failed_lookup_gets_no_tick() {
     let mut states = Vec::new();
-    swarm_bundle::each(&fixtures().join("field/firewall-on-each-node.tar.zst"), &mut |bundle| {
-        let without_list = judge(&hide(&bundle, FactGroup::Tasks));
-        let (mut stopped, _) = judge(&bundle);
-        let server =
-            stopped.services.items().iter().find(|service| service.name == "es_master2").unwrap().id.clone();
-        crate::stories::seen(&mut stopped.tasks).retain(|task| task.service != server);
-        let run = swarm_diagnosis::judged(&stopped, &bundle.manifest, &Policy::default());
-        for (snapshot, run) in [without_list, (stopped, run)] {
-            let questions = [Asked::Connection("es_master1".into(), "master2".into())].into();
-            let hops = ask(&snapshot, &run, &questions, &mut Vec::new());
-            let state = |hop| hops.get(&format!("why es_master1 master2: {hop}")).copied();
-            states.push(["master2 resolves", "es_master2 runs"].map(state));
-        }
-    })
+    swarm_bundle::each(
+        &fixtures().join("field/firewall-on-each-node.tar.zst"),
+        &mut |bundle| {
+            let without_list = judge(&hide(&bundle, FactGroup::Tasks));
+            let (mut stopped, _) = judge(&bundle);
+            let server = stopped
+                .services
+                .items()
+                .iter()
+                .find(|service| service.name == "es_master2")
+                .unwrap()
+                .id
+                .clone();
+            crate::stories::seen(&mut stopped.tasks).retain(|task| task.service != server);
+            let run = swarm_diagnosis::judged(&stopped, &bundle.manifest, &Policy::default());
+            for (snapshot, run) in [without_list, (stopped, run)] {
+                let questions = [Asked::Connection("es_master1".into(), "master2".into())].into();
+                let hops = ask(&snapshot, &run, &questions, &mut Vec::new());
+                let state = |hop| hops.get(&format!("why es_master1 master2: {hop}")).copied();
+                states.push(["master2 resolves", "es_master2 runs"].map(state));
+            }
+        },
+    )
     .unwrap();
-    assert_eq!(states, [[Some(State::Unknown); 2], [None, Some(State::Broken)]]);
+    assert_eq!(
+        states,
+        [[Some(State::Unknown); 2], [None, Some(State::Broken)]]
+    );
 }
 
 #[test]

@@ -15,7 +15,10 @@ fn said(diagnosis: &Diagnosis, pseudonym: &dyn Fn(&str) -> String) -> BTreeMap<S
         for finding in std::iter::once(head).chain(&cause.consequences) {
             let grade = (finding.severity.as_str(), finding.confidence.as_str());
             let subject = pseudonym(&finding.subject.to_string());
-            let line = format!("{} under {}: {grade:?} {subject}", finding.check, head.check);
+            let line = format!(
+                "{} under {}: {grade:?} {subject}",
+                finding.check, head.check
+            );
             *said.entry(line).or_default() += 1;
         }
     }
@@ -24,9 +27,17 @@ fn said(diagnosis: &Diagnosis, pseudonym: &dyn Fn(&str) -> String) -> BTreeMap<S
 
 fn bundles() -> impl Iterator<Item = (String, Diagnosis, Bundle)> {
     let scenarios = swept_scenarios().into_iter().map(|scenario| {
-        (scenario.folder.display().to_string(), scenario.diagnosis().clone(), scenario.bundle.clone())
+        (
+            scenario.folder.display().to_string(),
+            scenario.diagnosis().clone(),
+            scenario.bundle.clone(),
+        )
     });
-    scenarios.chain(healthy().into_iter().map(|(name, bundle)| (name, diagnose(&bundle), bundle)))
+    scenarios.chain(
+        healthy()
+            .into_iter()
+            .map(|(name, bundle)| (name, diagnose(&bundle), bundle)),
+    )
 }
 
 #[test]
@@ -58,7 +69,12 @@ fn no_name_is_left_and_the_same_causes_are_named_on_the_pseudonyms() {
             differ.push(format!("{at}\n  expected {expected:#?}\n  now {now:#?}"));
         }
     }
-    assert!(differ.is_empty(), "{} differ:\n{}", differ.len(), differ.join("\n"));
+    assert!(
+        differ.is_empty(),
+        "{} differ:\n{}",
+        differ.len(),
+        differ.join("\n")
+    );
 }
 
 /// The names of the machines and their addresses are gone, be they text or the bytes of a rule.
@@ -72,7 +88,10 @@ fn assert_nothing_is_left(at: &str, bundle: &Bundle, pseudonyms: &Pseudonyms) {
     }
     let manifest = serde_json::to_string(&bundle.manifest).unwrap();
     for telling in &telling {
-        assert!(!manifest.contains(telling), "{at}: the manifest has {telling}");
+        assert!(
+            !manifest.contains(telling),
+            "{at}: the manifest has {telling}"
+        );
         for (name, content) in &bundle.artifacts {
             let text = String::from_utf8_lossy(content);
             assert!(!text.contains(telling), "{at}: {name} has {telling}");

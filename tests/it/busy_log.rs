@@ -1,7 +1,11 @@
 //! What it takes to read a busy log, beside `rg -c dockerd`: `cargo test --release --test it busy_log -- --ignored --nocapture`.
 //! `SWARM_DOCTOR_MEASURE=BINARY` measures another build, so that the test itself needs no optimisation. It uses ripgrep and GNU time.
 
-#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark that prints what it measured")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a benchmark that prints what it measured"
+)]
 
 use crate::isolated::isolated;
 use std::fs::File;
@@ -16,7 +20,9 @@ const RUNS: usize = 9;
 const ERROR: &str = r#"level=error msg="Could not get ipvs family information from the kernel. It is possible that ipvs is not enabled in your kernel. Native loadbalancing will not work until this is fixed.""#;
 
 fn id(dice: &mut Mutator, length: usize) -> String {
-    (0..length).map(|_| char::from(b"0123456789abcdef"[dice.below(16)])).collect()
+    (0..length)
+        .map(|_| char::from(b"0123456789abcdef"[dice.below(16)]))
+        .collect()
 }
 
 fn statistics(dice: &mut Mutator) -> String {
@@ -50,13 +56,18 @@ fn other(dice: &mut Mutator) -> String {
             dice.below(60_000),
             id(dice, 43)
         ),
-        _ => format!("CRON[{number}]: (root) CMD (command -v debian-sa1 > /dev/null && debian-sa1 1 1)"),
+        _ => format!(
+            "CRON[{number}]: (root) CMD (command -v debian-sa1 > /dev/null && debian-sa1 1 1)"
+        ),
     }
 }
 
 /// Writes ten lines of the engine and fifteen of other programs for each second. One in so many of the engine's has statistics.
 fn write(path: &Path, one_in: i64) {
-    let (mut file, dice) = (BufWriter::new(File::create(path).unwrap()), &mut Mutator::new(1));
+    let (mut file, dice) = (
+        BufWriter::new(File::create(path).unwrap()),
+        &mut Mutator::new(1),
+    );
     let start = Timestamp::now() - SignedDuration::from_secs(ENGINE_LINES / 10);
     for number in 0..ENGINE_LINES {
         let at = start + SignedDuration::from_millis(number * 100);
@@ -66,7 +77,11 @@ fn write(path: &Path, one_in: i64) {
             _ if number % one_in == 0 => statistics(dice),
             _ => routine(dice),
         };
-        writeln!(file, "{stamp} node1 dockerd[41]: time=\"{at:.6}\" {message}").unwrap();
+        writeln!(
+            file,
+            "{stamp} node1 dockerd[41]: time=\"{at:.6}\" {message}"
+        )
+        .unwrap();
         for _ in 0..=number % 2 {
             writeln!(file, "{stamp} node1 {}", other(dice)).unwrap();
         }
@@ -76,10 +91,23 @@ fn write(path: &Path, one_in: i64) {
 
 /// The seconds of CPU time and the KiB of memory that a command takes. Its output has to contain `wanted`.
 fn cost(command: &[&str], wanted: &str) -> (f64, f64) {
-    let output = isolated("time").args(["--format", "%U %S %M"]).args(command).output().unwrap();
-    assert!(String::from_utf8_lossy(&output.stdout).contains(wanted), "{output:?}");
+    let output = isolated("time")
+        .args(["--format", "%U %S %M"])
+        .args(command)
+        .output()
+        .unwrap();
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains(wanted),
+        "{output:?}"
+    );
     let errors = String::from_utf8_lossy(&output.stderr);
-    let figures: Vec<f64> = errors.lines().last().unwrap().split(' ').map(|it| it.parse().unwrap()).collect();
+    let figures: Vec<f64> = errors
+        .lines()
+        .last()
+        .unwrap()
+        .split(' ')
+        .map(|it| it.parse().unwrap())
+        .collect();
     (figures[0] + figures[1], figures[2])
 }
 
@@ -93,20 +121,35 @@ fn median(figures: impl Iterator<Item = f64>) -> f64 {
 #[ignore = "a benchmark"]
 fn beside_ripgrep() {
     let doctor = std::env::var("SWARM_DOCTOR_MEASURE");
-    let doctor = doctor.as_deref().unwrap_or(env!("CARGO_BIN_EXE_swarm-doctor"));
+    let doctor = doctor
+        .as_deref()
+        .unwrap_or(env!("CARGO_BIN_EXE_swarm-doctor"));
     let root = tempfile::tempdir().unwrap();
     std::fs::create_dir_all(root.path().join("var/log")).unwrap();
     let log = root.path().join("var/log/messages");
     for one_in in [600, 4] {
         write(&log, one_in);
         let both = |_| {
-            let rg = cost(&["rg", "-c", "dockerd", log.to_str().unwrap()], &ENGINE_LINES.to_string());
+            let rg = cost(
+                &["rg", "-c", "dockerd", log.to_str().unwrap()],
+                &ENGINE_LINES.to_string(),
+            );
             // With the default timeout, a run on a loaded host would leave out the beginning of the log.
-            let run = [doctor, "run", "--check-timeout", "60s", "--root", root.path().to_str().unwrap()];
+            let run = [
+                doctor,
+                "run",
+                "--check-timeout",
+                "60s",
+                "--root",
+                root.path().to_str().unwrap(),
+            ];
             (rg.0, cost(&run, "host/ipvs-missing"))
         };
         let runs: Vec<_> = (0..RUNS).map(both).collect();
-        let (rg, own) = (median(runs.iter().map(|run| run.0)), median(runs.iter().map(|run| run.1.0)));
+        let (rg, own) = (
+            median(runs.iter().map(|run| run.0)),
+            median(runs.iter().map(|run| run.1.0)),
+        );
         println!(
             "{} MB, statistics in 1 of {one_in} engine lines: {own:.2} s of CPU, {:.1} times the {rg:.2} s of rg, {:.0} MiB",
             log.metadata().unwrap().len() / 1_000_000,

@@ -2,7 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{Scenario, as_json, fixtures, healthy, hide, report, scenarios, swept_scenarios};
+use crate::support::{
+    Scenario, as_json, fixtures, healthy, hide, report, scenarios, swept_scenarios,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_checks::built_in;
@@ -34,20 +36,36 @@ fn the_id_is_the_path_of_the_check_its_fixtures_and_its_page() {
     for check in built_in() {
         let id = check.meta.id.as_ref();
         let (category, name) = id.split_once('/').unwrap();
-        let (folder, file) = (format!("checks/src/{category}/"), format!("/{}.rs", name.replace('-', "_")));
-        assert!(check.file.starts_with(&folder) && check.file.ends_with(&file), "{id} is in {}", check.file);
+        let (folder, file) = (
+            format!("checks/src/{category}/"),
+            format!("/{}.rs", name.replace('-', "_")),
+        );
+        assert!(
+            check.file.starts_with(&folder) && check.file.ends_with(&file),
+            "{id} is in {}",
+            check.file
+        );
         assert!(fixtures().join(id).is_dir(), "fixtures/{id} is missing");
         let page = root.join("docs/checks").join(format!("{id}.md"));
-        assert!(page.is_file(), "docs/checks/{id}.md is missing: run `cargo xtask generate`");
+        assert!(
+            page.is_file(),
+            "docs/checks/{id}.md is missing: run `cargo xtask generate`"
+        );
     }
 }
 
 #[test]
 fn no_check_is_silent_when_it_is_blind() {
-    for scenario in swept_scenarios().into_iter().filter(|scenario| scenario.kind.starts_with("fires")) {
+    for scenario in swept_scenarios()
+        .into_iter()
+        .filter(|scenario| scenario.kind.starts_with("fires"))
+    {
         let check = check_named(&scenario.check);
         for need in check.meta.needs.iter() {
-            let (out, _) = judge(check, &Snapshot::from_bundle(&hide(&scenario.bundle, *need)));
+            let (out, _) = judge(
+                check,
+                &Snapshot::from_bundle(&hide(&scenario.bundle, *need)),
+            );
             let open = out.unknown.iter().any(|(_, gap)| gap.why.is_inconclusive());
             assert!(
                 !out.found.is_empty() || open,
@@ -71,8 +89,12 @@ fn checks_read_only_what_they_say_they_need() {
         "stale-log-line",
     ]
     .map(|name| fixtures().join(format!("field/{name}.tar.zst")));
-    let bundles = healthy().into_values().chain(field.iter().map(|path| read(path).unwrap()));
-    let recorded: Vec<Snapshot> = bundles.map(|bundle| Snapshot::from_bundle(&bundle)).collect();
+    let bundles = healthy()
+        .into_values()
+        .chain(field.iter().map(|path| read(path).unwrap()));
+    let recorded: Vec<Snapshot> = bundles
+        .map(|bundle| Snapshot::from_bundle(&bundle))
+        .collect();
     let mut read: BTreeMap<&str, BTreeSet<FactGroup>> = BTreeMap::new();
     let mut wrong = BTreeSet::new();
     for snapshot in scenarios().iter().map(Scenario::snapshot).chain(&recorded) {
@@ -80,10 +102,15 @@ fn checks_read_only_what_they_say_they_need() {
             let (_, needs) = judge(check, snapshot);
             for need in &needs {
                 if !check.meta.needs.contains(need) {
-                    wrong.insert(format!("{} reads {need:?} and does not say so", check.meta.id));
+                    wrong.insert(format!(
+                        "{} reads {need:?} and does not say so",
+                        check.meta.id
+                    ));
                 }
             }
-            read.entry(check.meta.id.as_ref()).or_default().extend(needs);
+            read.entry(check.meta.id.as_ref())
+                .or_default()
+                .extend(needs);
         }
     }
     for check in built_in() {
@@ -100,7 +127,11 @@ fn checks_read_only_what_they_say_they_need() {
 #[test]
 fn no_check_fires_on_health() {
     let bundles = healthy();
-    assert!(bundles.len() >= 3, "there are only {} healthy bundles", bundles.len());
+    assert!(
+        bundles.len() >= 3,
+        "there are only {} healthy bundles",
+        bundles.len()
+    );
     for (name, bundle) in bundles {
         let snapshot = Snapshot::from_bundle(&bundle);
         // Advice on a swarm that works is not about its health.
@@ -110,7 +141,11 @@ fn no_check_fires_on_health() {
         for check in built_in().filter(about_health) {
             let (out, _) = judge(check, &snapshot);
             let found: Vec<_> = out.found.iter().map(|finding| &finding.summary).collect();
-            assert!(found.is_empty(), "{} on healthy/{name}: {found:?}", check.meta.id);
+            assert!(
+                found.is_empty(),
+                "{} on healthy/{name}: {found:?}",
+                check.meta.id
+            );
         }
     }
 }
@@ -121,7 +156,10 @@ fn every_check_has_a_scenario_that_fires_and_one_that_only_looks_so() {
     let mut wrong = Vec::new();
     for check in built_in() {
         for kind in ["fires", "near-miss"] {
-            if !scenarios.iter().any(|s| s.check == check.meta.id && s.kind.starts_with(kind)) {
+            if !scenarios
+                .iter()
+                .any(|s| s.check == check.meta.id && s.kind.starts_with(kind))
+            {
                 wrong.push(format!("{} has no {kind} fixture", check.meta.id));
             }
         }
@@ -131,7 +169,9 @@ fn every_check_has_a_scenario_that_fires_and_one_that_only_looks_so() {
 
 #[test]
 fn the_slow_sweeps_take_a_scenario_that_fires_for_every_check() {
-    let fired = swept_scenarios().into_iter().filter(|scenario| scenario.kind.starts_with("fires"));
+    let fired = swept_scenarios()
+        .into_iter()
+        .filter(|scenario| scenario.kind.starts_with("fires"));
     let checks: BTreeSet<&str> = fired.map(|scenario| scenario.check.as_str()).collect();
     assert_eq!(checks.len(), built_in().count());
 }
@@ -139,11 +179,22 @@ fn the_slow_sweeps_take_a_scenario_that_fires_for_every_check() {
 #[test]
 fn every_check_is_explained() {
     for check in built_in() {
-        for heading in ["## Why it matters", "## How to fix it", "## When it is wrong"] {
-            assert!(check.meta.explain.contains(heading), "{} lacks {heading:?}", check.meta.id);
+        for heading in [
+            "## Why it matters",
+            "## How to fix it",
+            "## When it is wrong",
+        ] {
+            assert!(
+                check.meta.explain.contains(heading),
+                "{} lacks {heading:?}",
+                check.meta.id
+            );
         }
         let title = check.meta.title.as_ref();
-        assert!(!title.ends_with('.') && title.starts_with(|c: char| c.is_lowercase()), "{title:?}");
+        assert!(
+            !title.ends_with('.') && title.starts_with(|c: char| c.is_lowercase()),
+            "{title:?}"
+        );
     }
 }
 
@@ -161,19 +212,35 @@ fn the_order_of_the_input_does_not_show_in_the_report() {
                 *content = serde_json::to_vec(&list).unwrap();
             }
         }
-        assert_eq!(as_json(scenario.diagnosis()), report(&turned), "{}", scenario.folder.display());
+        assert_eq!(
+            as_json(scenario.diagnosis()),
+            report(&turned),
+            "{}",
+            scenario.folder.display()
+        );
     }
 }
 
 /// For every fixture; the live tests hold it for a run.
 #[test]
 fn a_bundle_written_and_read_back_gives_the_same_report() {
-    let path = std::env::temp_dir().join(format!("swarm-doctor-contract-{}.tar.zst", std::process::id()));
+    let path = std::env::temp_dir().join(format!(
+        "swarm-doctor-contract-{}.tar.zst",
+        std::process::id()
+    ));
     // The archive does not depend on the check, so one scenario of each is enough.
-    for scenario in scenarios().iter().filter(|scenario| scenario.kind == "fires") {
+    for scenario in scenarios()
+        .iter()
+        .filter(|scenario| scenario.kind == "fires")
+    {
         write(&scenario.bundle, &path).unwrap();
         let back = read(&path).unwrap();
-        assert_eq!(report(&withheld(&scenario.bundle)), report(&back), "{}", scenario.folder.display());
+        assert_eq!(
+            report(&withheld(&scenario.bundle)),
+            report(&back),
+            "{}",
+            scenario.folder.display()
+        );
     }
     std::fs::remove_file(&path).unwrap();
 }
@@ -181,20 +248,50 @@ fn a_bundle_written_and_read_back_gives_the_same_report() {
 /// Workers refuse commands about services, nodes, stacks, configs and secrets.
 #[test]
 fn no_worker_is_given_a_command_for_managers() {
-    let for_managers = ["service", "node", "stack", "config", "secret"].map(|noun| format!("docker {noun} "));
-    for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
+    let for_managers =
+        ["service", "node", "stack", "config", "secret"].map(|noun| format!("docker {noun} "));
+    for scenario in scenarios()
+        .iter()
+        .filter(|scenario| scenario.kind.starts_with("fires"))
+    {
         let snapshot = scenario.snapshot();
-        let nodes = snapshot.nodes.get().into_iter().flat_map(|nodes| &nodes.value);
-        let workers = nodes.filter(|node| node.manager.is_none()).map(|node| &node.name);
-        let hosts = snapshot.hosts.iter().filter(|host| host.is_manager() == Ok(false));
+        let nodes = snapshot
+            .nodes
+            .get()
+            .into_iter()
+            .flat_map(|nodes| &nodes.value);
+        let workers = nodes
+            .filter(|node| node.manager.is_none())
+            .map(|node| &node.name);
+        let hosts = snapshot
+            .hosts
+            .iter()
+            .filter(|host| host.is_manager() == Ok(false));
         let workers: BTreeSet<&NodeName> = workers.chain(hosts.map(|host| &host.name)).collect();
         let (out, _) = judge(check_named(&scenario.check), snapshot);
-        for step in out.found.iter().filter_map(|finding| finding.remedy.as_ref()).flat_map(|it| &it.steps) {
-            let Target::Node(name) = step.target() else { continue };
+        for step in out
+            .found
+            .iter()
+            .filter_map(|finding| finding.remedy.as_ref())
+            .flat_map(|it| &it.steps)
+        {
+            let Target::Node(name) = step.target() else {
+                continue;
+            };
             let commands = step.commands();
-            let refused = |command: &&String| for_managers.iter().any(|noun| command.starts_with(noun));
-            let wrong = if workers.contains(name) { commands.iter().find(refused) } else { None };
-            assert_eq!(wrong, None, "{}: {name} is a worker", scenario.folder.display());
+            let refused =
+                |command: &&String| for_managers.iter().any(|noun| command.starts_with(noun));
+            let wrong = if workers.contains(name) {
+                commands.iter().find(refused)
+            } else {
+                None
+            };
+            assert_eq!(
+                wrong,
+                None,
+                "{}: {name} is a worker",
+                scenario.folder.display()
+            );
         }
     }
 }
@@ -202,17 +299,30 @@ fn no_worker_is_given_a_command_for_managers() {
 /// A gate may ask one check alone: then no more is collected than it and its causes need, and it says the same.
 #[test]
 fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
-    for scenario in swept_scenarios().into_iter().filter(|scenario| scenario.kind.starts_with("fires")) {
-        let selection =
-            Selection::of(std::slice::from_ref(&scenario.check), "a test", &Catalogue::default()).unwrap();
+    for scenario in swept_scenarios()
+        .into_iter()
+        .filter(|scenario| scenario.kind.starts_with("fires"))
+    {
+        let selection = Selection::of(
+            std::slice::from_ref(&scenario.check),
+            "a test",
+            &Catalogue::default(),
+        )
+        .unwrap();
         let alone = Policy::from(selection);
         let mut bundle = scenario.bundle.clone();
-        for need in FactGroup::ALL.into_iter().filter(|need| !alone.selection.needs(*need)) {
+        for need in FactGroup::ALL
+            .into_iter()
+            .filter(|need| !alone.selection.needs(*need))
+        {
             bundle = hide(&bundle, need);
         }
         let said = |diagnosis: &Diagnosis| -> Vec<_> {
-            let own = diagnosis.all_findings().filter(|finding| finding.check == scenario.check);
-            own.map(|finding| (finding.subject.to_string(), finding.summary.clone())).collect()
+            let own = diagnosis
+                .all_findings()
+                .filter(|finding| finding.check == scenario.check);
+            own.map(|finding| (finding.subject.to_string(), finding.summary.clone()))
+                .collect()
         };
         let top = |diagnosis: &Diagnosis| {
             let holds = |cause: &&Cause| {
@@ -220,17 +330,25 @@ fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
                     .chain(&cause.consequences)
                     .any(|one| one.check == scenario.check)
             };
-            diagnosis.findings.iter().find(holds).map(|cause| cause.finding.check.clone())
+            diagnosis
+                .findings
+                .iter()
+                .find(holds)
+                .map(|cause| cause.finding.check.clone())
         };
         let among = if scenario.check.starts_with("posture/") {
-            let posture = Selection::of(&["posture".to_owned()], "a test", &Catalogue::default()).unwrap();
+            let posture =
+                Selection::of(&["posture".to_owned()], "a test", &Catalogue::default()).unwrap();
             &diagnose_by(&scenario.bundle, &Policy::from(posture))
         } else {
             scenario.diagnosis()
         };
         let alone = diagnose_by(&bundle, &alone);
         // A finding that only restates a vital gives way to the other checks.
-        if alone.all_findings().any(|finding| finding.check == scenario.check && finding.restates.is_some()) {
+        if alone
+            .all_findings()
+            .any(|finding| finding.check == scenario.check && finding.restates.is_some())
+        {
             continue;
         }
         assert_eq!(said(among), said(&alone), "{}", scenario.folder.display());

@@ -9,7 +9,9 @@ fn fuzz_artifacts() {
     let seed = |(name, content): (&String, &Vec<u8>)| [name.as_bytes(), b"\0", content].concat();
     let seeds: Vec<_> = bundle.artifacts.iter().map(seed).collect();
     swarm_fuzz::fuzz("artifacts", 100, &seeds, |bytes| {
-        let Some(end) = bytes.iter().position(|byte| *byte == 0) else { return };
+        let Some(end) = bytes.iter().position(|byte| *byte == 0) else {
+            return;
+        };
         let mut damaged = bundle.clone();
         let name = String::from_utf8_lossy(&bytes[..end]);
         if let Some(content) = damaged.artifacts.get_mut(&*name) {

@@ -1,6 +1,9 @@
 //! `explain` for texts: each form of input, the order of causes, and nothing that the text does not say.
 
-#![expect(clippy::unwrap_used, reason = "a text that is refused has to stop the test")]
+#![expect(
+    clippy::unwrap_used,
+    reason = "a text that is refused has to stop the test"
+)]
 
 use crate::isolated::doctor;
 use regex::Regex;
@@ -22,8 +25,7 @@ fn explain(text: &[u8]) -> Result<Explained, ExpectedError> {
 fn is_destructive(text: &str) -> bool {
     static WORDS: LazyLock<Regex> = LazyLock::new(|| {
         let data = "move the (file|folder)|empty (its data|the) folder|with an empty data";
-        let swarm =
-            "drain the node|replace the snap|leave and join|remove the (old |other )?(service|network)";
+        let swarm = "drain the node|replace the snap|leave and join|remove the (old |other )?(service|network)";
         Regex::new(&format!("(?i){data}|{swarm}")).unwrap()
     });
     crate::harm::loses_state(text) || WORDS.is_match(text)
@@ -33,22 +35,40 @@ fn is_destructive(text: &str) -> bool {
 fn each_row_whose_remedy_is_destructive_has_a_harmless_one() {
     let mut wrong = Vec::new();
     for row in ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
-        let advice =
-            row.harmless.as_ref().map_or((&row.remedy, &row.commands), |it| (&it.remedy, &it.commands));
+        let advice = row
+            .harmless
+            .as_ref()
+            .map_or((&row.remedy, &row.commands), |it| {
+                (&it.remedy, &it.commands)
+            });
         wrong.extend(is_destructive(&format!("{advice:?} {:?}", row.meanings)).then_some(&row.id));
     }
     assert!(wrong.is_empty(), "{wrong:?}");
 }
 
 fn checks_of(text: impl AsRef<[u8]>) -> Vec<String> {
-    explain(text.as_ref()).unwrap().answers.iter().map(|answer| answer.id().to_owned()).collect()
+    explain(text.as_ref())
+        .unwrap()
+        .answers
+        .iter()
+        .map(|answer| answer.id().to_owned())
+        .collect()
 }
 
 /// The answer as it is printed, in one line.
 fn printed(text: &str) -> String {
     let mut out = Vec::new();
-    report::paste(&explain(text.as_bytes()).unwrap(), Terminal::PLAIN, &mut out).unwrap();
-    String::from_utf8(out).unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
+    report::paste(
+        &explain(text.as_bytes()).unwrap(),
+        Terminal::PLAIN,
+        &mut out,
+    )
+    .unwrap();
+    String::from_utf8(out)
+        .unwrap()
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[test]
@@ -59,7 +79,11 @@ fn each_sample_of_an_output_or_a_symptom_gets_its_row() {
         .flat_map(ErrorSource::rows)
         .filter(|row| row.when.is_none())
     {
-        assert!(row.meanings.is_empty() != row.remedy.is_empty(), "{}: meanings or a remedy", row.id);
+        assert!(
+            row.meanings.is_empty() != row.remedy.is_empty(),
+            "{}: meanings or a remedy",
+            row.id
+        );
         let answers = explain(row.samples[0].as_bytes()).unwrap().answers;
         let found = answers.first().and_then(|first| first.row).map(|it| &it.id);
         wrong.extend((found != Some(&row.id)).then(|| format!("{}: {found:?}", row.id)));
@@ -71,10 +95,14 @@ fn each_sample_of_an_output_or_a_symptom_gets_its_row() {
 fn a_row_that_relies_on_its_place_needs_words_that_show_the_place() {
     let error = "json: cannot unmarshal string into Go value of type bool";
     assert!(checks_of(error).is_empty());
-    assert!(printed(&format!("failed to start daemon: {error}")).contains("dockerd does not start: "));
+    assert!(
+        printed(&format!("failed to start daemon: {error}")).contains("dockerd does not start: ")
+    );
     for row in ErrorSource::Context.rows() {
         assert!(
-            ErrorSource::ALL.iter().any(|place| row.id.split('/').nth(1) == Some(place.name())),
+            ErrorSource::ALL
+                .iter()
+                .any(|place| row.id.split('/').nth(1) == Some(place.name())),
             "{}",
             row.id
         );
@@ -85,13 +113,15 @@ fn a_row_that_relies_on_its_place_needs_words_that_show_the_place() {
 fn the_last_words_of_another_program_are_not_those_of_dockerd() {
     let line = r#"time="2026-04-02T10:00:01Z" level=fatal msg="the moon is in the way""#;
     assert!(checks_of(line).is_empty());
-    assert_eq!(checks_of(format!("Apr 02 10:00:01 alpha dockerd[9]: {line}")), ["engine/unreachable"]);
+    assert_eq!(
+        checks_of(format!("Apr 02 10:00:01 alpha dockerd[9]: {line}")),
+        ["engine/unreachable"]
+    );
 }
 
 #[test]
 fn a_wrapped_error_is_read_as_one_and_a_name_is_taken_whole() {
-    let wrapped =
-        "The network app cannot be used with services. Only\nnetworks scoped to the swarm can be used";
+    let wrapped = "The network app cannot be used with services. Only\nnetworks scoped to the swarm can be used";
     assert_eq!(checks_of(wrapped), ["service/change-refused"]);
     assert!(printed("getaddrinfo ENOTFOUND mongo").contains("the name mongo "));
 }
@@ -108,7 +138,10 @@ fn a_line_that_a_pager_cut_off_is_answered_with_reserve() {
     let said = printed(
         r#"Jul 25 13:06:30 alpha dockerd[18]: time="2017-07-25T13:06:30.5Z" level=fatal msg="Error creating cluster component: --live-restore daemon co"#,
     );
-    assert!(said.starts_with("engine/live-restore") && said.contains("if the cut message goes on"), "{said}");
+    assert!(
+        said.starts_with("engine/live-restore") && said.contains("if the cut message goes on"),
+        "{said}"
+    );
     assert!(said.contains("journalctl -u docker --no-pager"), "{said}");
 }
 
@@ -118,22 +151,40 @@ fn a_destructive_remedy_gives_way_to_the_harmless_one() {
         "node x1 is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal",
     );
     assert!(said.contains("emote it first"), "{said}");
-    assert!(said.contains("can lose state") && !is_destructive(&said), "{said}");
+    assert!(
+        said.contains("can lose state") && !is_destructive(&said),
+        "{said}"
+    );
 }
 
 #[test]
 fn a_refused_deployment_gets_only_the_harmless_remedy() {
     let said = printed("Only networks scoped to the swarm can be used");
-    assert!(said.contains("Use an overlay") && !is_destructive(&said), "{said}");
+    assert!(
+        said.contains("Use an overlay") && !is_destructive(&said),
+        "{said}"
+    );
 }
 
 #[test]
 fn no_folder_is_made_for_a_path_that_may_be_a_file() {
-    let of = |path: &str| printed(&format!("invalid mount config: bind source path does not exist: {path}"));
-    for path in
-        ["/srv/app/.env", "/srv/app/.env.production", "/etc/timezone", "/srv/Caddyfile", "/dev/ttyUSB0"]
-    {
-        assert!(of(path).contains(path) && !of(path).contains("mkdir"), "{}", of(path));
+    let of = |path: &str| {
+        printed(&format!(
+            "invalid mount config: bind source path does not exist: {path}"
+        ))
+    };
+    for path in [
+        "/srv/app/.env",
+        "/srv/app/.env.production",
+        "/etc/timezone",
+        "/srv/Caddyfile",
+        "/dev/ttyUSB0",
+    ] {
+        assert!(
+            of(path).contains(path) && !of(path).contains("mkdir"),
+            "{}",
+            of(path)
+        );
     }
     assert!(of("/srv/data").contains("if it is a file, copy it"));
     // The effect is that of the step, whatever words its values have.
@@ -143,12 +194,36 @@ fn no_folder_is_made_for_a_path_that_may_be_a_file() {
 #[test]
 fn an_answer_assumes_nothing_that_the_text_lacks() {
     for (text, wanted, invented) in [
-        ("ssh: Could not resolve hostname : Name or service not known", "empty host name", "overlay"),
-        ("socket.gaierror: [Errno -2] Name or service not known", "resolve a host name", "the name NAME"),
-        ("web.1.x1@n | java.net.UnknownHostException: kafka", "the name kafka", "startup"),
-        ("ERROR: No such service: web", "the Compose file has no service web", "the swarm has"),
-        ("write /dev/stdout: input/output error", "a read or write failed", "disk-errors"),
-        ("ERROR: Couldn't connect to Docker daemon at http+docker://localhost", "may not open", "not exist"),
+        (
+            "ssh: Could not resolve hostname : Name or service not known",
+            "empty host name",
+            "overlay",
+        ),
+        (
+            "socket.gaierror: [Errno -2] Name or service not known",
+            "resolve a host name",
+            "the name NAME",
+        ),
+        (
+            "web.1.x1@n | java.net.UnknownHostException: kafka",
+            "the name kafka",
+            "startup",
+        ),
+        (
+            "ERROR: No such service: web",
+            "the Compose file has no service web",
+            "the swarm has",
+        ),
+        (
+            "write /dev/stdout: input/output error",
+            "a read or write failed",
+            "disk-errors",
+        ),
+        (
+            "ERROR: Couldn't connect to Docker daemon at http+docker://localhost",
+            "may not open",
+            "not exist",
+        ),
         (
             "Error response from daemon: failed to allocate gateway (10.0.0.1): Address already in use",
             "10.0.0.1",
@@ -169,7 +244,11 @@ fn an_answer_assumes_nothing_that_the_text_lacks() {
             "does not know the network app",
             "created again",
         ),
-        ("services.web.environment.0 must be a string", "It is empty", "is a mapping in"),
+        (
+            "services.web.environment.0 must be a string",
+            "It is empty",
+            "is a mapping in",
+        ),
         (
             "desc = Permission denied: unauthorized peer role: node x1 was removed from swarm",
             "x1",
@@ -201,7 +280,8 @@ fn an_error_is_known_inside_what_clients_and_jobs_put_around_it() {
     ] {
         let said = printed(text);
         assert!(
-            said.contains("cannot find its network app") != said.contains("does not know the network app")
+            said.contains("cannot find its network app")
+                != said.contains("does not know the network app")
                 && said.contains(text.trim()),
             "{said}"
         );
@@ -210,27 +290,41 @@ fn an_error_is_known_inside_what_clients_and_jobs_put_around_it() {
 
 #[test]
 fn a_cut_message_is_known_by_its_beginning_and_the_answer_says_so() {
-    let said =
-        printed(r#"x1 web.1 nginx:1 n Shutdown Rejected 2 seconds ago "node is missing network attach…""#);
-    assert!(said.contains("if the cut message goes on as usual: the node got no address"), "{said}");
-    assert_eq!(checks_of("\"node is missing network attachâ€¦\""), ["network/addresses-exhausted"]);
+    let said = printed(
+        r#"x1 web.1 nginx:1 n Shutdown Rejected 2 seconds ago "node is missing network attach…""#,
+    );
+    assert!(
+        said.contains("if the cut message goes on as usual: the node got no address"),
+        "{said}"
+    );
+    assert_eq!(
+        checks_of("\"node is missing network attachâ€¦\""),
+        ["network/addresses-exhausted"]
+    );
     assert!(checks_of("node is…").is_empty());
 }
 
 #[test]
 fn some_words_of_a_message_are_known_without_the_values_of_its_sample() {
     let said = printed("is declared as external, but could not be found");
-    assert!(said.contains("if this is a part of the usual message"), "{said}");
+    assert!(
+        said.contains("if this is a part of the usual message"),
+        "{said}"
+    );
     assert!(checks_of("Error response from daemon: rpc error").is_empty());
     assert!(!printed("500 Internal Server Error").contains("certificate"));
 }
 
 #[test]
 fn a_known_error_is_found_inside_unknown_words() {
-    for text in
-        ["step 3 of the job: network app not found.", r#"[deploy] failed err="network app not found" try=2"#]
-    {
-        assert!(printed(text).contains("does not know the network app"), "{text}");
+    for text in [
+        "step 3 of the job: network app not found.",
+        r#"[deploy] failed err="network app not found" try=2"#,
+    ] {
+        assert!(
+            printed(text).contains("does not know the network app"),
+            "{text}"
+        );
     }
     assert!(checks_of("rows written: 137").is_empty());
 }
@@ -243,28 +337,43 @@ fn an_unknown_reason_is_quoted_with_the_step_that_failed() {
     );
     assert!(said.starts_with("service/change-refused"), "{said}");
     assert!(
-        said.contains("network: the moon is in the way") && said.contains("does not know this reason"),
+        said.contains("network: the moon is in the way")
+            && said.contains("does not know this reason"),
         "{said}"
     );
     assert!(
-        printed("starting container failed: the moon is in the way").contains("container: the moon is in")
+        printed("starting container failed: the moon is in the way")
+            .contains("container: the moon is in")
     );
-    assert!(printed("web.1.x1@n | FATAL the moon is in the way").contains("does not know: FATAL the moon"));
+    assert!(
+        printed("web.1.x1@n | FATAL the moon is in the way")
+            .contains("does not know: FATAL the moon")
+    );
 }
 
 #[test]
 fn a_failure_comes_before_a_notice_and_before_what_a_program_survives() {
     let refused = "dial tcp 10.0.1.2:5432: connect: connection refused";
-    for before in ["Ignoring unsupported options: restart", "INFO no local.conf: no such file or directory"] {
+    for before in [
+        "Ignoring unsupported options: restart",
+        "INFO no local.conf: no such file or directory",
+    ] {
         let checks = checks_of(format!("{before}\n{refused}"));
-        assert_eq!((checks[0].as_str(), checks.len()), ("service/dependency-unreachable", 2), "{before}");
+        assert_eq!(
+            (checks[0].as_str(), checks.len()),
+            ("service/dependency-unreachable", 2),
+            "{before}"
+        );
     }
 }
 
 #[test]
 fn a_line_that_names_a_reason_comes_before_one_that_only_shows_a_failure() {
     for (before, reason) in [
-        ("task: non-zero exit (1)", "open /data/app.db: permission denied"),
+        (
+            "task: non-zero exit (1)",
+            "open /data/app.db: permission denied",
+        ),
         ("502 Bad Gateway", "dial tcp 10.0.1.4:80: i/o timeout"),
         (
             "Error: rpc error: code = Unavailable desc = grpc: the connection is unavailable",
@@ -275,7 +384,9 @@ fn a_line_that_names_a_reason_comes_before_one_that_only_shows_a_failure() {
             "SQLITE_CORRUPT: database disk image is malformed",
         ),
     ] {
-        let answers = explain(format!("{before}\n{reason}").as_bytes()).unwrap().answers;
+        let answers = explain(format!("{before}\n{reason}").as_bytes())
+            .unwrap()
+            .answers;
         assert_eq!(answers[0].line, 2, "{answers:?}");
     }
 }
@@ -301,9 +412,21 @@ fn a_step_names_its_cost_and_none_takes_a_node_away() {
             "restarts all tasks on the node",
             "reboot",
         ),
-        ("starting container failed: bridge docker0 failed: exchange full", "can lose state", "reboot"),
-        ("mkdir /var/lib/docker: read-o…", "1. The engine is a snap", "eplace the snap"),
-        ("Only networks scoped to the swarm can be used", "Use an overlay", "can lose state"),
+        (
+            "starting container failed: bridge docker0 failed: exchange full",
+            "can lose state",
+            "reboot",
+        ),
+        (
+            "mkdir /var/lib/docker: read-o…",
+            "1. The engine is a snap",
+            "eplace the snap",
+        ),
+        (
+            "Only networks scoped to the swarm can be used",
+            "Use an overlay",
+            "can lose state",
+        ),
     ] {
         let said = printed(text);
         assert!(said.contains(wanted) && !said.contains(risky), "{said}");
@@ -313,9 +436,18 @@ fn a_step_names_its_cost_and_none_takes_a_node_away() {
 #[test]
 fn a_name_or_an_address_decides_between_the_meanings_of_an_error() {
     for (text, wanted) in [
-        ("No such image: shop_web:latest", "1. It was built on one node"),
-        ("No such image: registry.example.com/shop/web:1", "1. The registry needs a login"),
-        ("dial tcp 10.255.0.7:80: i/o timeout", "in the ingress network"),
+        (
+            "No such image: shop_web:latest",
+            "1. It was built on one node",
+        ),
+        (
+            "No such image: registry.example.com/shop/web:1",
+            "1. The registry needs a login",
+        ),
+        (
+            "dial tcp 10.255.0.7:80: i/o timeout",
+            "in the ingress network",
+        ),
         ("getaddrinfo ENOTFOUND host.docker.internal", "host-gateway"),
         (
             "$ docker swarm join 192.0.2.1:2376\nTimeout was reached before node joined.",
@@ -329,7 +461,8 @@ fn a_name_or_an_address_decides_between_the_meanings_of_an_error() {
 #[test]
 fn a_table_of_markdown_and_a_stamp_before_a_task_hide_nothing() {
     assert!(
-        printed("| s97s24qsrync | shop_db | replicated | 0/1 | db:16 |").contains("no task of shop_db runs")
+        printed("| s97s24qsrync | shop_db | replicated | 0/1 | db:16 |")
+            .contains("no task of shop_db runs")
     );
     let said = printed("2026-04-02T10:00:01.123Z shop_web.1.x1@node1 | Killed");
     assert!(said.contains("killed with SIGKILL"), "{said}");
@@ -337,25 +470,40 @@ fn a_table_of_markdown_and_a_stamp_before_a_task_hide_nothing() {
 
 #[test]
 fn an_error_page_is_known_by_its_title() {
-    assert!(printed("<head><title>503 Service Unavailable</title></head>").contains("no running server"));
+    assert!(
+        printed("<head><title>503 Service Unavailable</title></head>")
+            .contains("no running server")
+    );
 }
 
 #[test]
 fn a_debug_line_is_no_sign_of_a_problem() {
-    assert!(checks_of(r#"level=debug msg="memberlist: Stream connection from=192.0.2.2:41000""#).is_empty());
+    assert!(
+        checks_of(r#"level=debug msg="memberlist: Stream connection from=192.0.2.2:41000""#)
+            .is_empty()
+    );
 }
 
 #[test]
 fn the_error_of_a_command_is_never_routine() {
-    let said = printed("Error response from daemon: rpc error: code = Canceled desc = context canceled");
+    let said =
+        printed("Error response from daemon: rpc error: code = Canceled desc = context canceled");
     assert!(!said.contains("Healthy nodes"), "{said}");
 }
 
 #[test]
 fn a_cut_message_gets_none_of_the_rows_that_differ_only_after_the_cut() {
-    let said = printed("1/1: starting container failed: error while mounting volume '/var/lib/docker/vo…");
-    assert!(said.contains("cannot mount a volume") && !said.contains("nfs-common"), "{said}");
-    let task = |error: &str| printed(&format!("x1 web.1 a:1 n Shutdown Failed 2 seconds ago \"{error}\""));
+    let said =
+        printed("1/1: starting container failed: error while mounting volume '/var/lib/docker/vo…");
+    assert!(
+        said.contains("cannot mount a volume") && !said.contains("nfs-common"),
+        "{said}"
+    );
+    let task = |error: &str| {
+        printed(&format!(
+            "x1 web.1 a:1 n Shutdown Failed 2 seconds ago \"{error}\""
+        ))
+    };
     assert!(task("starting container failed: co…").contains("Read the whole error"));
     assert!(task("starting container failed: su...").contains("sandbox join failed"));
 }
@@ -365,7 +513,10 @@ fn a_remedy_that_stops_the_engine_starts_it_again() {
     let said = printed(
         "ERRO[0001] cluster exited with error: listen tcp 192.0.2.7:2377: bind: cannot assign requested address",
     );
-    assert!(said.contains("systemctl stop docker") && said.contains("systemctl start docker"), "{said}");
+    assert!(
+        said.contains("systemctl stop docker") && said.contains("systemctl start docker"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -388,11 +539,21 @@ fn the_rows_of_a_user_come_first() {
     "#;
     std::fs::write(folder.path().join("errors.toml"), rows).unwrap();
     for (text, wanted) in [
-        ("web.1.x1@node1 | license CD-3 has expired", "its license CD-3 has expired"),
+        (
+            "web.1.x1@node1 | license CD-3 has expired",
+            "its license CD-3 has expired",
+        ),
         ("No such image: ours/db", "1. It is Sunday."),
     ] {
-        let output = doctor().args(["explain", text, "--checks"]).arg(folder.path()).output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stdout).contains(wanted), "{output:?}");
+        let output = doctor()
+            .args(["explain", text, "--checks"])
+            .arg(folder.path())
+            .output()
+            .unwrap();
+        assert!(
+            String::from_utf8_lossy(&output.stdout).contains(wanted),
+            "{output:?}"
+        );
     }
 }
 
@@ -413,11 +574,16 @@ fn each_format_of_the_journal_is_read() {
         format!(
             "__CURSOR=s=1\nMESSAGE={IPVS}\nSYSLOG_IDENTIFIER=dockerd\n\n__CURSOR=s=2\nMESSAGE=x\nSYSLOG_IDENTIFIER=sshd\n"
         ),
-        format!("Thu 2026-04-02 10:00:01.000000 UTC [s=1;i=2]\n    _COMM=dockerd\n    MESSAGE={IPVS}\n"),
+        format!(
+            "Thu 2026-04-02 10:00:01.000000 UTC [s=1;i=2]\n    _COMM=dockerd\n    MESSAGE={IPVS}\n"
+        ),
     ] {
         assert_eq!(checks_of(&text), ["host/ipvs-missing"], "{text}");
     }
-    let utf16: Vec<u8> = format!("\u{feff}{IPVS}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let utf16: Vec<u8> = format!("\u{feff}{IPVS}\r\n")
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect();
     assert_eq!(checks_of(utf16), ["host/ipvs-missing"]);
 }
 
@@ -428,12 +594,18 @@ fn an_error_without_its_log_line_is_known_by_the_checks() {
             "invalid mount config for type \"bind\": bind source path does not exist: /srv/data",
             "service/container-not-started",
         ),
-        ("toomanyrequests: You have reached your pull rate limit.", "service/image-unavailable"),
+        (
+            "toomanyrequests: You have reached your pull rate limit.",
+            "service/image-unavailable",
+        ),
         (
             "web.1.x1@n | nginx: [emerg] host not found in upstream \"api\" in /etc/nginx/nginx.conf:12",
             "service/crashing-container",
         ),
-        ("Error response from daemon: only updates to Labels are allowed", "service/change-refused"),
+        (
+            "Error response from daemon: only updates to Labels are allowed",
+            "service/change-refused",
+        ),
         (
             "Error response from daemon: remote CA does not match fingerprint. Expected: 57oalkpf",
             "swarm/join-failed",
@@ -442,16 +614,24 @@ fn an_error_without_its_log_line_is_known_by_the_checks() {
             "failed to start daemon: Error initializing network controller: networks have overlapping IPv4",
             "engine/unreachable",
         ),
-        ("kernel: Out of memory: Killed process 812 (dockerd)", "host/out-of-memory"),
+        (
+            "kernel: Out of memory: Killed process 812 (dockerd)",
+            "host/out-of-memory",
+        ),
         (
             "kernel: unregister_netdevice: waiting for lo to become free. Usage count = 1",
             "host/unregister-netdevice",
         ),
     ] {
-        assert_eq!(checks_of(text).first().map(String::as_str), Some(wanted), "{text}");
+        assert_eq!(
+            checks_of(text).first().map(String::as_str),
+            Some(wanted),
+            "{text}"
+        );
         let said = printed(text);
-        let invented =
-            ["2023", "2025", " times", "exit (", "node1", "192.0.2"].iter().find(|it| said.contains(**it));
+        let invented = ["2023", "2025", " times", "exit (", "node1", "192.0.2"]
+            .iter()
+            .find(|it| said.contains(**it));
         assert_eq!(invented, None, "{said}");
         assert!(!is_destructive(&said), "{said}");
     }
@@ -461,10 +641,15 @@ fn an_error_without_its_log_line_is_known_by_the_checks() {
 fn a_service_or_a_join_is_named_only_if_the_text_has_one() {
     let port = "docker: Error response from daemon: driver failed programming external connectivity on endpoint web (e8f6): \
                 Error starting userland proxy: listen tcp 0.0.0.0:22: bind: address already in use.";
-    assert!(printed(port).contains("a container does not start: another program holds host port 22"));
+    assert!(
+        printed(port).contains("a container does not start: another program holds host port 22")
+    );
     let refused = "Error response from daemon: rpc error: code = 13 desc = transport: remote error: tls: bad certificate";
     assert!(printed(refused).contains("if this is the answer to docker swarm join: "));
-    assert!(printed(&format!("$ docker swarm join 192.0.2.1:2376\n{refused}")).contains("the join failed: "));
+    assert!(
+        printed(&format!("$ docker swarm join 192.0.2.1:2376\n{refused}"))
+            .contains("the join failed: ")
+    );
 }
 
 #[test]
@@ -474,11 +659,16 @@ fn tables_give_their_errors_and_the_name_of_the_service() {
          x1    shop_db.1     db:16         Running        Pending 2 minutes ago   \"no suitable node (insufficien…\"",
     );
     assert!(
-        said.contains("unreserved CPU") && said.contains("why shop_db") && said.contains("--no-trunc"),
+        said.contains("unreserved CPU")
+            && said.contains("why shop_db")
+            && said.contains("--no-trunc"),
         "{said}"
     );
     let info = "Server:\n Swarm: pending\n  NodeID: x\n  Error: rpc error: code = Unknown desc = The swarm does not have a leader.";
-    assert_eq!(checks_of(info), ["swarm/lost-quorum", "swarm/component-failed"]);
+    assert_eq!(
+        checks_of(info),
+        ["swarm/lost-quorum", "swarm/component-failed"]
+    );
 }
 
 #[test]
@@ -490,7 +680,10 @@ fn the_root_cause_comes_first_wherever_it_stands() {
     let paste = "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?\n\
                  Apr 02 10:00:01 alpha dockerd[9]: --live-restore daemon configuration is incompatible with swarm mode";
     let answers = explain(paste.as_bytes()).unwrap().answers;
-    assert_eq!((answers[0].id(), answers[1].follows), ("engine/live-restore", true));
+    assert_eq!(
+        (answers[0].id(), answers[1].follows),
+        ("engine/live-restore", true)
+    );
 }
 
 #[test]
@@ -533,7 +726,10 @@ fn the_command_takes_a_check_a_text_a_file_and_standard_input() {
         drop(child.stdin.take().unwrap().write_all(IPVS.as_bytes()));
         let output = child.wait_with_output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{arguments:?}");
-        assert!(output.stdout.starts_with(begins.as_bytes()), "{arguments:?}");
+        assert!(
+            output.stdout.starts_with(begins.as_bytes()),
+            "{arguments:?}"
+        );
     }
 }
 
@@ -543,7 +739,11 @@ fn a_copied_log_names_a_cause_whose_check_needs_an_engine() {
     std::fs::create_dir_all(root.path().join("var/log")).unwrap();
     let line = r#"Apr  2 10:00:01 alpha dockerd[900]: time="2026-04-02T10:00:01Z" level=error msg="Failed allocation for service a" error="could not find an available IP while allocating VIP""#;
     std::fs::write(root.path().join("var/log/messages"), format!("{line}\n")).unwrap();
-    let output = doctor().args(["run", "-o", "json", "--root"]).arg(root.path()).output().unwrap();
+    let output = doctor()
+        .args(["run", "-o", "json", "--root"])
+        .arg(root.path())
+        .output()
+        .unwrap();
     assert!(
         String::from_utf8(output.stdout)
             .unwrap()
@@ -555,7 +755,10 @@ fn a_copied_log_names_a_cause_whose_check_needs_an_engine() {
 fn a_message_that_was_typed_again_is_known_by_its_words() {
     let typed = "could not choose a IP address to advertise sinse the system has multiple addresses in different interfaces";
     let said = printed(&format!("Error response from daemon: {typed}"));
-    assert!(said.contains("if this is the known message") && said.contains("--advertise-addr"), "{said}");
+    assert!(
+        said.contains("if this is the known message") && said.contains("--advertise-addr"),
+        "{said}"
+    );
     assert!(
         checks_of("Error response from daemon: could not choose a name since this shop has multiple owners")
             .is_empty()
@@ -565,7 +768,10 @@ fn a_message_that_was_typed_again_is_known_by_its_words() {
 #[test]
 fn the_gossip_of_a_program_is_not_that_of_the_engines() {
     let line = "[INFO] memberlist: Suspect b1 has failed, no acks received";
-    assert_eq!(checks_of(format!("2026/04/02 10:00:01 {line}")), ["apps/cluster-not-formed"]);
+    assert_eq!(
+        checks_of(format!("2026/04/02 10:00:01 {line}")),
+        ["apps/cluster-not-formed"]
+    );
     assert_eq!(
         checks_of(format!(r#"level=info msg="2026/04/02 10:00:01 {line}""#)),
         ["network/gossip-degraded"]
@@ -575,9 +781,15 @@ fn the_gossip_of_a_program_is_not_that_of_the_engines() {
 #[test]
 fn a_node_that_is_also_listed_as_ready_has_a_stale_entry() {
     let down = "jhvdz7aav45zbgluhwa7v0228  beta  Down  Active";
-    let beside =
-        |name: &str| checks_of(format!("9uni3fxfkdl0beidvpvo03b9u *  {name}  Ready  Active\n{down}"));
-    assert_eq!([beside("beta"), beside("alpha")], [["swarm/duplicate-hostname"], ["swarm/node-down"]]);
+    let beside = |name: &str| {
+        checks_of(format!(
+            "9uni3fxfkdl0beidvpvo03b9u *  {name}  Ready  Active\n{down}"
+        ))
+    };
+    assert_eq!(
+        [beside("beta"), beside("alpha")],
+        [["swarm/duplicate-hostname"], ["swarm/node-down"]]
+    );
 }
 
 #[test]
@@ -614,7 +826,15 @@ fn the_address_that_does_not_answer_is_the_dialled_one() {
 fn a_very_long_text_is_read_from_its_end_and_within_a_budget() {
     let text = "\n".repeat(250_000) + "bind source path does not exist: /srv/data";
     let explained = explain(text.as_bytes()).unwrap();
-    assert_eq!((explained.unread_lines, explained.answers[0].line), (50_000, 250_001));
+    assert_eq!(
+        (explained.unread_lines, explained.answers[0].line),
+        (50_000, 250_001)
+    );
     let long_line = |word: char| format!("error {word} {}\n", "x ".repeat(7_900));
-    assert_eq!(explain(('a'..='t').map(long_line).collect::<String>().as_bytes()).unwrap().skipped, 4);
+    assert_eq!(
+        explain(('a'..='t').map(long_line).collect::<String>().as_bytes())
+            .unwrap()
+            .skipped,
+        4
+    );
 }

@@ -1,5 +1,8 @@
 //! The parts of a crate import each other in one direction. Between crates, the manifests enforce that.
-#![expect(clippy::unwrap_used, reason = "a source that cannot be read has to stop the test")]
+#![expect(
+    clippy::unwrap_used,
+    reason = "a source that cannot be read has to stop the test"
+)]
 
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,14 +23,25 @@ fn imports(source: &str) -> Imports {
             if path.is_dir() {
                 folders.push(path);
             } else if path.extension().is_some_and(|it| it == "rs")
-                && !path.iter().any(|part| part == "tests" || part == "tests.rs")
+                && !path
+                    .iter()
+                    .any(|part| part == "tests" || part == "tests.rs")
             {
-                let part = path.strip_prefix(&root).unwrap().iter().next().unwrap().to_string_lossy();
+                let part = path
+                    .strip_prefix(&root)
+                    .unwrap()
+                    .iter()
+                    .next()
+                    .unwrap()
+                    .to_string_lossy();
                 let part = part.trim_end_matches(".rs").to_owned();
                 let text = fs::read_to_string(&path).unwrap();
                 let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
                 let found = import.captures_iter(code).map(|found| found[1].to_owned());
-                imports.entry(part.clone()).or_default().extend(found.filter(|other| *other != part));
+                imports
+                    .entry(part.clone())
+                    .or_default()
+                    .extend(found.filter(|other| *other != part));
             }
         }
     }
@@ -36,7 +50,13 @@ fn imports(source: &str) -> Imports {
 
 #[test]
 fn no_parts_import_each_other_in_a_circle() {
-    for source in ["src", "checks/src", "crates/facts/src", "crates/model/src", "crates/diagnosis/src"] {
+    for source in [
+        "src",
+        "checks/src",
+        "crates/facts/src",
+        "crates/model/src",
+        "crates/diagnosis/src",
+    ] {
         let left = in_circles(imports(source));
         assert!(left.is_empty(), "a circle in {source} is among {left:?}");
     }
@@ -60,7 +80,9 @@ fn no_check_imports_another_check() {
     let import = Regex::new(r"\bsuper::([a-z_0-9]+)::").unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut wrong = BTreeSet::new();
-    for (check, file) in swarm_checks::built_in().map(|check| (check.meta.id.replace('-', "_"), check.file)) {
+    for (check, file) in
+        swarm_checks::built_in().map(|check| (check.meta.id.replace('-', "_"), check.file))
+    {
         let text = fs::read_to_string(root.join(file)).unwrap();
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         let folder = check.split('/').next().unwrap();

@@ -29,12 +29,21 @@ fn variants(original: Vec<u8>) -> [Vec<u8>; 4] {
     let text = swarm_facts::encoding::unix_lines(&swarm_facts::encoding::decode(&original).0);
     let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let utf16 = |bytes: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(bytes).collect();
-    [original, windows.clone().into_bytes(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]
+    [
+        original,
+        windows.clone().into_bytes(),
+        utf16(u16::to_le_bytes),
+        utf16(u16::to_be_bytes),
+    ]
 }
 
 fn copy_of(folder: &std::path::Path) -> tempfile::TempDir {
     let copy = tempfile::tempdir().unwrap();
-    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap).filter(|entry| entry.path().is_file()) {
+    for entry in fs::read_dir(folder)
+        .unwrap()
+        .map(Result::unwrap)
+        .filter(|entry| entry.path().is_file())
+    {
         fs::copy(entry.path(), copy.path().join(entry.file_name())).unwrap();
     }
     copy
@@ -66,7 +75,10 @@ fn each_file_gets_its_answer_in_each_encoding() {
                     .is_match(&text)
                     || case.not.as_ref().is_some_and(|not| text.contains(not))
                 {
-                    wrong.push(format!("{:?} should say {:?}: {text}", case.file, case.says));
+                    wrong.push(format!(
+                        "{:?} should say {:?}: {text}",
+                        case.file, case.says
+                    ));
                 }
             };
             let Some(path) = case.file.as_ref().map(|file| inputs.join(file)) else {
@@ -76,8 +88,12 @@ fn each_file_gets_its_answer_in_each_encoding() {
             let folder = copy_of(path.parent().unwrap());
             let copy = folder.path().join(path.file_name().unwrap());
             let original = fs::read(&path).unwrap();
-            let recased = is_paste.then(|| [original.to_ascii_lowercase(), original.to_ascii_uppercase()]);
-            for content in variants(original).into_iter().chain(recased.into_iter().flatten()) {
+            let recased =
+                is_paste.then(|| [original.to_ascii_lowercase(), original.to_ascii_uppercase()]);
+            for content in variants(original)
+                .into_iter()
+                .chain(recased.into_iter().flatten())
+            {
                 fs::write(&copy, content).unwrap();
                 run(Some(&copy));
             }

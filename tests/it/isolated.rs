@@ -7,12 +7,21 @@ use std::process::Command;
 pub(crate) fn isolated(program: &str) -> Command {
     #[expect(clippy::disallowed_methods, reason = "the program itself is tested")]
     let mut unshare = Command::new("unshare");
-    unshare.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
+    unshare
+        .env_clear()
+        .env("PATH", std::env::var_os("PATH").unwrap_or_default());
     unshare.env("LC_ALL", "C.UTF-8").env("TZ", "UTC");
     if !nix::unistd::geteuid().is_root() {
         unshare.args(["--user", "--map-root-user"]);
     }
-    unshare.args(["--net", "--pid", "--fork", "--kill-child", "--mount-proc", program]);
+    unshare.args([
+        "--net",
+        "--pid",
+        "--fork",
+        "--kill-child",
+        "--mount-proc",
+        program,
+    ]);
     unshare
 }
 

@@ -10,8 +10,14 @@ use swarm_doctor::policy::Policy;
 use swarm_facts::bundle::Bundle;
 
 fn notes(bundles: &[&Bundle]) -> Vec<String> {
-    let members = bundles.iter().map(|bundle| Member::of((*bundle).clone())).collect();
-    judge_swarm(std::iter::empty(), members, &Policy::default()).unwrap().1.notes
+    let members = bundles
+        .iter()
+        .map(|bundle| Member::of((*bundle).clone()))
+        .collect();
+    judge_swarm(std::iter::empty(), members, &Policy::default())
+        .unwrap()
+        .1
+        .notes
 }
 
 fn edited(bundle: &Bundle, artifact: &str, change: impl Fn(&mut Value)) -> Bundle {
@@ -41,16 +47,25 @@ fn what_is_odd_about_the_company_is_said() {
         twice[0].starts_with("node2 is there twice, taken at 2026-11-22 19:21:04 UTC and at "),
         "{twice:?}"
     );
-    assert!(twice[0].ends_with(" 19:26:04 UTC: the later one counts"), "{twice:?}");
+    assert!(
+        twice[0].ends_with(" 19:26:04 UTC: the later one counts"),
+        "{twice:?}"
+    );
 
     let apart = notes(&[&manager, &taken_later(&worker, 120)]);
     assert_eq!(apart.len(), 1, "{apart:?}");
-    assert!(apart[0].starts_with("they were taken 2 h 0 min apart, node1 at "), "{apart:?}");
+    assert!(
+        apart[0].starts_with("they were taken 2 h 0 min apart, node1 at "),
+        "{apart:?}"
+    );
 
     let mut other = worker.clone();
     other.manifest.host = "node3".into();
     let renamed = notes(&[&manager, &worker, &other]);
-    assert_eq!(renamed, ["node2, node3 are one node, i76v0tg886229zsx1qzgfuit9, under several names"]);
+    assert_eq!(
+        renamed,
+        ["node2, node3 are one node, i76v0tg886229zsx1qzgfuit9, under several names"]
+    );
     let cloned = edited(&other, "host/interfaces.json", |all| {
         for interface in all.as_array_mut().unwrap() {
             interface["mac"] = "02:00:00:00:00:09".into();
@@ -68,10 +83,17 @@ fn what_is_odd_about_the_company_is_said() {
     });
     let strayed = notes(&[&manager, &worker, &strayed]);
     assert_eq!(strayed.len(), 1, "{strayed:?}");
-    assert!(strayed[0].starts_with("node3 is in another swarm, elsewhere, than the others, yo8lj5e51b"));
-    assert!(strayed[0].ends_with("it is judged with no more than what was seen there"), "{strayed:?}");
+    assert!(
+        strayed[0].starts_with("node3 is in another swarm, elsewhere, than the others, yo8lj5e51b")
+    );
+    assert!(
+        strayed[0].ends_with("it is judged with no more than what was seen there"),
+        "{strayed:?}"
+    );
 
-    let without = edited(&other, "engine/info.json", |info| info["Swarm"]["NodeID"] = "third".into());
+    let without = edited(&other, "engine/info.json", |info| {
+        info["Swarm"]["NodeID"] = "third".into()
+    });
     let without = notes(&[&worker, &without]);
     assert_eq!(
         without,
@@ -85,8 +107,14 @@ fn options_of_daemon_json_that_differ_are_noted() {
     let [manager, worker] = ["node1", "node2"].map(|node| folder_bundle(&folder.join(node)));
     let with = |bundle: &Bundle, text: &str| {
         let mut bundle = bundle.clone();
-        bundle.artifacts.insert("files/daemon.json".into(), text.into());
-        for entry in bundle.manifest.entries.iter_mut().filter(|entry| entry.artifact == "files/daemon.json")
+        bundle
+            .artifacts
+            .insert("files/daemon.json".into(), text.into());
+        for entry in bundle
+            .manifest
+            .entries
+            .iter_mut()
+            .filter(|entry| entry.artifact == "files/daemon.json")
         {
             entry.status = swarm_facts::bundle::ArtifactStatus::Collected;
         }
@@ -97,7 +125,10 @@ fn options_of_daemon_json_that_differ_are_noted() {
         notes(&[&mtu, &worker]),
         ["daemon.json differs between the nodes: mtu is 1400 on node1 and not set on node2"]
     );
-    assert_eq!(notes(&[&mtu, &with(&worker, r#"{"mtu": 1400}"#)]), Vec::<String>::new());
+    assert_eq!(
+        notes(&[&mtu, &with(&worker, r#"{"mtu": 1400}"#)]),
+        Vec::<String>::new()
+    );
 }
 
 /// A worker has no task list; a manager has no copy of the worker's NetworkDB. Together they show a stale record.
@@ -105,36 +136,59 @@ fn options_of_daemon_json_that_differ_are_noted() {
 fn a_record_on_a_worker_is_compared_with_the_tasks_of_the_manager() {
     let folder = fixtures().join("healthy/one-manager");
     let [manager, worker] = ["node1", "node2"].map(|node| folder_bundle(&folder.join(node)));
-    let stale = edited(&worker, "engine/networks/9mg6tgpzvsb0fnysoqjlbyz54.json", |network| {
-        network["Services"]["db"]["Tasks"].as_array_mut().unwrap().push(json!({
+    let stale = edited(
+        &worker,
+        "engine/networks/9mg6tgpzvsb0fnysoqjlbyz54.json",
+        |network| {
+            network["Services"]["db"]["Tasks"].as_array_mut().unwrap().push(json!({
             "Name": "db.3.0ldtask0ldtask0ldtask0ld0", "EndpointID": "ff", "EndpointIP": "10.0.1.77",
             "Info": { "Host IP": "192.0.2.9" }
         }));
-    });
+        },
+    );
     let summaries = |bundles: &[&Bundle]| -> Vec<String> {
-        let members = bundles.iter().map(|bundle| Member::of((*bundle).clone())).collect();
-        let checks = swarm_checks::built_in().filter(|check| check.meta.id == "network/ghost-endpoint");
+        let members = bundles
+            .iter()
+            .map(|bundle| Member::of((*bundle).clone()))
+            .collect();
+        let checks =
+            swarm_checks::built_in().filter(|check| check.meta.id == "network/ghost-endpoint");
         let checks = checks.map(|check| check as &dyn swarm_model::Check);
         let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
-        diagnosis.findings.iter().map(|cause| cause.finding.summary.clone()).collect()
+        diagnosis
+            .findings
+            .iter()
+            .map(|cause| cause.finding.summary.clone())
+            .collect()
     };
     assert_eq!(summaries(&[&manager, &worker]), Vec::<String>::new());
     assert_eq!(summaries(&[&stale]), Vec::<String>::new());
     assert_eq!(
         summaries(&[&manager, &stale]),
-        ["service discovery on node2 still lists an endpoint of db that no longer exists (10.0.1.77 on app)"]
+        [
+            "service discovery on node2 still lists an endpoint of db that no longer exists (10.0.1.77 on app)"
+        ]
     );
     // A task that is missing in an older task list may be a new one.
-    assert_eq!(summaries(&[&manager, &taken_later(&stale, 5)]), Vec::<String>::new());
+    assert_eq!(
+        summaries(&[&manager, &taken_later(&stale, 5)]),
+        Vec::<String>::new()
+    );
 }
 
 /// What `swarm/different-swarms` reports about these members.
 fn different_swarms(bundles: &[&Bundle]) -> Vec<String> {
-    let members = bundles.iter().map(|bundle| Member::of((*bundle).clone())).collect();
+    let members = bundles
+        .iter()
+        .map(|bundle| Member::of((*bundle).clone()))
+        .collect();
     let checks = swarm_checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
     let checks = checks.map(|check| check as &dyn swarm_model::Check);
     let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
-    diagnosis.all_findings().map(|finding| finding.summary.clone()).collect()
+    diagnosis
+        .all_findings()
+        .map(|finding| finding.summary.clone())
+        .collect()
 }
 
 #[test]
@@ -149,37 +203,60 @@ fn a_manager_that_was_split_off_from_its_swarm_is_a_finding() {
     });
     let found = different_swarms(&[&split, &second]);
     assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].starts_with("node1 leads a swarm of its own, split off from the one of node2"));
+    assert!(
+        found[0].starts_with("node1 leads a swarm of its own, split off from the one of node2")
+    );
 }
 
 #[test]
 fn a_host_of_another_swarm_is_a_finding() {
     let folder = fixtures().join("healthy");
     let member = |path: &str| Member::of(folder_bundle(&folder.join(path)));
-    let members =
-        vec![member("one-manager/node1"), member("one-manager/node2"), member("three-managers/node2")];
+    let members = vec![
+        member("one-manager/node1"),
+        member("one-manager/node2"),
+        member("three-managers/node2"),
+    ];
     let checks = swarm_checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
     let checks = checks.map(|check| check as &dyn swarm_model::Check);
     let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
-    let found: Vec<_> = diagnosis.all_findings().map(|finding| finding.summary.as_str()).collect();
+    let found: Vec<_> = diagnosis
+        .all_findings()
+        .map(|finding| finding.summary.as_str())
+        .collect();
     assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].starts_with("node2 (2) is a member of swarm "), "{found:?}");
+    assert!(
+        found[0].starts_with("node2 (2) is a member of swarm "),
+        "{found:?}"
+    );
 }
 
 #[test]
 fn shared_ids_and_different_kernels_are_named() {
     let folder = fixtures().join("healthy/one-manager");
     let [manager, worker] = [("node1", "6.1.0-9"), ("node2", "5.4.17")].map(|(node, kernel)| {
-        let bundle = edited(&folder_bundle(&folder.join(node)), "host/os-release.json", |os| {
-            (os["kernel"], os["machine_digest"]) = (kernel.into(), "0123".into());
-        });
-        edited(&bundle, "engine/info.json", |info| info["ID"] = "same".into())
+        let bundle = edited(
+            &folder_bundle(&folder.join(node)),
+            "host/os-release.json",
+            |os| {
+                (os["kernel"], os["machine_digest"]) = (kernel.into(), "0123".into());
+            },
+        );
+        edited(&bundle, "engine/info.json", |info| {
+            info["ID"] = "same".into()
+        })
     });
     let worker = edited(&worker, "host/interfaces.json", |all| {
-        all.as_array_mut().unwrap().iter_mut().for_each(|interface| interface["mtu"] = 9000.into());
+        all.as_array_mut()
+            .unwrap()
+            .iter_mut()
+            .for_each(|interface| interface["mtu"] = 9000.into());
     });
     let notes = notes(&[&manager, &worker]);
-    let facts: Vec<&str> = notes.iter().filter_map(|note| note.split(':').next()).collect();
+    let facts: Vec<&str> = notes
+        .iter()
+        .filter_map(|note| note.split(':').next())
+        .collect();
     let expected = [
         "node1, node2 have the same /etc/machine-id",
         "node1, node2 have the same engine ID",
@@ -203,13 +280,18 @@ fn causes(bundles: [Bundle; 2]) -> Vec<String> {
 
 #[test]
 fn a_worker_that_a_moved_manager_left_behind_is_a_consequence() {
-    let [manager, worker] =
-        ["node1", "node2"].map(|node| folder_bundle(&fixtures().join("healthy/one-manager").join(node)));
+    let [manager, worker] = ["node1", "node2"]
+        .map(|node| folder_bundle(&fixtures().join("healthy/one-manager").join(node)));
     let moved = edited(&manager, "host/interfaces.json", |all| {
-        *all = serde_json::from_str(&all.to_string().replace("\"192.0.2.1\"", "\"192.0.2.11\"")).unwrap();
+        *all = serde_json::from_str(&all.to_string().replace("\"192.0.2.1\"", "\"192.0.2.11\""))
+            .unwrap();
     });
     let moved = edited(&moved, "engine/nodes.json", |nodes| {
-        for worker in nodes.as_array_mut().unwrap().iter_mut().filter(|node| node["Spec"]["Role"] == "worker")
+        for worker in nodes
+            .as_array_mut()
+            .unwrap()
+            .iter_mut()
+            .filter(|node| node["Spec"]["Role"] == "worker")
         {
             worker["Status"]["State"] = "down".into();
         }
@@ -226,6 +308,8 @@ fn the_exits_of_a_removed_service_are_no_error() {
     let check = "service/crashing-container";
     let worker = crate::support::scenario(check, &fixtures().join(check).join("fires")).bundle;
     let manager = folder_bundle(&fixtures().join("healthy/one-manager/node1"));
-    let manager = edited(&manager, "engine/services.json", |services| *services = json!([]));
+    let manager = edited(&manager, "engine/services.json", |services| {
+        *services = json!([])
+    });
     assert!(!causes([manager, worker]).contains(&check.to_owned()));
 }

@@ -32,12 +32,25 @@ fn receiver(status: u16) -> (String, Receiver<String>) {
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = BufReader::new(stream.unwrap());
-            let head =
-                Vec::from_iter((&mut stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty()));
-            let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+            let head = Vec::from_iter(
+                (&mut stream)
+                    .lines()
+                    .map(Result::unwrap)
+                    .take_while(|line| !line.is_empty()),
+            );
+            let length = head
+                .iter()
+                .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
             let mut body = String::new();
-            (&mut stream).take(length.unwrap()).read_to_string(&mut body).unwrap();
-            write!(stream.get_mut(), "HTTP/1.1 {status} X\r\ncontent-length: 0\r\n\r\n").unwrap();
+            (&mut stream)
+                .take(length.unwrap())
+                .read_to_string(&mut body)
+                .unwrap();
+            write!(
+                stream.get_mut(),
+                "HTTP/1.1 {status} X\r\ncontent-length: 0\r\n\r\n"
+            )
+            .unwrap();
             drop(sender.send(body));
         }
     });
@@ -58,26 +71,51 @@ fn events(check: &str, runs: &[&Diagnosis]) -> Vec<Value> {
     let folder = tempfile::tempdir().unwrap();
     let notifier = notifier(&receiver(503).0, folder.path());
     runs.iter().for_each(|run| notifier.observe(run));
-    let file = folder.path().read_dir().unwrap().next().unwrap().unwrap().path();
+    let file = folder
+        .path()
+        .read_dir()
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap()
+        .path();
     let state: Value = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
-    state["waiting"].as_array().unwrap().iter().filter(|event| event["check"] == check).cloned().collect()
+    state["waiting"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|event| event["check"] == check)
+        .cloned()
+        .collect()
 }
 
 /// `+` for each "Broken", and `-` for each "Resolved".
 fn notified(check: &str, runs: &[&Diagnosis]) -> String {
-    events(check, runs).iter().map(|event| if event["resolved"] == true { '-' } else { '+' }).collect()
+    events(check, runs)
+        .iter()
+        .map(|event| if event["resolved"] == true { '-' } else { '+' })
+        .collect()
 }
 
 /// The same for the lines that `--watch` prints after the first run.
 async fn watched(check: &str, runs: &[&Diagnosis]) -> String {
     let later = RefCell::new(runs[1..].iter().copied().cloned());
-    let examine = async || later.borrow_mut().next().ok_or_else(|| ExpectedError::usage("no more runs"));
+    let examine = async || {
+        later
+            .borrow_mut()
+            .next()
+            .ok_or_else(|| ExpectedError::usage("no more runs"))
+    };
     let mut signs = String::new();
-    let watch = swarm_doctor::watch::watch(examine, runs[0].clone(), Duration::ZERO, |_, changes| {
-        let own = changes.iter().filter(|(_, line)| line.contains(check));
-        signs.extend(own.filter_map(|(_, line)| line.split(' ').nth(1)).filter(|sign| *sign != "?"));
-        Ok(())
-    });
+    let watch =
+        swarm_doctor::watch::watch(examine, runs[0].clone(), Duration::ZERO, |_, changes| {
+            let own = changes.iter().filter(|(_, line)| line.contains(check));
+            signs.extend(
+                own.filter_map(|(_, line)| line.split(' ').nth(1))
+                    .filter(|sign| *sign != "?"),
+            );
+            Ok(())
+        });
     assert!(watch.await.is_err());
     signs
 }
@@ -95,36 +133,61 @@ fn healthy(path: &str) -> Bundle {
 #[tokio::test]
 async fn a_cause_on_a_node_that_ssh_misses_is_not_resolved() {
     let run = |members: &[&Member], missing: &str| {
-        let why = GapReason::Unreachable { what: "Connection refused".into() };
-        let missing = vec![Missing { node: Some(missing.into()), origin: "ssh".into(), why }];
-        let gathered =
-            Gathered { members: members.iter().copied().cloned().collect(), missing, reach: Vec::new() };
+        let why = GapReason::Unreachable {
+            what: "Connection refused".into(),
+        };
+        let missing = vec![Missing {
+            node: Some(missing.into()),
+            origin: "ssh".into(),
+            why,
+        }];
+        let gathered = Gathered {
+            members: members.iter().copied().cloned().collect(),
+            missing,
+            reach: Vec::new(),
+        };
         swarm_examine::all_nodes(gathered, &Policy::default()).unwrap()
     };
     let [node1, node2] =
         ["three-managers/node1", "three-managers/node2"].map(|path| Member::of(healthy(path)));
     let mut faulty = node2.clone();
-    let Fact::Seen(info) = &mut faulty.snapshot.hosts[0].info else { panic!("no info") };
+    let Fact::Seen(info) = &mut faulty.snapshot.hosts[0].info else {
+        panic!("no info")
+    };
     info.value.live_restore = true;
     // That another node is missing keeps nothing open.
-    let (broken, fixed) = (run(&[&node1, &faulty], "node3").1, run(&[&node1, &node2], "node3").1);
+    let (broken, fixed) = (
+        run(&[&node1, &faulty], "node3").1,
+        run(&[&node1, &node2], "node3").1,
+    );
     let (snapshot, blind) = run(&[&node1], "node2");
     let runs = [&broken, &blind, &broken, &blind, &fixed];
     assert_eq!(notified("engine/live-restore", &runs), "+-");
     assert_eq!(watched("engine/live-restore", &runs).await, "-");
-    assert_eq!(notified("swarm/node-not-examined", &[&blind, &blind, &fixed]), "++-");
+    assert_eq!(
+        notified("swarm/node-not-examined", &[&blind, &blind, &fixed]),
+        "++-"
+    );
     let answer = explain("node1", None, &snapshot, &blind).unwrap();
-    assert!(answer.exit_code().number() != 0 && answer.hops.last().unwrap().what == "node2 is examined");
+    assert!(
+        answer.exit_code().number() != 0 && answer.hops.last().unwrap().what == "node2 is examined"
+    );
 }
 
 #[tokio::test]
 async fn a_crash_loop_is_not_resolved_while_the_engine_is_silent() {
     let bundle = crashing("fires");
-    let (broken, blind) = (diagnose(&bundle), diagnose(&hide(&bundle, FactGroup::Tasks)));
+    let (broken, blind) = (
+        diagnose(&bundle),
+        diagnose(&hide(&bundle, FactGroup::Tasks)),
+    );
     let mut fixed = diagnose(&healthy("one-manager/node1"));
     fixed.header.taken = broken.header.taken;
     let runs = [&broken, &blind, &broken, &blind, &fixed];
-    assert_eq!((notified(CRASH, &runs), watched(CRASH, &runs).await), ("+-".into(), "-".into()));
+    assert_eq!(
+        (notified(CRASH, &runs), watched(CRASH, &runs).await),
+        ("+-".into(), "-".into())
+    );
 }
 
 #[test]
@@ -133,11 +196,16 @@ fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
     let site = scenario(check, &fixtures().join(check).join("fires-one-task"));
     let [down, up, limited] = [500, 200, 429].map(|status| {
         let mut snapshot = site.snapshot().clone();
-        let Fact::Seen(shop) = &mut snapshot.hosts[0].request else { panic!("no request") };
+        let Fact::Seen(shop) = &mut snapshot.hosts[0].request else {
+            panic!("no request")
+        };
         shop.value.front.reply = Reply::Status(status);
         let mut admin = shop.value.clone();
         (admin.digest, admin.front.reply) = ("of another URL".into(), Reply::Status(401));
-        let requests = SiteRequests { sent: vec![admin], unsent: Vec::new() };
+        let requests = SiteRequests {
+            sent: vec![admin],
+            unsent: Vec::new(),
+        };
         snapshot.hosts[0].site_requests = snapshot.hosts[0].request.clone().map(|_| requests);
         swarm_diagnosis::judged(&snapshot, &site.bundle.manifest, &Policy::default())
     });
@@ -147,15 +215,32 @@ fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
 
 #[test]
 fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
-    let Member { mut snapshot, manifest } = Member::of(crashing("fires-last-error"));
+    let Member {
+        mut snapshot,
+        manifest,
+    } = Member::of(crashing("fires-last-error"));
     let without = swarm_diagnosis::judged(&snapshot, &manifest, &Policy::default());
-    let Fact::Seen(services) = &mut snapshot.services else { panic!("no services") };
-    services.value.iter_mut().for_each(|service| service.secrets.push(("key".into(), "key".into())));
+    let Fact::Seen(services) = &mut snapshot.services else {
+        panic!("no services")
+    };
+    services
+        .value
+        .iter_mut()
+        .for_each(|service| service.secrets.push(("key".into(), "key".into())));
     let with = swarm_diagnosis::judged(&snapshot, &manifest, &Policy::default());
     for (run, has_secret) in [(without, false), (with, true)] {
-        assert_eq!(events(CRASH, &[&run])[0].to_string().contains("FLAVOUR"), !has_secret);
-        assert_eq!(run.notes.concat().contains("may contain mounted secrets"), has_secret);
-        let note = explain("app", None, &snapshot, &run).unwrap().note.unwrap_or_default();
+        assert_eq!(
+            events(CRASH, &[&run])[0].to_string().contains("FLAVOUR"),
+            !has_secret
+        );
+        assert_eq!(
+            run.notes.concat().contains("may contain mounted secrets"),
+            has_secret
+        );
+        let note = explain("app", None, &snapshot, &run)
+            .unwrap()
+            .note
+            .unwrap_or_default();
         assert_eq!(note.contains("may contain mounted secrets"), has_secret);
     }
 }
@@ -165,14 +250,19 @@ fn messages_are_sent_without_a_usable_state_file() {
     let run = diagnose(&crashing("fires"));
     for (content, kept_as) in [("", "damaged"), (r#"{"format":2}"#, "json")] {
         let (folder, (url, bodies)) = (tempfile::tempdir().unwrap(), receiver(200));
-        let file = folder.path().join(format!("notified-{:.16}.json", swarm_os::sha256::of(&url)));
+        let file = folder
+            .path()
+            .join(format!("notified-{:.16}.json", swarm_os::sha256::of(&url)));
         std::fs::write(&file, content).unwrap();
         // No folder can be made in place of a file.
         for state_dir in [&file, folder.path()] {
             notifier(&url, state_dir).observe(&run);
             assert!(bodies.recv_timeout(PATIENCE).unwrap().contains(CRASH));
         }
-        assert_eq!(std::fs::read_to_string(file.with_extension(kept_as)).unwrap(), content);
+        assert_eq!(
+            std::fs::read_to_string(file.with_extension(kept_as)).unwrap(),
+            content
+        );
     }
 }
 
@@ -185,7 +275,14 @@ fn a_deleted_webhook_is_called_once_and_fails_the_test_message() {
     // A second try would come after 2 s.
     assert!(bodies.recv_timeout(Duration::from_secs(4)).is_err());
     for (url, is_accepted) in [(url, false), (receiver(200).0, true)] {
-        let options = swarm_options::Notify { urls: vec![url], notify_test: true, ..Default::default() };
-        assert_eq!(Notifier::start(&options, FailOn::Error, folder.path()).is_ok(), is_accepted);
+        let options = swarm_options::Notify {
+            urls: vec![url],
+            notify_test: true,
+            ..Default::default()
+        };
+        assert_eq!(
+            Notifier::start(&options, FailOn::Error, folder.path()).is_ok(),
+            is_accepted
+        );
     }
 }

@@ -20,7 +20,10 @@ pub(crate) fn during(work: impl FnOnce()) -> BTreeSet<FactGroup> {
     static SUBSCRIBE: Once = Once::new();
     SUBSCRIBE.call_once(|| {
         let only_reads = Targets::new().with_target("swarm_facts::fact", Level::TRACE);
-        tracing_subscriber::registry().with(Recorder).with(only_reads).init();
+        tracing_subscriber::registry()
+            .with(Recorder)
+            .with(only_reads)
+            .init();
     });
     READS.set(Some(BTreeSet::new()));
     work();

@@ -45,7 +45,8 @@ impl Case {
     }
 
     fn is_final(&self) -> bool {
-        let last = |step: &Step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. });
+        let last =
+            |step: &Step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. });
         self.steps.iter().any(last)
     }
 }
@@ -70,10 +71,14 @@ fn find_cases() -> Vec<Case> {
         for finding in diagnosis.all_findings() {
             let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
             let automatic = |step: &&Step| {
-                let is_question =
-                    |repair: &Repair| matches!(repair, Repair::SetVariable { .. } | Repair::SetImage { .. });
+                let is_question = |repair: &Repair| {
+                    matches!(repair, Repair::SetVariable { .. } | Repair::SetImage { .. })
+                };
                 let is_offered = !step.is_alternative()
-                    && step.repairs().first().is_some_and(|repair| !is_question(repair));
+                    && step
+                        .repairs()
+                        .first()
+                        .is_some_and(|repair| !is_question(repair));
                 is_offered
                     || matches!(step.target(), Target::Node(_))
                         && !step.is_manual()
@@ -86,8 +91,20 @@ fn find_cases() -> Vec<Case> {
             for steps in by_host.into_values() {
                 let kinds: Vec<_> = steps.iter().map(Step::kind).collect();
                 let commands: Vec<_> = steps.iter().flat_map(Step::commands).collect();
-                let name = format!("{} {}: {}", finding.check, kinds.join("+"), commands.join("; "));
-                cases.insert(name.clone(), Case { name, steps, files: files.clone() });
+                let name = format!(
+                    "{} {}: {}",
+                    finding.check,
+                    kinds.join("+"),
+                    commands.join("; ")
+                );
+                cases.insert(
+                    name.clone(),
+                    Case {
+                        name,
+                        steps,
+                        files: files.clone(),
+                    },
+                );
             }
         }
     }
@@ -120,7 +137,10 @@ fn extra() -> impl Iterator<Item = Case> {
         )],
     };
     let deletions = vec![
-        FirewallChange::NftDelete { chain: ["inet", "site", "input"].map(Into::into), handle: 2 },
+        FirewallChange::NftDelete {
+            chain: ["inet", "site", "input"].map(Into::into),
+            handle: 2,
+        },
         FirewallChange::IptablesDelete {
             program: "iptables",
             table: "filter".into(),
@@ -130,10 +150,19 @@ fn extra() -> impl Iterator<Item = Case> {
         },
     ];
     let restart = Step::restart_engine(node());
-    let demote = Step::DemoteManager { node: node(), name: "node2".into(), id: Some("id2".into()) };
-    let offered =
-        |repair| vec![Step::manual(node(), Effect::Configures, "", [String::new()]).offering([repair])];
-    let edit = LineEdit { line: 2, old: "web:80".into(), new: "web:8000".into() };
+    let demote = Step::DemoteManager {
+        node: node(),
+        name: "node2".into(),
+        id: Some("id2".into()),
+    };
+    let offered = |repair| {
+        vec![Step::manual(node(), Effect::Configures, "", [String::new()]).offering([repair])]
+    };
+    let edit = LineEdit {
+        line: 2,
+        old: "web:80".into(),
+        new: "web:8000".into(),
+    };
     let config = Repair::ReplaceConfig {
         service: "web".into(),
         config: "site".into(),
@@ -141,40 +170,118 @@ fn extra() -> impl Iterator<Item = Case> {
         edit: edit.clone(),
     };
     [
-        ("leave and join", vec![Step::Leave { node: node(), force: true }, join(Some("192.0.2.9"))]),
+        (
+            "leave and join",
+            vec![
+                Step::Leave {
+                    node: node(),
+                    force: true,
+                },
+                join(Some("192.0.2.9")),
+            ],
+        ),
         ("recreate the ingress network", vec![ingress]),
         (
             "delete rules",
-            vec![Step::ChangeFirewall { node: node(), text: String::new(), changes: deletions }],
+            vec![Step::ChangeFirewall {
+                node: node(),
+                text: String::new(),
+                changes: deletions,
+            }],
         ),
-        ("roll back", offered(Repair::RollBack { service: "web".into() })),
+        (
+            "roll back",
+            offered(Repair::RollBack {
+                service: "web".into(),
+            }),
+        ),
         (
             "label",
-            offered(Repair::LabelNode { node: "node2".into(), label: "ssd".into(), value: "true".into() }),
+            offered(Repair::LabelNode {
+                node: "node2".into(),
+                label: "ssd".into(),
+                value: "true".into(),
+            }),
         ),
-        ("create a folder", offered(Repair::CreateFolder { path: "/srv/shop/data".into() })),
-        ("start a container", offered(Repair::StartContainer { name: "edge".into() })),
+        (
+            "create a folder",
+            offered(Repair::CreateFolder {
+                path: "/srv/shop/data".into(),
+            }),
+        ),
+        (
+            "start a container",
+            offered(Repair::StartContainer {
+                name: "edge".into(),
+            }),
+        ),
         (
             "connect a container",
-            offered(Repair::ConnectContainer { name: "edge".into(), network: "app".into() }),
+            offered(Repair::ConnectContainer {
+                name: "edge".into(),
+                network: "app".into(),
+            }),
         ),
-        ("edit a mounted file", offered(Repair::EditFile { path: "/srv/site.conf".into(), edit })),
+        (
+            "edit a mounted file",
+            offered(Repair::EditFile {
+                path: "/srv/site.conf".into(),
+                edit,
+            }),
+        ),
         ("replace a config", offered(config)),
-        ("allow a port", offered(Repair::AllowPort { protocol: "tcp".into(), port: 80 })),
+        (
+            "allow a port",
+            offered(Repair::AllowPort {
+                protocol: "tcp".into(),
+                port: 80,
+            }),
+        ),
         ("demote", vec![demote]),
-        ("create the ingress network", vec![Step::CreateIngress { node: node() }]),
+        (
+            "create the ingress network",
+            vec![Step::CreateIngress { node: node() }],
+        ),
         ("restart", vec![restart]),
         ("unlock", vec![Step::Unlock { node: node() }]),
-        ("new cluster", vec![Step::ForceNewCluster { node: node(), lost: Vec::new(), flags: String::new() }]),
-        ("remove a manager", vec![Step::RemoveNode { node: node(), id: "old".into(), manager: true }]),
-        ("activate", vec![Step::ActivateNode { node: node(), name: "node3".into(), id: "id3".into() }]),
+        (
+            "new cluster",
+            vec![Step::ForceNewCluster {
+                node: node(),
+                lost: Vec::new(),
+                flags: String::new(),
+            }],
+        ),
+        (
+            "remove a manager",
+            vec![Step::RemoveNode {
+                node: node(),
+                id: "old".into(),
+                manager: true,
+            }],
+        ),
+        (
+            "activate",
+            vec![Step::ActivateNode {
+                node: node(),
+                name: "node3".into(),
+                id: "id3".into(),
+            }],
+        ),
     ]
     .into_iter()
-    .map(|(name, steps)| Case { name: name.to_owned(), steps, files: Vec::new() })
+    .map(|(name, steps)| Case {
+        name: name.to_owned(),
+        steps,
+        files: Vec::new(),
+    })
 }
 
 fn block_on<T>(work: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(work)
+    tokio::runtime::Builder::new_current_thread()
+        .build()
+        .unwrap()
+        .block_on(work)
 }
 
 #[test]
@@ -194,7 +301,10 @@ fn every_remedy_of_every_fixture_is_applied_and_undone_to_the_byte() {
                 continue;
             }
         };
-        assert!(matches!(ending, Some(Outcome::Fixed) | None), "{name}: {ending:?}");
+        assert!(
+            matches!(ending, Some(Outcome::Fixed) | None),
+            "{name}: {ending:?}"
+        );
         if ending.is_none() {
             continue;
         }
@@ -212,7 +322,10 @@ fn every_remedy_of_every_fixture_is_applied_and_undone_to_the_byte() {
         let mut after = system.state(Path::new(RECEIPTS));
         // An engine that was started stays started.
         after.keep_engine_of(&before);
-        assert!(after == before, "{name}:\nbefore {before:#?}\nafter {after:#?}");
+        assert!(
+            after == before,
+            "{name}:\nbefore {before:#?}\nafter {after:#?}"
+        );
     }
     println!("{applied} remedies applied and undone");
     assert!(refused.is_empty(), "{}", refused.join("\n"));
@@ -278,7 +391,12 @@ fn whatever_fails_at_a_durable_act_the_host_is_in_the_old_or_the_new_state() {
         let _ = writeln!(text, "{failure:<24} {kind:<8} {count}");
     }
     println!("{runs} runs\n{text}");
-    assert!(wrong.is_empty(), "{} of {runs}:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "{} of {runs}:\n{}",
+        wrong.len(),
+        wrong.join("\n")
+    );
     assert!(runs > 1000, "{runs}");
 }
 
@@ -294,17 +412,32 @@ fn only_a_fix_that_is_seen_to_fail_is_rolled_back() {
         let trial = trial(&system, &Interrupts::default());
         let outcome = block_on(trial.apply_and_verify(&case.steps, async |_, _| Ok(verdict)));
         assert_eq!(outcome.unwrap(), Some(expected));
-        assert_eq!(system.state(Path::new(RECEIPTS)) == before, expected == Outcome::RolledBack);
+        assert_eq!(
+            system.state(Path::new(RECEIPTS)) == before,
+            expected == Outcome::RolledBack
+        );
     }
 }
 
 #[test]
 fn a_kernel_parameter_is_also_corrected_in_the_file_that_is_read_last() {
-    let (path, steps) =
-        (Path::new("/etc/sysctl.conf"), [Step::set_sysctl(Target::AnyManager, "net.ipv4.ip_forward", 1)]);
-    let system = FakeSystem::for_steps(&steps, vec![(path.into(), "a=1\nnet/ipv4/ip_forward=0\n".into())]);
+    let (path, steps) = (
+        Path::new("/etc/sysctl.conf"),
+        [Step::set_sysctl(
+            Target::AnyManager,
+            "net.ipv4.ip_forward",
+            1,
+        )],
+    );
+    let system = FakeSystem::for_steps(
+        &steps,
+        vec![(path.into(), "a=1\nnet/ipv4/ip_forward=0\n".into())],
+    );
     block_on(trial(&system, &Interrupts::default()).apply(&steps)).unwrap();
-    assert_eq!(system.read(path).unwrap().unwrap(), b"a=1\nnet.ipv4.ip_forward = 1\n");
+    assert_eq!(
+        system.read(path).unwrap().unwrap(),
+        b"a=1\nnet.ipv4.ip_forward = 1\n"
+    );
 }
 
 #[test]
@@ -313,7 +446,10 @@ fn the_undo_of_an_old_leave_is_refused_once_another_swarm_was_joined() {
     let system = case.system();
     let interrupts = Interrupts::default();
     let trial = trial(&system, &interrupts);
-    assert_eq!(block_on(trial.apply(&case.steps)).unwrap(), Some(Outcome::Fixed));
+    assert_eq!(
+        block_on(trial.apply(&case.steps)).unwrap(),
+        Some(Outcome::Fixed)
+    );
     system.joins_another_swarm();
     let now = system.state(Path::new(RECEIPTS));
     let error = block_on(trial.undo()).unwrap_err().to_string();
@@ -327,17 +463,26 @@ fn a_damaged_receipt_is_an_error_and_never_nothing_to_undo() {
     let system = case.system();
     let interrupts = Interrupts::default();
     let trial = trial(&system, &interrupts);
-    assert_eq!(block_on(trial.apply(&case.steps)).unwrap(), Some(Outcome::Fixed));
+    assert_eq!(
+        block_on(trial.apply(&case.steps)).unwrap(),
+        Some(Outcome::Fixed)
+    );
     let journal = Path::new(RECEIPTS).join("19700101T000000Z-b/journal");
     system.flip_a_bit_of(&journal);
-    for result in [block_on(trial.undo()), block_on(trial.recover()).map_err(Into::into)] {
+    for result in [
+        block_on(trial.undo()),
+        block_on(trial.recover()).map_err(Into::into),
+    ] {
         let error = result.unwrap_err().to_string();
         assert!(error.contains("checksum"), "{error}");
     }
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "sh and shellcheck are the judges here")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "sh and shellcheck are the judges here"
+)]
 fn the_script_of_every_fixture_is_valid_sh() {
     let folder = tempfile::tempdir().unwrap();
     let mut scripts: BTreeMap<String, PathBuf> = BTreeMap::new();
@@ -345,7 +490,11 @@ fn the_script_of_every_fixture_is_valid_sh() {
         let diagnosis = scenario.diagnosis();
         let here = &diagnosis.header.host;
         for level in [Level::Safe, Level::Destructive] {
-            let text = script(&Plan::all(diagnosis, here), level, "2026-11-22 19:21:04 UTC");
+            let text = script(
+                &Plan::all(diagnosis, here),
+                level,
+                "2026-11-22 19:21:04 UTC",
+            );
             let path = folder.path().join(format!("{}.sh", scripts.len()));
             scripts.entry(text).or_insert(path);
         }
@@ -353,17 +502,27 @@ fn the_script_of_every_fixture_is_valid_sh() {
     for (text, path) in &scripts {
         std::fs::write(path, text).unwrap();
         let output = Command::new("sh").arg("-n").arg(path).output().unwrap();
-        assert!(output.status.success(), "{}{text}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success(),
+            "{}{text}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
     println!("{} scripts", scripts.len());
     let paths: Vec<&PathBuf> = scripts.values().collect();
     for paths in paths.chunks(50) {
         // Functions are written once for all nodes of a script, also where one node calls none of them.
-        let checked =
-            Command::new("shellcheck").args(["--shell=sh", "--severity=warning"]).args(paths).output();
+        let checked = Command::new("shellcheck")
+            .args(["--shell=sh", "--severity=warning"])
+            .args(paths)
+            .output();
         match checked {
             Ok(output) => {
-                assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+                assert!(
+                    output.status.success(),
+                    "{}",
+                    String::from_utf8_lossy(&output.stdout)
+                );
             }
             Err(error) => return swarm_lab::skip(&format!("shellcheck does not start: {error}")),
         }

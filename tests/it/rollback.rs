@@ -18,9 +18,15 @@ fn report_after(edit: impl FnOnce(&mut Value)) -> String {
     edit(services.last_mut().unwrap());
     *stored = serde_json::to_vec(&services).unwrap();
     let diagnosis = swarm_doctor::examine::diagnose(&bundle);
-    assert!(diagnosis.all_findings().any(|finding| finding.check == check));
+    assert!(
+        diagnosis
+            .all_findings()
+            .any(|finding| finding.check == check)
+    );
     // A consequence loses its remedy in a report, so the check is also asked alone.
-    let paused = swarm_checks::built_in().find(|built_in| built_in.meta.id == check).unwrap();
+    let paused = swarm_checks::built_in()
+        .find(|built_in| built_in.meta.id == check)
+        .unwrap();
     let mut out = swarm_model::Findings::new(&paused.meta);
     swarm_model::Check::judge(
         paused,
@@ -28,7 +34,12 @@ fn report_after(edit: impl FnOnce(&mut Value)) -> String {
         &mut out,
     );
     let steps = &out.found[0].remedy.as_ref().unwrap().steps;
-    format!("{} {:?}\n{}", steps[0].text(), steps[0].commands(), report(&bundle))
+    format!(
+        "{} {:?}\n{}",
+        steps[0].text(),
+        steps[0].commands(),
+        report(&bundle)
+    )
 }
 
 #[test]
@@ -43,7 +54,10 @@ fn no_rollback_is_offered_once_a_second_update_has_replaced_the_settings_that_wo
             service["PreviousSpec"] = service["Spec"].clone();
             *service["Spec"].pointer_mut(setting).unwrap() = value;
         });
-        assert!(!report.contains(COMMAND) && report.contains("Do not roll back"), "{setting}: {report}");
+        assert!(
+            !report.contains(COMMAND) && report.contains("Do not roll back"),
+            "{setting}: {report}"
+        );
     }
 }
 
@@ -58,8 +72,7 @@ fn a_rollback_names_all_that_it_reverts() {
         // Another client leaves out what is empty, which is no change.
         spec["TaskTemplate"]["Resources"] = json!({});
     });
-    let all =
-        "reverts the image, A, B, C, D, the number of replicas, the published ports and the service labels";
+    let all = "reverts the image, A, B, C, D, the number of replicas, the published ports and the service labels";
     assert!(report.contains(COMMAND) && report.contains(all), "{report}");
 }
 
@@ -79,6 +92,9 @@ fn the_rollback_of_an_image_with_data_warns_of_migrations() {
 fn a_restart_of_dockerd_does_not_blame_a_rollback_on_an_older_failure() {
     let bundle = fixtures().join("restart-after-rollback.tar.zst");
     let (_, diagnosis) = offline(&[bundle], &Policy::default()).unwrap();
-    let found: Vec<_> = diagnosis.all_findings().map(|finding| &finding.summary).collect();
+    let found: Vec<_> = diagnosis
+        .all_findings()
+        .map(|finding| &finding.summary)
+        .collect();
     assert!(found.is_empty(), "{found:?}");
 }

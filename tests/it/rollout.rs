@@ -24,7 +24,12 @@ fn snapshot(name: &str) -> Snapshot {
 }
 
 fn service() -> Service {
-    Service { id: "work".into(), name: "work".into(), replicas: Some(1), ..Service::default() }
+    Service {
+        id: "work".into(),
+        name: "work".into(),
+        replicas: Some(1),
+        ..Service::default()
+    }
 }
 
 /// Adds a service. The tasks of a global one go to different nodes.
@@ -34,7 +39,11 @@ fn deploy(snapshot: &mut Snapshot, service: &Service, history: History<'_>) {
         let task = Task {
             id: format!("zzz{index}").as_str().into(),
             service: service.id.clone(),
-            node: Some(snapshot.nodes.items()[if service.replicas.is_some() { 0 } else { index }].id.clone()),
+            node: Some(
+                snapshot.nodes.items()[if service.replicas.is_some() { 0 } else { index }]
+                    .id
+                    .clone(),
+            ),
             slot: service.replicas.unwrap_or(0),
             desired: match state {
                 _ if service.job => Complete,
@@ -53,17 +62,34 @@ fn deploy(snapshot: &mut Snapshot, service: &Service, history: History<'_>) {
 }
 
 fn health(service: &Service, history: History<'_>) -> Health {
-    with_exits(service, history, 1).vitals.of_service(&service.name).unwrap().health
+    with_exits(service, history, 1)
+        .vitals
+        .of_service(&service.name)
+        .unwrap()
+        .health
 }
 
 #[test]
 fn a_schedule_is_no_crash_loop() {
-    let checked = Service { health_test: vec!["CMD".into(), "check".into()], ..service() };
-    for (service, period, is_error) in [(service(), 35, false), (service(), 6, true), (checked, 35, true)] {
+    let checked = Service {
+        health_test: vec!["CMD".into(), "check".into()],
+        ..service()
+    };
+    for (service, period, is_error) in [
+        (service(), 35, false),
+        (service(), 6, true),
+        (checked, 35, true),
+    ] {
         let mut history = vec![(Ready, 0, 0)];
         history.extend((0..4).map(|turn| (Complete, (turn + 1) * period, turn * period)));
-        let errors = errors(&judged(TWO_NODES, |snapshot| deploy(snapshot, &service, &history)));
-        assert_eq!(errors.iter().any(|error| error.contains("work exits")), is_error, "{period} s");
+        let errors = errors(&judged(TWO_NODES, |snapshot| {
+            deploy(snapshot, &service, &history)
+        }));
+        assert_eq!(
+            errors.iter().any(|error| error.contains("work exits")),
+            is_error,
+            "{period} s"
+        );
     }
 }
 
@@ -80,21 +106,61 @@ fn with_exits(service: &Service, history: History<'_>, code: i64) -> Diagnosis {
 
 #[test]
 fn a_task_that_runs_between_two_crashes_proves_nothing() {
-    let corrected = Service { template: Some(1), ..service() };
-    let global = Service { replicas: None, ..service() };
+    let corrected = Service {
+        template: Some(1),
+        ..service()
+    };
+    let global = Service {
+        replicas: None,
+        ..service()
+    };
     let once = [(Failed, 4, 2), (Running, 2, 0)];
     let cases: [(&str, &Service, History<'_>, i64, bool); 8] = [
         ("one crash", &service(), &once, 1, true),
-        ("two crashes", &service(), &[(Failed, 6, 4), (Failed, 4, 2), (Running, 2, 0)], 1, true),
-        ("a slow crash", &service(), &[(Failed, 60, 25), (Running, 25, 20)], 1, true),
-        ("outlived", &service(), &[(Failed, 14, 12), (Running, 12, 10)], 1, false),
-        ("after a long life", &service(), &[(Failed, 900, 2), (Running, 2, 0)], 1, false),
+        (
+            "two crashes",
+            &service(),
+            &[(Failed, 6, 4), (Failed, 4, 2), (Running, 2, 0)],
+            1,
+            true,
+        ),
+        (
+            "a slow crash",
+            &service(),
+            &[(Failed, 60, 25), (Running, 25, 20)],
+            1,
+            true,
+        ),
+        (
+            "outlived",
+            &service(),
+            &[(Failed, 14, 12), (Running, 12, 10)],
+            1,
+            false,
+        ),
+        (
+            "after a long life",
+            &service(),
+            &[(Failed, 900, 2), (Running, 2, 0)],
+            1,
+            false,
+        ),
         ("killed from outside", &service(), &once, 137, false),
         ("an earlier version", &corrected, &once, 1, false),
-        ("another task works", &global, &[(Failed, 4, 2), (Running, 60, 58)], 1, false),
+        (
+            "another task works",
+            &global,
+            &[(Failed, 4, 2), (Running, 60, 58)],
+            1,
+            false,
+        ),
     ];
     for (name, service, history, code, is_starting) in cases {
-        assert_eq!(with_exits(service, history, code).is_starting(), is_starting, "{name}");
+        assert_eq!(
+            with_exits(service, history, code).is_starting(),
+            is_starting,
+            "{name}"
+        );
     }
 }
 
@@ -102,35 +168,61 @@ fn a_task_that_runs_between_two_crashes_proves_nothing() {
 fn a_new_service_gets_nine_seconds_to_fail_even_if_its_clock_is_ahead() {
     for (age, is_new) in [(0, true), (8, true), (9, false), (-3600, false)] {
         let diagnosis = with_exits(&service(), &[(Running, 9, age)], 0);
-        assert_eq!(diagnosis.just_started.contains(&service().name), is_new, "{age} s");
+        assert_eq!(
+            diagnosis.just_started.contains(&service().name),
+            is_new,
+            "{age} s"
+        );
         assert!(!diagnosis.is_starting(), "{age} s");
     }
 }
 
 #[test]
 fn a_service_that_has_done_its_work_needs_no_task() {
-    let migration = Service { restart: RestartCondition::OnFailure, ..service() };
+    let migration = Service {
+        restart: RestartCondition::OnFailure,
+        ..service()
+    };
     let labels = [("swarm.cronjob.enable".into(), "true".into())].into();
-    let nightly = Service { restart: RestartCondition::None, labels, ..service() };
-    let delayed = Service { restart_delay: Some(60), ..service() };
+    let nightly = Service {
+        restart: RestartCondition::None,
+        labels,
+        ..service()
+    };
+    let delayed = Service {
+        restart_delay: Some(60),
+        ..service()
+    };
     for (service, state, rest) in [
         (&migration, Complete, Some("completed")),
         (&migration, Failed, None),
         (&nightly, Complete, Some("idle until its next run")),
         (&nightly, Failed, None),
-        (&delayed, Complete, Some("idle; it runs again 60 s after each exit")),
+        (
+            &delayed,
+            Complete,
+            Some("idle; it runs again 60 s after each exit"),
+        ),
         (&service(), Complete, None),
     ] {
         let mut snapshot = snapshot(TWO_NODES);
         deploy(&mut snapshot, service, &[(state, 20, 18)]);
-        assert_eq!(describe_rest(service, &CheckContext::new(&snapshot)).as_deref(), rest);
+        assert_eq!(
+            describe_rest(service, &CheckContext::new(&snapshot)).as_deref(),
+            rest
+        );
     }
 }
 
 #[test]
 fn a_reboot_does_not_reopen_a_deployment() {
     let diagnosis = judged("stack-after-reboot", |_| {});
-    for service in snapshot("stack-after-reboot").services.get().unwrap().iter() {
+    for service in snapshot("stack-after-reboot")
+        .services
+        .get()
+        .unwrap()
+        .iter()
+    {
         let vital = diagnosis.vitals.of_service(&service.name).unwrap();
         assert_eq!(vital.health, Health::Holds, "{vital:?}");
     }
@@ -138,41 +230,71 @@ fn a_reboot_does_not_reopen_a_deployment() {
 
 #[test]
 fn a_task_stays_if_only_the_placement_changed_and_its_node_fits() {
-    let mut moved = Service { template: Some(1), ..service() };
+    let mut moved = Service {
+        template: Some(1),
+        ..service()
+    };
     assert_eq!(health(&moved, &[(Running, 90, 90)]), Health::Holds);
-    moved.placement.constraints.push("node.labels.ssd==true".into());
+    moved
+        .placement
+        .constraints
+        .push("node.labels.ssd==true".into());
     assert_eq!(health(&moved, &[(Running, 90, 90)]), Health::Starting);
 }
 
 #[test]
 fn a_global_job_has_to_complete_on_each_node() {
-    let mut job = Service { job: true, replicas: None, ..service() };
+    let mut job = Service {
+        job: true,
+        replicas: None,
+        ..service()
+    };
     let with_second = |state| health(&job, &[(Complete, 50, 40), (state, 50, 40)]);
     assert!(matches!(
         [Complete, Running, Failed].map(with_second),
         [Health::Holds, Health::Starting, Health::Broken]
     ));
-    job.placement.constraints.push("node.platform.os==windows".into());
+    job.placement
+        .constraints
+        .push("node.platform.os==windows".into());
     assert!(matches!(health(&job, &[]), Health::Holds));
 }
 
 #[test]
 fn a_task_has_to_outlive_only_the_crashes_at_a_start() {
     let after_exit = |created| health(&service(), &[(Failed, created, 15), (Running, 15, 10)]);
-    assert!(matches!([200, 55].map(after_exit), [Health::Holds, Health::Starting]));
+    assert!(matches!(
+        [200, 55].map(after_exit),
+        [Health::Holds, Health::Starting]
+    ));
 }
 
 #[test]
 fn only_a_rollback_by_swarm_is_a_failure() {
-    let update = Some(UpdateStatus { state: "rollback_completed".into(), ..UpdateStatus::default() });
-    let automatic = Service { update, ..service() };
-    let by_hand = Service { previous_image: Some("work:2".into()), ..automatic.clone() };
+    let update = Some(UpdateStatus {
+        state: "rollback_completed".into(),
+        ..UpdateStatus::default()
+    });
+    let automatic = Service {
+        update,
+        ..service()
+    };
+    let by_hand = Service {
+        previous_image: Some("work:2".into()),
+        ..automatic.clone()
+    };
     let states = [automatic, by_hand].map(|service| {
-        let mut seen =
-            Examination::of(vec![swarm_doctor::bundle::read(&path(TWO_NODES)).unwrap().into()]).unwrap();
+        let mut seen = Examination::of(vec![
+            swarm_doctor::bundle::read(&path(TWO_NODES)).unwrap().into(),
+        ])
+        .unwrap();
         deploy(&mut seen.snapshot, &service, &[(Running, 50, 50)]);
         seen.diagnosis = with_exits(&service, &[(Running, 50, 50)], 1);
-        Deployment::find("work", &seen).unwrap().verdict(&seen).answer.state()
+        Deployment::find("work", &seen)
+            .unwrap()
+            .verdict(&seen)
+            .answer
+            .state()
     });
     assert_eq!(states, [State::Broken, State::Holds]);
 }
@@ -180,10 +302,20 @@ fn only_a_rollback_by_swarm_is_a_failure() {
 #[test]
 fn a_proxy_fails_for_its_wrong_route_and_not_for_a_dead_backend_of_another_deployment() {
     let check = "service/dependency-unreachable";
-    for (name, passes) in [("fires-nginx", false), ("fires-route-without-traffic", true)] {
+    for (name, passes) in [
+        ("fires-nginx", false),
+        ("fires-route-without-traffic", true),
+    ] {
         let bundle = scenario(check, &fixtures().join(check).join(name)).bundle;
         let seen = Examination::of(vec![bundle.into()]).unwrap();
-        let verdict = Deployment::find("web", &seen).unwrap().verdict(&seen).answer;
-        assert_eq!(verdict.state() == State::Holds, passes, "{name}: {verdict:#?}");
+        let verdict = Deployment::find("web", &seen)
+            .unwrap()
+            .verdict(&seen)
+            .answer;
+        assert_eq!(
+            verdict.state() == State::Holds,
+            passes,
+            "{name}: {verdict:#?}"
+        );
     }
 }

@@ -25,14 +25,21 @@ fn each_example_fires_on_its_problem_and_is_silent_otherwise() {
         std::fs::create_dir(folder.path().join(&name)).unwrap();
         for kind in ["fires", "silent"] {
             let bundle = scenario(&name, &fixtures().join("rules").join(&name).join(kind)).bundle;
-            write(&bundle, &folder.path().join(&name).join(format!("{kind}.tar.zst"))).unwrap();
+            write(
+                &bundle,
+                &folder.path().join(&name).join(format!("{kind}.tar.zst")),
+            )
+            .unwrap();
         }
         names.push(name);
     }
     assert!(names.len() >= 10, "{names:?}");
     let trials = swarm_doctor::commands::test_rules(folder.path()).unwrap();
-    let failed: Vec<String> =
-        trials.iter().filter(|trial| trial.outcome.is_err()).map(ToString::to_string).collect();
+    let failed: Vec<String> = trials
+        .iter()
+        .filter(|trial| trial.outcome.is_err())
+        .map(ToString::to_string)
+        .collect();
     assert!(failed.is_empty(), "{failed:#?}");
     assert_eq!(trials.len(), names.len() * 2);
 }
@@ -58,14 +65,32 @@ fn the_findings_of_the_examples_read_as_they_should() {
         summary("engine-versions"),
         "the swarm: the nodes run different versions of the engine: node1 20.10.24+dfsg1, node2 20.10.24+dfsg1, node3 28.5.2"
     );
-    assert_eq!(summary("memory-limit"), "service web: web has no memory limit (lab/busybox:1)");
-    assert_eq!(summary("clustered-hostname"), "service db: db is clustered, and its hostname is none");
-    assert_eq!(summary("slow-link"), "node1 -> node2: an echo to 192.0.2.2 took 12 ms");
+    assert_eq!(
+        summary("memory-limit"),
+        "service web: web has no memory limit (lab/busybox:1)"
+    );
+    assert_eq!(
+        summary("clustered-hostname"),
+        "service db: db is clustered, and its hostname is none"
+    );
+    assert_eq!(
+        summary("slow-link"),
+        "node1 -> node2: an echo to 192.0.2.2 took 12 ms"
+    );
     assert_eq!(
         summary("node-zone"),
         "node3: node3 has no label zone, so services that spread over zones ignore it"
     );
-    assert_eq!(summary("plain-overlay"), "network app: the overlay network app is not encrypted");
-    assert_eq!(summary("root-disk"), "node1: DISK CRITICAL - free space: / 412 MiB (4% inode=71%);");
-    assert_eq!(summary("swarm-backup"), "node1: the last backup of the swarm state is older than a day");
+    assert_eq!(
+        summary("plain-overlay"),
+        "network app: the overlay network app is not encrypted"
+    );
+    assert_eq!(
+        summary("root-disk"),
+        "node1: DISK CRITICAL - free space: / 412 MiB (4% inode=71%);"
+    );
+    assert_eq!(
+        summary("swarm-backup"),
+        "node1: the last backup of the swarm state is older than a day"
+    );
 }

@@ -5,19 +5,32 @@ use crate::support::{fixtures, scenarios};
 use swarm_doctor::report::{Format as _, Here, Human, Page};
 
 fn rows(text: &str) -> usize {
-    text.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum()
+    text.lines()
+        .map(|line| line.chars().count().div_ceil(80).max(1))
+        .sum()
 }
 
 #[test]
 fn the_help_the_demo_a_healthy_swarm_and_five_faults_fit_one_screen() {
-    for command in
-        ["--help", "demo", "demo why", "run --bundle healthy/ipvs/node1", "run --bundle five-faults.tar.zst"]
-    {
-        let output =
-            doctor().current_dir(fixtures()).env("COLUMNS", "80").args(command.split(' ')).output().unwrap();
+    for command in [
+        "--help",
+        "demo",
+        "demo why",
+        "run --bundle healthy/ipvs/node1",
+        "run --bundle five-faults.tar.zst",
+    ] {
+        let output = doctor()
+            .current_dir(fixtures())
+            .env("COLUMNS", "80")
+            .args(command.split(' '))
+            .output()
+            .unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         let rows = rows(&text);
-        assert!((4..=24).contains(&rows) && !text.contains('…'), "{command} takes {rows} rows:\n{text}");
+        assert!(
+            (4..=24).contains(&rows) && !text.contains('…'),
+            "{command} takes {rows} rows:\n{text}"
+        );
     }
 }
 
@@ -43,24 +56,39 @@ fn the_classic_troubles_and_five_faults_fit_one_screen_with_all_their_commands()
     ];
     let classic: Vec<_> = scenarios()
         .iter()
-        .filter(|scenario| scenario.kind.starts_with("fires") && checks.contains(&scenario.check.as_str()))
+        .filter(|scenario| {
+            scenario.kind.starts_with("fires") && checks.contains(&scenario.check.as_str())
+        })
         .collect();
     assert!(classic.len() > checks.len());
-    let five = swarm_doctor::examine::offline(&[fixtures().join("five-faults.tar.zst")], &Default::default())
-        .unwrap()
-        .1;
+    let five = swarm_doctor::examine::offline(
+        &[fixtures().join("five-faults.tar.zst")],
+        &Default::default(),
+    )
+    .unwrap()
+    .1;
     let mut wrong = String::new();
-    for diagnosis in classic.iter().map(|scenario| scenario.diagnosis()).chain([&five]) {
+    for diagnosis in classic
+        .iter()
+        .map(|scenario| scenario.diagnosis())
+        .chain([&five])
+    {
         let mut text = Vec::new();
-        Human { page: Page { here: Some(Here { fixable: true }), ..Page::PLAIN } }
-            .render(diagnosis, &mut text)
-            .unwrap();
+        Human {
+            page: Page {
+                here: Some(Here { fixable: true }),
+                ..Page::PLAIN
+            },
+        }
+        .render(diagnosis, &mut text)
+        .unwrap();
         let text = String::from_utf8(text).unwrap();
         let steps = &diagnosis.findings[0].finding.remedy.as_ref().unwrap().steps;
         let mut commands = steps
             .iter()
             .filter(|step| {
-                !step.is_alternative() || diagnosis.findings[0].finding.check == "network/vxlan-blocked"
+                !step.is_alternative()
+                    || diagnosis.findings[0].finding.check == "network/vxlan-blocked"
             })
             .flat_map(|step| step.commands());
         if rows(&text) >= 24 || !commands.all(|command| text.contains(&command)) {

@@ -19,8 +19,17 @@ fn shellcheck_accepts_the_scripts_of_the_lab_and_the_packages() {
     let of_packages = ["after-install.sh", "before-removal.sh"]
         .map(|name| format!("{}/xtask/package/{name}", env!("CARGO_MANIFEST_DIR")));
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/src/nifi");
-    match Command::new("shellcheck").current_dir(folder).args(scripts).args(of_packages).output() {
-        Ok(output) => assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout)),
+    match Command::new("shellcheck")
+        .current_dir(folder)
+        .args(scripts)
+        .args(of_packages)
+        .output()
+    {
+        Ok(output) => assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stdout)
+        ),
         Err(error) => swarm_lab::skip(&format!("shellcheck does not start: {error}")),
     }
 }

@@ -12,13 +12,18 @@ fn show(arguments: &[&str]) -> (Option<i32>, String) {
         .args(arguments)
         .output()
         .unwrap();
-    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    (
+        output.status.code(),
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+    )
 }
 
 #[test]
 fn each_kind_has_its_facts_in_each_format() {
-    let schema =
-        jsonschema::validator_for(&serde_json::from_str(swarm_doctor::report::SHOW_SCHEMA).unwrap()).unwrap();
+    let schema = jsonschema::validator_for(
+        &serde_json::from_str(swarm_doctor::report::SHOW_SCHEMA).unwrap(),
+    )
+    .unwrap();
     for (name, fact) in [
         ("api", "DB_NAME=store to DB_NAME=shop"),
         ("shop", "shop_cache"),
@@ -29,7 +34,10 @@ fn each_kind_has_its_facts_in_each_format() {
         for format in ["table", "markdown", "json"] {
             let (exit, text) = show(&[name, "-o", format]);
             assert!(exit == Some(0) && text.contains(fact), "{name}: {text}");
-            assert!(format != "json" || schema.is_valid(&serde_json::from_str(&text).unwrap()), "{text}");
+            assert!(
+                format != "json" || schema.is_valid(&serde_json::from_str(&text).unwrap()),
+                "{text}"
+            );
         }
     }
 }
@@ -43,9 +51,18 @@ fn a_wrong_name_gets_the_right_one() {
 #[test]
 fn no_title_closes_the_block_of_markdown() {
     use swarm_diagnosis::show::{Section, Sheet};
-    let section = Section { title: "/etc/```.conf".into(), rows: Vec::new(), omitted: 0, untrusted: true };
-    let sheet =
-        Sheet { kind: "service", name: "```".into(), taken: Default::default(), sections: vec![section] };
+    let section = Section {
+        title: "/etc/```.conf".into(),
+        rows: Vec::new(),
+        omitted: 0,
+        untrusted: true,
+    };
+    let sheet = Sheet {
+        kind: "service",
+        name: "```".into(),
+        taken: Default::default(),
+        sections: vec![section],
+    };
     let mut text = Vec::new();
     swarm_doctor::report::show_markdown(&sheet, &mut text).unwrap();
     assert_eq!(String::from_utf8(text).unwrap().matches("```").count(), 2);

@@ -26,12 +26,19 @@ fn no_remedy_makes_another_check_fire() {
         let manifest = &scenario.bundle.manifest;
         for (variant, snapshot, found) in variants(scenario) {
             for finding in &found {
-                let Some(remedy) = &finding.remedy else { continue };
-                let Some(new) = new_findings(&remedy.steps, &snapshot, manifest, &found) else { continue };
+                let Some(remedy) = &finding.remedy else {
+                    continue;
+                };
+                let Some(new) = new_findings(&remedy.steps, &snapshot, manifest, &found) else {
+                    continue;
+                };
                 applied += 1;
                 let folder = scenario.folder.display();
                 wrong.extend(new.iter().map(|new| {
-                    format!("{folder}, {variant}: {} leads to {}: {}", finding.check, new.check, new.summary)
+                    format!(
+                        "{folder}, {variant}: {} leads to {}: {}",
+                        finding.check, new.check, new.summary
+                    )
                 }));
             }
         }
@@ -43,19 +50,32 @@ fn no_remedy_makes_another_check_fire() {
 
 #[test]
 fn one_hostname_for_three_replicas_is_found_as_a_side_effect() {
-    let fires = scenarios().iter().filter(|scenario| scenario.check.starts_with("apps/")).any(|scenario| {
-        let (snapshot, manifest) = (scaled(scenario.snapshot(), Some(3)), &scenario.bundle.manifest);
-        let rename = |service: &Service| Step::UpdateService {
-            node: swarm_model::Target::AnyManager,
-            service: service.name.clone(),
-            text: String::new(),
-            changes: vec![ServiceChange::Hostname("member".into())],
-        };
-        let steps: Vec<Step> =
-            snapshot.services.get().iter().flat_map(|all| all.iter()).map(rename).collect();
-        let new = new_findings(&steps, &snapshot, manifest, &findings(&snapshot, manifest));
-        new.iter().flatten().any(|finding| finding.check == "apps/shared-identity")
-    });
+    let fires = scenarios()
+        .iter()
+        .filter(|scenario| scenario.check.starts_with("apps/"))
+        .any(|scenario| {
+            let (snapshot, manifest) = (
+                scaled(scenario.snapshot(), Some(3)),
+                &scenario.bundle.manifest,
+            );
+            let rename = |service: &Service| Step::UpdateService {
+                node: swarm_model::Target::AnyManager,
+                service: service.name.clone(),
+                text: String::new(),
+                changes: vec![ServiceChange::Hostname("member".into())],
+            };
+            let steps: Vec<Step> = snapshot
+                .services
+                .get()
+                .iter()
+                .flat_map(|all| all.iter())
+                .map(rename)
+                .collect();
+            let new = new_findings(&steps, &snapshot, manifest, &findings(&snapshot, manifest));
+            new.iter()
+                .flatten()
+                .any(|finding| finding.check == "apps/shared-identity")
+        });
     assert!(fires);
 }
 
@@ -64,7 +84,11 @@ fn variants(scenario: &Scenario) -> Vec<(&'static str, Snapshot, Vec<Finding>)> 
     let recorded = scenario.diagnosis().all_findings().cloned().collect();
     let mut variants = vec![("as recorded", scenario.snapshot().clone(), recorded)];
     if scenario.check.starts_with("apps/") || scenario.check.starts_with("dns/") {
-        for (name, replicas) in [("1 replica", Some(1)), ("3 replicas", Some(3)), ("global", None)] {
+        for (name, replicas) in [
+            ("1 replica", Some(1)),
+            ("3 replicas", Some(3)),
+            ("global", None),
+        ] {
             let snapshot = scaled(scenario.snapshot(), replicas);
             let found = findings(&snapshot, &scenario.bundle.manifest);
             variants.push((name, snapshot, found));
@@ -75,13 +99,19 @@ fn variants(scenario: &Scenario) -> Vec<(&'static str, Snapshot, Vec<Finding>)> 
 
 fn scaled(snapshot: &Snapshot, replicas: Option<u64>) -> Snapshot {
     let mut scaled = snapshot.clone();
-    seen(&mut scaled.services).into_iter().flatten().for_each(|service| service.replicas = replicas);
+    seen(&mut scaled.services)
+        .into_iter()
+        .flatten()
+        .for_each(|service| service.replicas = replicas);
     scaled
 }
 
 fn findings(snapshot: &Snapshot, manifest: &Manifest) -> Vec<Finding> {
     let policy = Policy::default();
-    judge(policy.catalogue.checks(), snapshot, manifest, &policy).all_findings().cloned().collect()
+    judge(policy.catalogue.checks(), snapshot, manifest, &policy)
+        .all_findings()
+        .cloned()
+        .collect()
 }
 
 /// The warnings and errors that only appear after the steps; `None` if the model has none of the steps.
@@ -92,14 +122,22 @@ fn new_findings(
     found: &[Finding],
 ) -> Option<Vec<Finding>> {
     let mut after = before.clone();
-    let applied = steps.iter().filter_map(|step| apply(step, &mut after)).count();
+    let applied = steps
+        .iter()
+        .filter_map(|step| apply(step, &mut after))
+        .count();
     // No task starts in this model, so a vital that was broken stays so.
     let is_new = |new: &Finding| {
         new.restates.is_none()
             && new.severity >= Severity::Warning
             && found.iter().all(|old| old.check != new.check)
     };
-    (applied > 0).then(|| findings(&after, manifest).into_iter().filter(is_new).collect())
+    (applied > 0).then(|| {
+        findings(&after, manifest)
+            .into_iter()
+            .filter(is_new)
+            .collect()
+    })
 }
 
 fn seen<T>(fact: &mut Fact<T>) -> Option<&mut T> {
@@ -124,24 +162,44 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
             (file.text.0, file.written) = (format!("{config:#}"), Some(snapshot.taken));
             file.parsed = Ok(config.as_object()?.clone());
         }
-        Step::SetSysctl { key, to, .. } => drop(seen(&mut host.sysctls)?.0.insert(key.clone(), to.clone())),
+        Step::SetSysctl { key, to, .. } => {
+            drop(seen(&mut host.sysctls)?.0.insert(key.clone(), to.clone()))
+        }
         Step::LoadModule { module, .. } => {
             seen(&mut host.modules)?.0.get_mut(module)?.state = ModuleState::Loaded
         }
-        Step::AddAddress { device, addr, prefix, .. } => {
-            let interface = seen(&mut host.interfaces)?.iter_mut().find(|it| it.name == *device)?;
-            interface.addresses.push(Address { addr: *addr, prefix: *prefix });
+        Step::AddAddress {
+            device,
+            addr,
+            prefix,
+            ..
+        } => {
+            let interface = seen(&mut host.interfaces)?
+                .iter_mut()
+                .find(|it| it.name == *device)?;
+            interface.addresses.push(Address {
+                addr: *addr,
+                prefix: *prefix,
+            });
         }
         Step::ActivateNode { id, .. } => {
-            seen(&mut snapshot.nodes)?.iter_mut().find(|node| node.id.as_str() == id)?.availability =
-                swarm_facts::Availability::Active;
+            seen(&mut snapshot.nodes)?
+                .iter_mut()
+                .find(|node| node.id.as_str() == id)?
+                .availability = swarm_facts::Availability::Active;
         }
         Step::RecreateIngress { subnet, .. } => {
-            seen(&mut host.networks)?.iter_mut().find(|network| network.ingress)?.subnets =
-                vec![subnet.clone()];
+            seen(&mut host.networks)?
+                .iter_mut()
+                .find(|network| network.ingress)?
+                .subnets = vec![subnet.clone()];
         }
-        Step::UpdateService { service, changes, .. } => {
-            let spec = seen(&mut snapshot.services)?.iter_mut().find(|it| it.name == *service)?;
+        Step::UpdateService {
+            service, changes, ..
+        } => {
+            let spec = seen(&mut snapshot.services)?
+                .iter_mut()
+                .find(|it| it.name == *service)?;
             changes.iter().for_each(|change| update(change, spec));
             // Its tasks are replaced, so the specification is all that is known of the application.
             if let Some(apps) = seen(&mut host.apps) {
@@ -150,7 +208,12 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
         }
         Step::RestartEngine { .. } => {
             // The engine writes its rules again.
-            snapshot.keep(&FactGroup::ALL.into_iter().filter(|need| *need != FactGroup::Firewall).collect());
+            snapshot.keep(
+                &FactGroup::ALL
+                    .into_iter()
+                    .filter(|need| *need != FactGroup::Firewall)
+                    .collect(),
+            );
             return None;
         }
         _ => return None,
@@ -161,24 +224,32 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
 fn update(change: &ServiceChange, service: &mut Service) {
     match change {
         ServiceChange::Hostname(name) => service.hostname = Some(name.clone()),
-        ServiceChange::Environment { name, value } => drop(service.env.insert(name.clone(), value.clone())),
-        ServiceChange::HostEntryGone { name, .. } => {
-            service.hosts.retain(|line| line.split(' ').all(|word| word != name))
+        ServiceChange::Environment { name, value } => {
+            drop(service.env.insert(name.clone(), value.clone()))
         }
+        ServiceChange::HostEntryGone { name, .. } => service
+            .hosts
+            .retain(|line| line.split(' ').all(|word| word != name)),
         ServiceChange::Port { published, to, .. } => {
             let ports = service.ports.iter_mut().chain(&mut service.wanted_ports);
-            ports.filter(|port| port.published == *published).for_each(|port| port.target = *to);
+            ports
+                .filter(|port| port.published == *published)
+                .for_each(|port| port.target = *to);
         }
         ServiceChange::Constraint(new) => service.placement.constraints.push(new.clone()),
         ServiceChange::ConstraintGone(old) => service.placement.constraints.retain(|it| it != old),
-        ServiceChange::Label(name, value) => drop(service.labels.insert(name.clone(), value.clone())),
+        ServiceChange::Label(name, value) => {
+            drop(service.labels.insert(name.clone(), value.clone()))
+        }
         ServiceChange::LabelGone(name) => drop(service.labels.remove(name)),
         ServiceChange::Network(name) => service.networks.push(name.clone()),
         ServiceChange::HostEntry(name, addr) => service.hosts.push(format!("{addr} {name}")),
         ServiceChange::MemoryLimit(mib) => service.limits.memory_bytes = mib << 20,
         ServiceChange::RestartAny => service.restart = RestartCondition::Any,
         ServiceChange::AttemptsUnlimited => service.restart_attempts = 0,
-        ServiceChange::HealthCommand(line) => service.health_test = vec!["CMD-SHELL".into(), line.clone()],
+        ServiceChange::HealthCommand(line) => {
+            service.health_test = vec!["CMD-SHELL".into(), line.clone()]
+        }
         ServiceChange::StopFirst => service.update_config.start_first = false,
         ServiceChange::Unprinted { change, .. } => update(change, service),
         ServiceChange::Force => {}

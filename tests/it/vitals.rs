@@ -20,15 +20,25 @@ use swarm_options::Gate;
 use swarm_terminal::exit::{ExitCode, FailOn};
 
 /// The checks that report vitals, and look for no cause.
-const REPORTERS: [&str; 3] =
-    ["swarm/unexplained-outage", "network/unexplained-loss", "service/unexplained-failure"];
+const REPORTERS: [&str; 3] = [
+    "swarm/unexplained-outage",
+    "network/unexplained-loss",
+    "service/unexplained-failure",
+];
 
 /// Each recording, and a third of the scenarios.
 fn sample() -> Vec<(String, Bundle)> {
     let mut random = seeded();
-    let picked = swept_scenarios().into_iter().filter(|_| random.u8(..3) == 0);
+    let picked = swept_scenarios()
+        .into_iter()
+        .filter(|_| random.u8(..3) == 0);
     picked
-        .map(|scenario| (format!("{}/{}", scenario.check, scenario.kind), scenario.bundle.clone()))
+        .map(|scenario| {
+            (
+                format!("{}/{}", scenario.check, scenario.kind),
+                scenario.bundle.clone(),
+            )
+        })
         .chain(recordings())
         .collect()
 }
@@ -48,17 +58,25 @@ fn a_broken_vital_fails_a_run_without_any_other_check() {
         let snapshot = Snapshot::from_bundle(&bundle);
         let run = |policy| swarm_diagnosis::judged(&snapshot, &bundle.manifest, policy);
         let alone = run(&policies[0]);
-        let broken: Vec<&Vital> =
-            alone.vitals.iter().filter(|vital| vital.health == Health::Broken).collect();
+        let broken: Vec<&Vital> = alone
+            .vitals
+            .iter()
+            .filter(|vital| vital.health == Health::Broken)
+            .collect();
         kinds.extend(broken.iter().map(|vital| vital.part.kind()));
         // Checks that are asked for by name have their possible causes run behind them.
         let fails = |run: &Diagnosis| run.exit_code(FailOn::Error, true) == ExitCode::Errors;
-        let Some(first) = broken.first() else { continue };
+        let Some(first) = broken.first() else {
+            continue;
+        };
         if !fails(&alone) || !fails(&run(&policies[1])) {
             passed.push(format!("{name}: {}", first.part.failure()));
         }
     }
-    assert!(passed.is_empty() && kinds.len() >= 7, "{kinds:?}: {passed:#?}");
+    assert!(
+        passed.is_empty() && kinds.len() >= 7,
+        "{kinds:?}: {passed:#?}"
+    );
 }
 
 #[test]
@@ -72,16 +90,22 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
                 Part::Port { port, .. } if *port == swarm_model::Flow::tcp(port.port) => {
                     (format!(":{}", port.port), None)
                 }
-                Part::Route(to) | Part::Dependency(to) => (to.client.clone(), Some(to.target.as_str())),
+                Part::Route(to) | Part::Dependency(to) => {
+                    (to.client.clone(), Some(to.target.as_str()))
+                }
                 _ => continue,
             };
-            let Ok(answer) = explain(&first, target, &seen.snapshot, &seen.diagnosis) else { continue };
+            let Ok(answer) = explain(&first, target, &seen.snapshot, &seen.diagnosis) else {
+                continue;
+            };
             asked += 1;
             let own = answer.hops.iter().flat_map(|hop| &hop.observations);
-            let mut replicas = own
-                .filter(|seen| seen.condition == Condition::Replicas && seen.subject == vital.part.subject());
+            let mut replicas = own.filter(|seen| {
+                seen.condition == Condition::Replicas && seen.subject == vital.part.subject()
+            });
             let is_service = matches!(vital.part, Part::Service(_));
-            if is_service && replicas.any(|seen| seen.state != vital.state() && seen.state != State::Broken)
+            if is_service
+                && replicas.any(|seen| seen.state != vital.state() && seen.state != State::Broken)
                 || vital.state() == State::Broken && answer.state() != State::Broken
             {
                 wrong.push(format!(
@@ -100,37 +124,64 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
             let passes = deployment.verdict(&seen).answer.state() == State::Holds;
             let is_awaited = seen.diagnosis.awaited().any(|awaited| awaited == vital);
             if passes && (is_awaited || vital.state() == State::Broken) {
-                wrong.push(format!("{name}: {} is {:?}, and why --wait passes", vital.part, vital.health));
+                wrong.push(format!(
+                    "{name}: {} is {:?}, and why --wait passes",
+                    vital.part, vital.health
+                ));
             }
         }
     }
-    assert!(wrong.is_empty() && asked > 500, "{asked} questions: {wrong:#?}");
+    assert!(
+        wrong.is_empty() && asked > 500,
+        "{asked} questions: {wrong:#?}"
+    );
 }
 
 fn edit(bundle: &mut Bundle, artifact: &str, change: impl FnOnce(&mut Value)) {
-    let Some(bytes) = bundle.artifacts.get_mut(artifact) else { return };
+    let Some(bytes) = bundle.artifacts.get_mut(artifact) else {
+        return;
+    };
     let mut value = serde_json::from_slice(bytes).unwrap();
     change(&mut value);
     *bytes = serde_json::to_vec(&value).unwrap();
 }
 
 fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {
-    value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
+    value
+        .get_mut(key)
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
 }
 
 fn rename_chains(bundle: &mut Bundle, random: &mut Rng) {
-    let chain = random.choice(["DOCKER-INGRESS", "DOCKER-FORWARD", "DOCKER-BRIDGE", "DOCKER"]).unwrap();
+    let chain = random
+        .choice([
+            "DOCKER-INGRESS",
+            "DOCKER-FORWARD",
+            "DOCKER-BRIDGE",
+            "DOCKER",
+        ])
+        .unwrap();
     edit(bundle, "host/firewall.json", |rules| {
-        *rules =
-            serde_json::from_str(&rules.to_string().replace(&format!("\"{chain}\""), "\"MOBY\"")).unwrap();
+        *rules = serde_json::from_str(
+            &rules
+                .to_string()
+                .replace(&format!("\"{chain}\""), "\"MOBY\""),
+        )
+        .unwrap();
     });
 }
 
 fn drop_entries(bundle: &mut Bundle, random: &mut Rng) {
     edit(bundle, "host/firewall.json", |firewall| {
         for table in items(firewall, "tables").filter(|table| table["name"] == "nat") {
-            items(table, "chains")
-                .for_each(|chain| chain["rules"].as_array_mut().unwrap().retain(|_| random.bool()));
+            items(table, "chains").for_each(|chain| {
+                chain["rules"]
+                    .as_array_mut()
+                    .unwrap()
+                    .retain(|_| random.bool())
+            });
         }
     });
     edit(bundle, "host/sandboxes.json", |sandboxes| {
@@ -164,7 +215,11 @@ fn add_old_lines(bundle: &mut Bundle, random: &mut Rng) {
         at.strftime("%b %e %T"),
         message.unwrap()
     );
-    bundle.artifacts.get_mut("log/messages").into_iter().for_each(|log| drop(log.splice(..0, line.bytes())));
+    bundle
+        .artifacts
+        .get_mut("log/messages")
+        .into_iter()
+        .for_each(|log| drop(log.splice(..0, line.bytes())));
 }
 
 fn add_stale_task(bundle: &mut Bundle, random: &mut Rng) {
@@ -176,9 +231,12 @@ fn add_stale_task(bundle: &mut Bundle, random: &mut Rng) {
         "network sandbox join failed",
     ]);
     edit(bundle, "engine/tasks.json", |tasks| {
-        let Some(tasks) = tasks.as_array_mut().filter(|tasks| !tasks.is_empty()) else { return };
+        let Some(tasks) = tasks.as_array_mut().filter(|tasks| !tasks.is_empty()) else {
+            return;
+        };
         let mut old = tasks[random.usize(..tasks.len())].clone();
-        (old["ID"], old["DesiredState"]) = (json!(format!("stale{}", random.u32(..))), json!("shutdown"));
+        (old["ID"], old["DesiredState"]) =
+            (json!(format!("stale{}", random.u32(..))), json!("shutdown"));
         (old["CreatedAt"], old["UpdatedAt"]) = (json!(at), json!(at));
         old["Status"] =
             json!({"Timestamp": at, "State": random.choice(["failed", "rejected"]), "Err": error});
@@ -192,19 +250,27 @@ fn denies(finding: &Finding, vital: &Vital) -> bool {
     let is_about = |subject: &Subject| finding.places().any(|place| place == subject);
     match &vital.part {
         Part::Port { port, .. } if vital.is_in_mesh => {
-            let mut entrances =
-                vital.hops().filter(|hop| hop.condition == Entrance && hop.state == State::Holds);
+            let mut entrances = vital
+                .hops()
+                .filter(|hop| hop.condition == Entrance && hop.state == State::Holds);
             // No probe tries a UDP port, and one that ends at dockerd's own socket has not seen the mesh.
             let is_untried = |outage: &Outage| match outage {
-                Outage::Mesh { port: Some(own), .. } => own.protocol != port.protocol,
+                Outage::Mesh {
+                    port: Some(own), ..
+                } => own.protocol != port.protocol,
                 other => matches!(other, Outage::MeshBypassed { .. }),
             };
             !finding.outages.iter().any(is_untried)
                 && finding.breaks_any(&[MeshRules, Mesh, Backends, Entrance])
-                && entrances
-                    .any(|hop| hop.subject != Subject::Node(vital.vantage.clone()) && is_about(&hop.subject))
+                && entrances.any(|hop| {
+                    hop.subject != Subject::Node(vital.vantage.clone()) && is_about(&hop.subject)
+                })
         }
-        Part::Link { channel: Channel::GossipUdp, .. } | Part::Port { .. } => false,
+        Part::Link {
+            channel: Channel::GossipUdp,
+            ..
+        }
+        | Part::Port { .. } => false,
         part => finding.subject == part.subject() && finding.breaks_any(part.conditions()),
     }
 }
@@ -215,11 +281,27 @@ fn no_error_denies_what_was_seen_to_work() {
     let (mut wrong, mut noticed) = (Vec::new(), 0);
     for round in 0..60 {
         let swarm = random
-            .choice(["mesh-on-29.8", "mesh-on-29.8", "mesh-on-29.7", "mesh-on-26.1", "mesh-on-20.10", "ipvs"])
+            .choice([
+                "mesh-on-29.8",
+                "mesh-on-29.8",
+                "mesh-on-29.7",
+                "mesh-on-26.1",
+                "mesh-on-20.10",
+                "ipvs",
+            ])
             .unwrap();
-        let mut bundles: Vec<Bundle> =
-            all.iter().filter(|(name, _)| name.contains(swarm)).map(|(_, bundle)| bundle.clone()).collect();
-        let changes = [rename_chains, raise_version, add_old_lines, add_stale_task, drop_entries];
+        let mut bundles: Vec<Bundle> = all
+            .iter()
+            .filter(|(name, _)| name.contains(swarm))
+            .map(|(_, bundle)| bundle.clone())
+            .collect();
+        let changes = [
+            rename_chains,
+            raise_version,
+            add_old_lines,
+            add_stale_task,
+            drop_entries,
+        ];
         let picked = changes.map(|_| random.bool());
         let damaged = bundles.last_mut().unwrap();
         changes
@@ -231,54 +313,95 @@ fn no_error_denies_what_was_seen_to_work() {
         noticed += run.findings.len();
         // A missing entry may break a path that was not tried, and a known engine needs its chains for the next container.
         let may_be_broken = picked[4] || picked[0] && !picked[1];
-        for error in run.all_findings().filter(|finding| finding.severity == Severity::Error) {
+        for error in run
+            .all_findings()
+            .filter(|finding| finding.severity == Severity::Error)
+        {
             if !may_be_broken
-                || run.vitals.iter().any(|vital| vital.health == Health::Holds && denies(error, vital))
+                || run
+                    .vitals
+                    .iter()
+                    .any(|vital| vital.health == Health::Holds && denies(error, vital))
             {
-                wrong.push(format!("round {round}, {swarm}, {picked:?}: {}: {}", error.check, error.summary));
+                wrong.push(format!(
+                    "round {round}, {swarm}, {picked:?}: {}: {}",
+                    error.check, error.summary
+                ));
             }
         }
     }
-    assert!(wrong.is_empty() && noticed > 10, "{noticed} findings: {wrong:#?}");
+    assert!(
+        wrong.is_empty() && noticed > 10,
+        "{noticed} findings: {wrong:#?}"
+    );
 }
 
 #[test]
 fn why_writes_junit_and_sarif_with_the_outcome_of_its_answer() {
     let folder = tempfile::tempdir().unwrap();
-    let (junit, sarif) = (folder.path().join("why.xml"), folder.path().join("why.sarif"));
+    let (junit, sarif) = (
+        folder.path().join("why.xml"),
+        folder.path().join("why.sarif"),
+    );
     let mut why = doctor();
-    why.args(["why", "todo_api", "--bundle"]).arg(path("image-for-arm"));
-    why.arg(format!("--report=junit={}", junit.display())).arg(format!("--report=sarif={}", sarif.display()));
+    why.args(["why", "todo_api", "--bundle"])
+        .arg(path("image-for-arm"));
+    why.arg(format!("--report=junit={}", junit.display()))
+        .arg(format!("--report=sarif={}", sarif.display()));
     assert_eq!(why.output().unwrap().status.code(), Some(1));
     let junit = std::fs::read_to_string(junit).unwrap();
-    assert!(junit.contains("<failure") && junit.contains("architecture"), "{junit}");
-    assert!(!junit.contains("host/ipvs-missing"), "it has a finding that is not about the question: {junit}");
+    assert!(
+        junit.contains("<failure") && junit.contains("architecture"),
+        "{junit}"
+    );
+    assert!(
+        !junit.contains("host/ipvs-missing"),
+        "it has a finding that is not about the question: {junit}"
+    );
     let sarif: Value = serde_json::from_slice(&std::fs::read(sarif).unwrap()).unwrap();
     assert_eq!(sarif["runs"][0]["results"][0]["level"], "error");
 }
 
 #[test]
 fn a_request_that_hangs_over_ipv6_leaves_its_port_undecided_for_a_minute() {
-    let manager = healthy().into_iter().find(|(name, _)| name == "mesh-on-29.7/node1").unwrap().1;
+    let manager = healthy()
+        .into_iter()
+        .find(|(name, _)| name == "mesh-on-29.7/node1")
+        .unwrap()
+        .1;
     let exit_code = |seconds: u32, ignore: &[&str]| {
         let mut snapshot = Snapshot::from_bundle(&manager);
         for listener in crate::stories::seen(&mut snapshot.hosts[0].listeners) {
             (listener.queued, listener.unread_seconds) = (Some(1), Some(seconds));
         }
-        let gate = Gate { ignore: ignore.iter().map(ToString::to_string).collect(), ..Gate::default() };
-        let run = swarm_diagnosis::judged(&snapshot, &manager.manifest, &Policy::of(&gate, &[]).unwrap());
+        let gate = Gate {
+            ignore: ignore.iter().map(ToString::to_string).collect(),
+            ..Gate::default()
+        };
+        let run = swarm_diagnosis::judged(
+            &snapshot,
+            &manager.manifest,
+            &Policy::of(&gate, &[]).unwrap(),
+        );
         run.exit_code(FailOn::Error, false)
     };
     assert_eq!(exit_code(5, &[]), ExitCode::Unknown);
     assert_eq!(exit_code(90, &[]), ExitCode::Healthy);
-    assert_eq!(exit_code(5, &["network/ingress-ipv6=only scanners use IPv6"]), ExitCode::Healthy);
+    assert_eq!(
+        exit_code(5, &["network/ingress-ipv6=only scanners use IPv6"]),
+        ExitCode::Healthy
+    );
 }
 
 #[test]
 fn a_handshake_with_dockerd_does_not_clear_a_missing_rule() {
-    let (_, run) = swarm_diagnosis::offline(&[path("mesh-rule-flushed")], &Policy::default()).unwrap();
+    let (_, run) =
+        swarm_diagnosis::offline(&[path("mesh-rule-flushed")], &Policy::default()).unwrap();
     let first = &run.findings[0].finding;
-    assert_eq!((&*first.check, first.severity), ("host/ingress-rules-missing", Severity::Error));
+    assert_eq!(
+        (&*first.check, first.severity),
+        ("host/ingress-rules-missing", Severity::Error)
+    );
     let in_mesh: Vec<&Vital> = run.vitals.iter().filter(|vital| vital.is_in_mesh).collect();
     assert!(
         !in_mesh.is_empty() && in_mesh.iter().all(|vital| vital.health == Health::Broken),
@@ -293,24 +416,52 @@ fn a_tcp_probe_does_not_clear_a_udp_port() {
         ["node1", "node2"].map(|node| all.remove(&format!("mesh-on-29.8/{node}")).unwrap());
     edit(&mut worker, "host/sandboxes.json", |sandboxes| {
         // The only task behind the ports 5030-5032/udp.
-        sandboxes[0]["backends"].as_array_mut().unwrap().retain(|backend| backend["addr"] != "10.0.0.5");
+        sandboxes[0]["backends"]
+            .as_array_mut()
+            .unwrap()
+            .retain(|backend| backend["addr"] != "10.0.0.5");
     });
     let run = examine([manager, worker]).diagnosis;
     let first = &run.findings[0].finding;
-    assert_eq!((&*first.check, first.severity), ("network/ipvs-backend-stale", Severity::Error));
+    assert_eq!(
+        (&*first.check, first.severity),
+        ("network/ipvs-backend-stale", Severity::Error)
+    );
 }
 
 #[test]
 fn a_nifi_whose_certificate_lacks_its_name_is_broken_at_once() {
-    let bundle = swarm_doctor::bundle::read(&crate::support::fixtures().join("nifi-not-certified.tar.zst"));
+    let bundle =
+        swarm_doctor::bundle::read(&crate::support::fixtures().join("nifi-not-certified.tar.zst"));
     let diagnosis = swarm_doctor::examine::diagnose(&bundle.unwrap());
     let first = &diagnosis.findings[0].finding;
-    assert_eq!((&*first.check, first.severity), ("apps/not-in-cluster", Severity::Error));
-    assert!(first.summary.contains("call it nifi-new"), "{}", first.summary);
+    assert_eq!(
+        (&*first.check, first.severity),
+        ("apps/not-in-cluster", Severity::Error)
+    );
+    assert!(
+        first.summary.contains("call it nifi-new"),
+        "{}",
+        first.summary
+    );
     let commands = first.remedy.as_ref().unwrap().steps[0].commands();
-    assert_eq!(commands, ["docker service update --hostname nifi-1 flow_nifi1"]);
-    let is_nifi = |vital: &&Vital| matches!(vital.part, Part::Member { program: "NiFi", .. });
-    assert_eq!(diagnosis.vitals.iter().find(is_nifi).unwrap().health, Health::Broken);
+    assert_eq!(
+        commands,
+        ["docker service update --hostname nifi-1 flow_nifi1"]
+    );
+    let is_nifi = |vital: &&Vital| {
+        matches!(
+            vital.part,
+            Part::Member {
+                program: "NiFi",
+                ..
+            }
+        )
+    };
+    assert_eq!(
+        diagnosis.vitals.iter().find(is_nifi).unwrap().health,
+        Health::Broken
+    );
 }
 
 #[test]
@@ -324,6 +475,14 @@ fn a_selected_check_of_tasks_waits_for_a_service_that_starts() {
             .for_each(|task| task["Status"]["State"] = "preparing".into());
     });
     let catalogue = Policy::default().catalogue;
-    let selection = Selection::of(&["service/unschedulable".to_owned()], "the test", &catalogue).unwrap();
-    assert!(swarm_diagnosis::diagnose_by(&bundle, &Policy::of_checks(catalogue, selection)).is_starting());
+    let selection = Selection::of(
+        &["service/unschedulable".to_owned()],
+        "the test",
+        &catalogue,
+    )
+    .unwrap();
+    assert!(
+        swarm_diagnosis::diagnose_by(&bundle, &Policy::of_checks(catalogue, selection))
+            .is_starting()
+    );
 }

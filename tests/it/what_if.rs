@@ -1,6 +1,10 @@
 //! `preflight --drain`, `--reboot` and `--upgrade` on recorded swarms.
 
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a wrong fixture must fail the test")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a wrong fixture must fail the test"
+)]
 
 use std::path::Path;
 use swarm_doctor::cli::Change;
@@ -13,26 +17,46 @@ use swarm_facts::service::{Mount, RestartCondition, Service, Task};
 use swarm_facts::{Availability, Fact, NodeId, Snapshot, TaskState, Timestamp};
 
 fn predicted(base: &str, change: &Change, edit: impl FnOnce(&mut Snapshot)) -> Diagnosis {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/healthy").join(base);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("fixtures/healthy")
+        .join(base);
     let mut members = members(&[path]).unwrap();
     edit(&mut members[0].snapshot);
     predict(change, members, &Policy::default()).unwrap()
 }
 
 fn lines(diagnosis: &Diagnosis) -> String {
-    diagnosis.all_findings().map(|it| format!("{} {}\n", it.severity.as_str(), it.summary)).collect()
+    diagnosis
+        .all_findings()
+        .map(|it| format!("{} {}\n", it.severity.as_str(), it.summary))
+        .collect()
 }
 
 /// The prediction for draining node1, where `shop_db` runs, after a change of that service.
 fn drained(edit: impl FnOnce(&mut Service)) -> Diagnosis {
-    predicted("stack-on-29/node1", &Change { drain: Some("node1".into()), ..Change::default() }, |snapshot| {
-        let Fact::Seen(services) = &mut snapshot.services else { panic!("no services") };
-        for service in &mut services.value {
-            service.placement.constraints.clear();
-            service.mounts.clear();
-        }
-        edit(services.value.iter_mut().find(|service| service.name == "shop_db").unwrap());
-    })
+    predicted(
+        "stack-on-29/node1",
+        &Change {
+            drain: Some("node1".into()),
+            ..Change::default()
+        },
+        |snapshot| {
+            let Fact::Seen(services) = &mut snapshot.services else {
+                panic!("no services")
+            };
+            for service in &mut services.value {
+                service.placement.constraints.clear();
+                service.mounts.clear();
+            }
+            edit(
+                services
+                    .value
+                    .iter_mut()
+                    .find(|service| service.name == "shop_db")
+                    .unwrap(),
+            );
+        },
+    )
 }
 
 #[test]
@@ -50,27 +74,45 @@ fn a_drain_without_an_error_ends_with_its_steps() {
 #[test]
 fn a_pinned_service_and_a_local_volume_stop_a_drain() {
     let pinned = drained(|db| db.placement.constraints.push("node.hostname==node1".into()));
-    assert!(
-        lines(&pinned)
-            .contains("error without node1, shop_db would run 0 of 1 tasks because no other node satisfies")
-    );
+    assert!(lines(&pinned).contains(
+        "error without node1, shop_db would run 0 of 1 tasks because no other node satisfies"
+    ));
     assert!(pinned.next.is_empty());
-    let volume = Mount { kind: "volume".into(), source: "data".into(), ..Mount::default() };
+    let volume = Mount {
+        kind: "volume".into(),
+        source: "data".into(),
+        ..Mount::default()
+    };
     assert!(
         lines(&drained(|db| db.mounts.push(volume.clone())))
             .contains("its local volume data would stay on node1")
     );
-    let shared = Mount { options: [("device".into(), ":/export".into())].into(), ..volume };
+    let shared = Mount {
+        options: [("device".into(), ":/export".into())].into(),
+        ..volume
+    };
     assert!(!lines(&drained(|db| db.mounts.push(shared))).contains("volume"));
 }
 
 #[test]
 fn a_manager_may_reboot_only_while_the_others_have_a_quorum() {
-    let reboot = Change { reboot: Some("node1".into()), ..Change::default() };
-    assert!(!lines(&predicted("three-managers/node1", &reboot, |_| ())).contains("managers would be left"));
+    let reboot = Change {
+        reboot: Some("node1".into()),
+        ..Change::default()
+    };
+    assert!(
+        !lines(&predicted("three-managers/node1", &reboot, |_| ()))
+            .contains("managers would be left")
+    );
     let diagnosis = predicted("three-managers/node1", &reboot, |snapshot| {
-        let Fact::Seen(nodes) = &mut snapshot.nodes else { panic!("no nodes") };
-        let other = nodes.value.iter_mut().find(|node| node.name.as_str() == "node3").unwrap();
+        let Fact::Seen(nodes) = &mut snapshot.nodes else {
+            panic!("no nodes")
+        };
+        let other = nodes
+            .value
+            .iter_mut()
+            .find(|node| node.name.as_str() == "node3")
+            .unwrap();
         other.manager.as_mut().unwrap().reachable = false;
     });
     assert!(
@@ -82,16 +124,29 @@ fn a_manager_may_reboot_only_while_the_others_have_a_quorum() {
 
 /// The prediction for a swarm with an old Traefik, on an engine with this version, oldest API and variable.
 fn upgraded(from: &str, min_api: &str, variable: Option<&str>, to: &str) -> String {
-    let upgrade = Change { upgrade: Some(to.into()), ..Change::default() };
-    lines(&predicted("client-and-server/node1", &upgrade, |snapshot| {
-        let version = seen(&mut snapshot.hosts[0].version);
-        (version.engine, version.min_api) = (from.into(), min_api.into());
-        seen(&mut snapshot.hosts[0].engine).process.as_mut().unwrap().min_api_variable =
-            variable.map(str::to_owned);
-        let traefik = &mut seen(&mut snapshot.services)[0];
-        traefik.image = "traefik:v2.10.4".into();
-        traefik.mounts.push(Mount { source: "/var/run/docker.sock".into(), ..Mount::default() });
-    }))
+    let upgrade = Change {
+        upgrade: Some(to.into()),
+        ..Change::default()
+    };
+    lines(&predicted(
+        "client-and-server/node1",
+        &upgrade,
+        |snapshot| {
+            let version = seen(&mut snapshot.hosts[0].version);
+            (version.engine, version.min_api) = (from.into(), min_api.into());
+            seen(&mut snapshot.hosts[0].engine)
+                .process
+                .as_mut()
+                .unwrap()
+                .min_api_variable = variable.map(str::to_owned);
+            let traefik = &mut seen(&mut snapshot.services)[0];
+            traefik.image = "traefik:v2.10.4".into();
+            traefik.mounts.push(Mount {
+                source: "/var/run/docker.sock".into(),
+                ..Mount::default()
+            });
+        },
+    ))
 }
 
 #[test]
@@ -108,14 +163,19 @@ fn an_upgrade_keeps_the_oldest_api_that_a_variable_sets() {
 
 #[test]
 fn a_worker_cannot_tell() {
-    let drain = Change { drain: Some("node2".into()), ..Change::default() };
+    let drain = Change {
+        drain: Some("node2".into()),
+        ..Change::default()
+    };
     let diagnosis = predicted("one-manager/node2", &drain, |_| ());
     assert_eq!(diagnosis.exit_code(FailOn::Error, false), ExitCode::Unknown);
     assert!(diagnosis.next.is_empty());
 }
 
 fn seen<T>(fact: &mut Fact<T>) -> &mut T {
-    let Fact::Seen(seen) = fact else { panic!("the fixture lacks a fact") };
+    let Fact::Seen(seen) = fact else {
+        panic!("the fixture lacks a fact")
+    };
     &mut seen.value
 }
 
@@ -142,7 +202,11 @@ impl Swarm {
 
     /// Adds a service like `db`, with a task on node2.
     fn add_neighbour(&mut self) {
-        self.services.push(Service { id: "other".into(), name: "other".into(), ..self.services[0].clone() });
+        self.services.push(Service {
+            id: "other".into(),
+            name: "other".into(),
+            ..self.services[0].clone()
+        });
         self.tasks.push(Task {
             id: "other1".into(),
             service: "other".into(),
@@ -158,42 +222,57 @@ fn at(second: i64) -> Option<Timestamp> {
 }
 
 fn without_node1(edit: impl FnOnce(&mut Swarm)) -> Diagnosis {
-    predicted("stack-on-29/node1", &Change { drain: Some("node1".into()), ..Change::default() }, |snapshot| {
-        let nodes = seen(&mut snapshot.nodes);
-        nodes.sort_by(|one, other| one.name.cmp(&other.name));
-        nodes.truncate(2);
-        nodes[1].resources.memory_bytes = 1000;
-        let service = Service {
-            id: "db".into(),
-            name: "db".into(),
-            image: "db:1".into(),
-            replicas: Some(1),
-            updated: at(0),
-            ..Service::default()
-        };
-        let task = Task {
-            id: "db1".into(),
-            service: "db".into(),
-            image: "db:1".into(),
-            slot: 1,
-            node: Some(nodes[0].id.clone()),
-            state: TaskState::Running,
-            desired: TaskState::Running,
-            container: Some("c1".into()),
-            created: at(1000),
-            since: at(1005),
-            ..Task::default()
-        };
-        let mut swarm = Swarm { services: vec![service], tasks: vec![task], node2: nodes[1].id.clone() };
-        edit(&mut swarm);
-        (*seen(&mut snapshot.services), *seen(&mut snapshot.tasks)) = (swarm.services, swarm.tasks);
-    })
+    predicted(
+        "stack-on-29/node1",
+        &Change {
+            drain: Some("node1".into()),
+            ..Change::default()
+        },
+        |snapshot| {
+            let nodes = seen(&mut snapshot.nodes);
+            nodes.sort_by(|one, other| one.name.cmp(&other.name));
+            nodes.truncate(2);
+            nodes[1].resources.memory_bytes = 1000;
+            let service = Service {
+                id: "db".into(),
+                name: "db".into(),
+                image: "db:1".into(),
+                replicas: Some(1),
+                updated: at(0),
+                ..Service::default()
+            };
+            let task = Task {
+                id: "db1".into(),
+                service: "db".into(),
+                image: "db:1".into(),
+                slot: 1,
+                node: Some(nodes[0].id.clone()),
+                state: TaskState::Running,
+                desired: TaskState::Running,
+                container: Some("c1".into()),
+                created: at(1000),
+                since: at(1005),
+                ..Task::default()
+            };
+            let mut swarm = Swarm {
+                services: vec![service],
+                tasks: vec![task],
+                node2: nodes[1].id.clone(),
+            };
+            edit(&mut swarm);
+            (*seen(&mut snapshot.services), *seen(&mut snapshot.tasks)) =
+                (swarm.services, swarm.tasks);
+        },
+    )
 }
 
 /// The impact and the commands of each remedy.
 fn advice(diagnosis: &Diagnosis) -> String {
     let mut all = Vec::new();
-    for remedy in diagnosis.all_findings().filter_map(|finding| finding.remedy.as_ref()) {
+    for remedy in diagnosis
+        .all_findings()
+        .filter_map(|finding| finding.remedy.as_ref())
+    {
         all.push(remedy.impact.to_string());
         all.extend(remedy.steps.iter().flat_map(swarm_model::Step::commands));
     }
@@ -218,19 +297,36 @@ fn a_drain_needs_a_restart_attempt() {
             swarm.add_failure(500);
         }));
         let lost = "error without node1, db would run 0 of 1 tasks because its restart attempts are used up";
-        assert_eq!(found.contains(lost), is_lost, "{attempts} {window:?} {changed}: {found}");
+        assert_eq!(
+            found.contains(lost),
+            is_lost,
+            "{attempts} {window:?} {changed}: {found}"
+        );
     }
 }
 
 #[test]
 fn a_task_that_is_never_restarted_does_not_return_with_its_node() {
-    let advice = advice(&without_node1(|swarm| swarm.services[0].restart = RestartCondition::None));
-    assert!(advice.contains("does not return when node1 is active again"), "{advice}");
+    let advice = advice(&without_node1(|swarm| {
+        swarm.services[0].restart = RestartCondition::None
+    }));
+    assert!(
+        advice.contains("does not return when node1 is active again"),
+        "{advice}"
+    );
 }
 
 fn volume(options: &[(&str, &str)]) -> Mount {
-    let options = options.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
-    Mount { kind: "volume".into(), source: "data".into(), options, ..Mount::default() }
+    let options = options
+        .iter()
+        .map(|(name, value)| (name.to_string(), value.to_string()))
+        .collect();
+    Mount {
+        kind: "volume".into(),
+        source: "data".into(),
+        options,
+        ..Mount::default()
+    }
 }
 
 #[test]
@@ -246,7 +342,11 @@ fn a_folder_or_a_disk_behind_a_volume_stays_on_its_node() {
         let mount = volume(&[("type", kind), ("o", flags), ("device", device)]);
         let diagnosis = without_node1(|swarm| swarm.services[0].mounts.push(mount));
         assert_eq!(lines(&diagnosis).contains(device), is_local, "{device}");
-        assert_eq!(advice(&diagnosis).contains("start-first"), !is_local, "{device}");
+        assert_eq!(
+            advice(&diagnosis).contains("start-first"),
+            !is_local,
+            "{device}"
+        );
     }
 }
 
@@ -257,17 +357,23 @@ fn a_service_with_replicas_elsewhere_is_not_pinned() {
     let spread = without_node1(|swarm| {
         swarm.services[0].mounts.push(volume(&[]));
         swarm.services[0].replicas = Some(2);
-        swarm.tasks.push(Task { slot: 2, node: Some(swarm.node2.clone()), ..swarm.tasks[0].clone() });
+        swarm.tasks.push(Task {
+            slot: 2,
+            node: Some(swarm.node2.clone()),
+            ..swarm.tasks[0].clone()
+        });
     });
     assert!(
-        lines(&spread).contains("its local volume data") && !advice(&spread).contains("--constraint-add")
+        lines(&spread).contains("its local volume data")
+            && !advice(&spread).contains("--constraint-add")
     );
 }
 
 #[test]
 fn an_image_has_to_be_in_a_registry_or_on_the_next_node() {
     const RESOLVED: &str = "db:1@sha256:0123";
-    let warns = |edit: fn(&mut Swarm)| lines(&without_node1(edit)).contains("unable to get its image db:1");
+    let warns =
+        |edit: fn(&mut Swarm)| lines(&without_node1(edit)).contains("unable to get its image db:1");
     assert!(warns(|_| ()));
     assert!(!warns(Swarm::add_neighbour));
     assert!(!warns(|swarm| swarm.services[0].image = RESOLVED.into()));
@@ -308,17 +414,26 @@ fn a_task_keeps_its_reservation_until_an_update_replaces_it() {
 
 #[test]
 fn a_reboot_ends_with_the_availability_of_before() {
-    let reboot = Change { reboot: Some("node1".into()), ..Change::default() };
+    let reboot = Change {
+        reboot: Some("node1".into()),
+        ..Change::default()
+    };
     for (availability, last) in [
         (Availability::Active, "--availability active"),
         (Availability::Pause, "--availability pause"),
         (Availability::Drain, "reboot"),
     ] {
         let diagnosis = predicted("three-managers/node1", &reboot, |snapshot| {
-            let node1 = seen(&mut snapshot.nodes).iter_mut().find(|node| node.name.as_str() == "node1");
+            let node1 = seen(&mut snapshot.nodes)
+                .iter_mut()
+                .find(|node| node.name.as_str() == "node1");
             node1.unwrap().availability = availability;
         });
-        assert!(diagnosis.next.last().unwrap().commands()[0].contains(last), "{:?}", diagnosis.next);
+        assert!(
+            diagnosis.next.last().unwrap().commands()[0].contains(last),
+            "{:?}",
+            diagnosis.next
+        );
     }
 }
 
@@ -333,7 +448,12 @@ fn the_time_of_a_drain_prediction_grows_with_the_number_of_tasks() {
             for name in (0..count).map(|number| format!("s{number:04}")) {
                 for slot in 1..=9 {
                     let id = format!("{name}.{slot}").as_str().into();
-                    swarm.tasks.push(Task { id, service: name.as_str().into(), slot, ..task.clone() });
+                    swarm.tasks.push(Task {
+                        id,
+                        service: name.as_str().into(),
+                        slot,
+                        ..task.clone()
+                    });
                 }
                 swarm.services.push(Service {
                     id: name.as_str().into(),

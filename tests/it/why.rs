@@ -12,8 +12,18 @@ use swarm_facts::bundle::Bundle;
 
 fn hops(bundle: &Bundle, subject: &str) -> Vec<(State, String)> {
     let diagnosis = diagnose_by(bundle, &Policy::default());
-    let answer = explain(subject, None, &swarm_facts::Snapshot::from_bundle(bundle), &diagnosis).unwrap();
-    answer.hops.iter().map(|hop| (hop.state, format!("{}: {}", hop.what, hop.detail))).collect()
+    let answer = explain(
+        subject,
+        None,
+        &swarm_facts::Snapshot::from_bundle(bundle),
+        &diagnosis,
+    )
+    .unwrap();
+    answer
+        .hops
+        .iter()
+        .map(|hop| (hop.state, format!("{}: {}", hop.what, hop.detail)))
+        .collect()
 }
 
 fn of_scenario(check: &str, name: &str) -> Bundle {
@@ -22,7 +32,11 @@ fn of_scenario(check: &str, name: &str) -> Bundle {
 
 #[track_caller]
 fn assert_has(hops: &[(State, String)], state: State, text: &str) {
-    assert!(hops.iter().any(|hop| hop.0 == state && hop.1.contains(text)), "{text}: {hops:#?}");
+    assert!(
+        hops.iter()
+            .any(|hop| hop.0 == state && hop.1.contains(text)),
+        "{text}: {hops:#?}"
+    );
 }
 
 #[test]
@@ -31,25 +45,55 @@ fn a_published_port_passes_ipvs_and_the_mesh() {
     // Its tasks had run for 6 s, so they were still on probation.
     recorded.manifest.taken += swarm_facts::SignedDuration::from_secs(5);
     let healthy = hops(&recorded, ":8080");
-    assert!(healthy.iter().all(|(state, _)| *state == State::Holds), "{healthy:#?}");
+    assert!(
+        healthy.iter().all(|(state, _)| *state == State::Holds),
+        "{healthy:#?}"
+    );
     assert_has(&healthy, State::Holds, "its ports to 10.0.0.5 and 10.0.0.6");
     assert_has(&healthy, State::Holds, "2 of 2 tasks answer");
-    let missing = hops(&of_scenario("network/ipvs-backend-stale", "fires-missing"), ":8080");
-    assert_has(&missing, State::Broken, "IPVS on node1 balances web: the load balancer of ingress");
-    let refused = hops(&of_scenario("network/mesh-connection-refused", "fires"), ":8080");
-    assert_has(&refused, State::Broken, "the mesh on node1 reaches web: the task at 10.0.0.6");
+    let missing = hops(
+        &of_scenario("network/ipvs-backend-stale", "fires-missing"),
+        ":8080",
+    );
+    assert_has(
+        &missing,
+        State::Broken,
+        "IPVS on node1 balances web: the load balancer of ingress",
+    );
+    let refused = hops(
+        &of_scenario("network/mesh-connection-refused", "fires"),
+        ":8080",
+    );
+    assert_has(
+        &refused,
+        State::Broken,
+        "the mesh on node1 reaches web: the task at 10.0.0.6",
+    );
 }
 
 #[test]
 fn nifi_shows_where_it_answers() {
     let hops = hops(&of_scenario("apps/port-disagrees", "fires"), "web");
-    assert_has(&hops, State::Holds, "NiFi answers at nifi-1:8080: its hostname: HTTP 200");
+    assert_has(
+        &hops,
+        State::Holds,
+        "NiFi answers at nifi-1:8080: its hostname: HTTP 200",
+    );
 }
 
 #[test]
 fn a_host_that_several_settings_name_is_one_hop() {
-    let hops = hops(&read(&fixtures().join("field/nifi-without-zookeeper.tar.zst")).unwrap(), "flow_nifi2");
-    assert_eq!(hops.iter().filter(|(_, text)| text.contains("reaches zookeeper3")).count(), 1, "{hops:#?}");
+    let hops = hops(
+        &read(&fixtures().join("field/nifi-without-zookeeper.tar.zst")).unwrap(),
+        "flow_nifi2",
+    );
+    assert_eq!(
+        hops.iter()
+            .filter(|(_, text)| text.contains("reaches zookeeper3"))
+            .count(),
+        1,
+        "{hops:#?}"
+    );
     assert_has(&hops, State::Unknown, "NiFi answers: no answer at");
 }
 
@@ -57,9 +101,20 @@ fn a_host_that_several_settings_name_is_one_hop() {
 fn the_hop_of_the_cause_is_not_left_without_text() {
     let bundle = of_scenario("network/mesh-connection-refused", "fires");
     let diagnosis = diagnose_by(&bundle, &Policy::default());
-    let answer = explain(":8080", None, &swarm_facts::Snapshot::from_bundle(&bundle), &diagnosis).unwrap();
+    let answer = explain(
+        ":8080",
+        None,
+        &swarm_facts::Snapshot::from_bundle(&bundle),
+        &diagnosis,
+    )
+    .unwrap();
     let mut text = Vec::new();
-    swarm_doctor::report::why(&answer, swarm_doctor::report::Page::PLAIN.terminal, &mut text).unwrap();
+    swarm_doctor::report::why(
+        &answer,
+        swarm_doctor::report::Page::PLAIN.terminal,
+        &mut text,
+    )
+    .unwrap();
     let text = String::from_utf8(text).unwrap();
     assert!(text.contains("the task at 10.0.0.6: refused"), "{text}");
 }

@@ -24,37 +24,74 @@ fn manager() -> Bundle {
 fn edit(bundle: &mut Bundle, artifact: &str, edit: impl FnOnce(&mut Value)) {
     let mut value = serde_json::from_slice(&bundle.artifacts[artifact]).unwrap();
     edit(&mut value);
-    bundle.artifacts.insert(artifact.into(), value.to_string().into_bytes());
+    bundle
+        .artifacts
+        .insert(artifact.into(), value.to_string().into_bytes());
 }
 
 fn put(bundle: &mut Bundle, need: FactGroup, artifact: &str, origin: &str, text: &str) {
     let (artifact, origin, status) = (artifact.into(), origin.into(), ArtifactStatus::Collected);
-    bundle.put(Entry { need, artifact, origin, status, written: None, took_us: 0 }, Some(text.into()));
+    bundle.put(
+        Entry {
+            need,
+            artifact,
+            origin,
+            status,
+            written: None,
+            took_us: 0,
+        },
+        Some(text.into()),
+    );
 }
 
 fn put_stack(bundle: &mut Bundle, compose: &str, variables: Value) {
-    let around = json!({"name": "acmestack", "directory": "/s", "variables": variables, "paths": {}});
-    put(bundle, FactGroup::Stack, "stack/compose.yml", "/s/stack.yml", compose);
-    put(bundle, FactGroup::Stack, "stack/surroundings.json", "the shell", &around.to_string());
+    let around =
+        json!({"name": "acmestack", "directory": "/s", "variables": variables, "paths": {}});
+    put(
+        bundle,
+        FactGroup::Stack,
+        "stack/compose.yml",
+        "/s/stack.yml",
+        compose,
+    );
+    put(
+        bundle,
+        FactGroup::Stack,
+        "stack/surroundings.json",
+        "the shell",
+        &around.to_string(),
+    );
 }
 
 /// The lines of a bundle that have one of these words, in any case.
 fn lines_with(bundle: &Bundle, words: &[&str]) -> Vec<String> {
     let lines = bundle.artifacts.iter().flat_map(|(name, content)| {
         let text = String::from_utf8_lossy(content).to_lowercase();
-        text.split(['\n', ',']).map(|line| format!("{name}: {line}")).collect::<Vec<_>>()
+        text.split(['\n', ','])
+            .map(|line| format!("{name}: {line}"))
+            .collect::<Vec<_>>()
     });
-    lines.filter(|line| words.iter().any(|word| line.contains(word))).collect()
+    lines
+        .filter(|line| words.iter().any(|word| line.contains(word)))
+        .collect()
 }
 
 #[test]
 fn every_fixture_keeps_its_results() {
-    let scenarios =
-        swept_scenarios().into_iter().map(|it| (it.folder.display().to_string(), it.bundle.clone()));
+    let scenarios = swept_scenarios()
+        .into_iter()
+        .map(|it| (it.folder.display().to_string(), it.bundle.clone()));
     let mut lost = Vec::new();
     for (at, bundle) in scenarios.chain(healthy()) {
-        let notes = withheld(&bundle).manifest.entries.split_off(bundle.manifest.entries.len());
-        lost.extend(notes.iter().map(|note| format!("{at}: {} on {}", note.artifact, note.origin)));
+        let notes = withheld(&bundle)
+            .manifest
+            .entries
+            .split_off(bundle.manifest.entries.len());
+        lost.extend(
+            notes
+                .iter()
+                .map(|note| format!("{at}: {} on {}", note.artifact, note.origin)),
+        );
     }
     assert!(lost.is_empty(), "{}", lost.join("\n"));
 }
@@ -76,16 +113,39 @@ fn no_place_keeps_a_secret() {
         it[0]["Spec"] = template.clone();
         it[0]["Status"]["Err"] = "exec: planted4: not found".into();
     });
-    edit(&mut bundle, "engine/nodes.json", |it| it[0]["Spec"]["Labels"] = json!({"note": "planted9"}));
-    edit(&mut bundle, "engine/networks.json", |it| it[0]["Options"] = json!({"thing": "planted10"}));
-    let daemon = "{\"labels\": [\"a=planted11\"], // planted12\n\"log-opts\": {\"thing\": \"planted13\"}}";
-    put(&mut bundle, FactGroup::DaemonJson, "files/daemon.json", "/etc/docker/daemon.json", daemon);
+    edit(&mut bundle, "engine/nodes.json", |it| {
+        it[0]["Spec"]["Labels"] = json!({"note": "planted9"})
+    });
+    edit(&mut bundle, "engine/networks.json", |it| {
+        it[0]["Options"] = json!({"thing": "planted10"})
+    });
+    let daemon =
+        "{\"labels\": [\"a=planted11\"], // planted12\n\"log-opts\": {\"thing\": \"planted13\"}}";
+    put(
+        &mut bundle,
+        FactGroup::DaemonJson,
+        "files/daemon.json",
+        "/etc/docker/daemon.json",
+        daemon,
+    );
     let compose = "x-env: &env {A: planted14}\nservices:\n  a: # planted15\n    image: x\n    env_file: a.env\n    \
                    environment: {<<: *env, B: '${B}', test: planted24, C: '${C:-planted16}'}\n    command: tool planted17\n    \
                    labels:\n      name: |\n        first\n        planted18\n";
     put_stack(&mut bundle, compose, json!({"B": "planted19"}));
-    put(&mut bundle, FactGroup::Stack, "stack/files/0", "/s/a.env", "A=planted20\n# planted21\n");
-    put(&mut bundle, FactGroup::Stack, "stack/files/1", "/s/a.conf", "thing planted22;\nplanted23\n");
+    put(
+        &mut bundle,
+        FactGroup::Stack,
+        "stack/files/0",
+        "/s/a.env",
+        "A=planted20\n# planted21\n",
+    );
+    put(
+        &mut bundle,
+        FactGroup::Stack,
+        "stack/files/1",
+        "/s/a.conf",
+        "thing planted22;\nplanted23\n",
+    );
     let stored = written(&bundle);
     assert_eq!(lines_with(&stored, &["planted"]), [""; 0]);
     assert_eq!(written(&stored), stored);
@@ -121,8 +181,17 @@ fn a_task_of_an_older_version_stays_one_if_only_a_withheld_value_differs() {
         );
     });
     let snapshot = swarm_facts::Snapshot::from_bundle(&written(&bundle));
-    let digests: Vec<_> = snapshot.tasks.get().unwrap().iter().map(|task| task.template).collect();
-    assert!(digests[0] == digests[1] && digests[1] != digests[2], "{digests:?}");
+    let digests: Vec<_> = snapshot
+        .tasks
+        .get()
+        .unwrap()
+        .iter()
+        .map(|task| task.template)
+        .collect();
+    assert!(
+        digests[0] == digests[1] && digests[1] != digests[2],
+        "{digests:?}"
+    );
 }
 
 #[test]
@@ -140,11 +209,29 @@ fn pseudonyms_cover_values_files_logs_and_the_stack() {
     edit(&mut bundle, "engine/info.json", |it| {
         it["HttpProxy"] = "http://squid.acmeproxy.example:3128".into()
     });
-    put(&mut bundle, FactGroup::Hosts, "files/hosts", "/etc/hosts", "198.51.100.9 acmebackup\n");
+    put(
+        &mut bundle,
+        FactGroup::Hosts,
+        "files/hosts",
+        "/etc/hosts",
+        "198.51.100.9 acmebackup\n",
+    );
     let daemon = r#"{"insecure-registries":["harbor.acmereg.example:5000"]}"#;
-    put(&mut bundle, FactGroup::DaemonJson, "files/daemon.json", "/etc/docker/daemon.json", daemon);
+    put(
+        &mut bundle,
+        FactGroup::DaemonJson,
+        "files/daemon.json",
+        "/etc/docker/daemon.json",
+        daemon,
+    );
     let line = "Get https://old.acmelog.example/v2/: lookup ip-198-51-100-80.ec2.internal\n";
-    put(&mut bundle, FactGroup::EngineLog, "log/other", "/var/log/other", line);
+    put(
+        &mut bundle,
+        FactGroup::EngineLog,
+        "log/other",
+        "/var/log/other",
+        line,
+    );
     let compose = "services:\n  acmesvc:\n    image: acmeimages.example/x:1\n    networks: [acmenet]\nnetworks:\n  acmenet: {}\n";
     put_stack(&mut bundle, compose, json!({}));
     let stored = written(&Pseudonyms::of(&bundle).bundle(bundle));
@@ -165,7 +252,9 @@ fn withholding_costs_no_live_remedy_its_commands() {
     for scenario in scenarios() {
         let at = scenario.folder.display().to_string();
         if at.contains("/near-miss")
-            || !["/apps/", "/dns/", "/service/"].iter().any(|category| at.contains(category))
+            || !["/apps/", "/dns/", "/service/"]
+                .iter()
+                .any(|category| at.contains(category))
         {
             continue;
         }
@@ -177,7 +266,11 @@ fn withholding_costs_no_live_remedy_its_commands() {
         for (whole, masked) in steps(scenario.diagnosis()).iter().zip(steps(&live)) {
             rewritten += usize::from(whole.commands() != masked.commands());
             if (whole.kind(), whole.commands().len()) != (masked.kind(), masked.commands().len()) {
-                lost.push(format!("{at}: {:?} became {:?}", whole.commands(), masked.text()));
+                lost.push(format!(
+                    "{at}: {:?} became {:?}",
+                    whole.commands(),
+                    masked.text()
+                ));
             }
         }
     }
@@ -198,19 +291,40 @@ fn only_usable_lines_are_stored_and_pseudonyms_keep_only_matched_words() {
         "d",
         "crocus",
     ];
-    let exited = swarm_facts::app::Exited { lines: lines.map(str::to_owned).into(), ..Default::default() };
-    let apps = swarm_facts::app::Apps { exited: vec![exited], ..Default::default() };
+    let exited = swarm_facts::app::Exited {
+        lines: lines.map(str::to_owned).into(),
+        ..Default::default()
+    };
+    let apps = swarm_facts::app::Apps {
+        exited: vec![exited],
+        ..Default::default()
+    };
     let client = swarm_facts::connection::Client {
         repeated: vec!["ERROR daisy".into()],
         errors: vec!["ERROR unused once".into()],
         ..Default::default()
     };
-    put(&mut bundle, FactGroup::Apps, "apps.json", "containers", &json!(apps).to_string());
-    put(&mut bundle, FactGroup::Connections, "connections.json", "containers", &json!([client]).to_string());
+    put(
+        &mut bundle,
+        FactGroup::Apps,
+        "apps.json",
+        "containers",
+        &json!(apps).to_string(),
+    );
+    put(
+        &mut bundle,
+        FactGroup::Connections,
+        "connections.json",
+        "containers",
+        &json!([client]).to_string(),
+    );
     let (stored, flowers) = (written(&bundle), ["tulip", "crocus", "daisy"]);
     assert_eq!(lines_with(&stored, &["unused "]), [""; 0]);
     assert_eq!(lines_with(&stored, &flowers).len(), 3);
     let anonymous = written(&Pseudonyms::of(&bundle).bundle(bundle));
     assert_eq!(lines_with(&anonymous, &flowers), [""; 0]);
-    assert_eq!(lines_with(&anonymous, &[":5432: connection refused"]).len(), 1);
+    assert_eq!(
+        lines_with(&anonymous, &[":5432: connection refused"]).len(),
+        1
+    );
 }

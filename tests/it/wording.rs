@@ -26,8 +26,11 @@ struct Banned {
 fn banned() -> Vec<Banned> {
     let glossary = fs::read_to_string(root().join("docs/glossary.md")).unwrap();
     let (_, table) = glossary.split_once("## Never say").unwrap();
-    let rows =
-        table.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "));
+    let rows = table.lines().filter_map(|line| {
+        line.strip_prefix("| ")?
+            .strip_suffix(" |")?
+            .split_once(" | ")
+    });
     let banned: Vec<Banned> = rows
         .filter(|(never, _)| *never != "never" && !never.starts_with('-'))
         .map(|(never, say)| Banned {
@@ -36,7 +39,11 @@ fn banned() -> Vec<Banned> {
             say: say.to_owned(),
         })
         .collect();
-    assert!(banned.len() >= 20, "the glossary bans {} words", banned.len());
+    assert!(
+        banned.len() >= 20,
+        "the glossary bans {} words",
+        banned.len()
+    );
     banned
 }
 
@@ -46,13 +53,19 @@ fn complaints(place: &str, text: &str, banned: &[Banned], out: &mut Vec<String>)
         // At the beginning of quotes or code, and followed by their end or a hyphen, it is a released key or value.
         let is_key = |found: &regex::Match<'_>| {
             ['`', '"'].iter().any(|mark| {
-                text[..found.start()].ends_with(*mark) && text[found.end()..].starts_with([*mark, '-'])
+                text[..found.start()].ends_with(*mark)
+                    && text[found.end()..].starts_with([*mark, '-'])
             })
         };
         if let Some(found) = one.word.find_iter(text).find(|found| !is_key(found)) {
             let from = text[..found.start()].rfind('\n').map_or(0, |at| at + 1);
             let line = text[from..].lines().next().unwrap_or_default();
-            out.push(format!("{place}: {:?}, say {:?}: {}", one.never, one.say, line.trim()));
+            out.push(format!(
+                "{place}: {:?}, say {:?}: {}",
+                one.never,
+                one.say,
+                line.trim()
+            ));
         }
     }
 }
@@ -95,34 +108,78 @@ fn no_text_for_users_has_a_banned_word() {
     for file in files_below(&fixtures(), &|path| path.ends_with("report.json")) {
         let report: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
         let mut texts = Vec::new();
-        report["findings"].as_array().into_iter().flatten().for_each(|one| texts_of_report(one, &mut texts));
+        report["findings"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .for_each(|one| texts_of_report(one, &mut texts));
         let place = file.strip_prefix(root()).unwrap().display().to_string();
-        texts.iter().for_each(|text| complaints(&place, text, &banned, &mut wrong));
+        texts
+            .iter()
+            .for_each(|text| complaints(&place, text, &banned, &mut wrong));
     }
-    for row in swarm_catalogue::ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
-        complaints(&row.id, &[&*row.cause, &row.title, &row.remedy].join("\n"), &banned, &mut wrong);
+    for row in swarm_catalogue::ErrorSource::ALL
+        .iter()
+        .flat_map(|place| place.rows())
+    {
+        complaints(
+            &row.id,
+            &[&*row.cause, &row.title, &row.remedy].join("\n"),
+            &banned,
+            &mut wrong,
+        );
     }
     let mut cli = Cli::command();
     cli.build();
-    complaints("help", &cli.render_long_help().to_string(), &banned, &mut wrong);
+    complaints(
+        "help",
+        &cli.render_long_help().to_string(),
+        &banned,
+        &mut wrong,
+    );
     for command in cli.get_subcommands_mut() {
         let place = format!("help of {}", command.get_name());
-        complaints(&place, &command.render_long_help().to_string(), &banned, &mut wrong);
+        complaints(
+            &place,
+            &command.render_long_help().to_string(),
+            &banned,
+            &mut wrong,
+        );
     }
     let pages = |path: &Path| {
-        let written = path.extension().is_some_and(|kind| kind == "md" || kind == "txt" || kind == "json");
+        let written = path
+            .extension()
+            .is_some_and(|kind| kind == "md" || kind == "txt" || kind == "json");
         // Pages of checks and errors come from texts that were read above; the glossary names the words.
         let generated =
             path.starts_with(root().join("docs/checks")) || *path == root().join("docs/errors.md");
         written && !generated && !path.ends_with("docs/glossary.md")
     };
-    let top =
-        ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "fixtures/README.md"].map(|name| root().join(name));
-    for file in files_below(&root().join("docs"), &pages).into_iter().chain(top) {
+    let top = [
+        "README.md",
+        "CONTRIBUTING.md",
+        "CHANGELOG.md",
+        "fixtures/README.md",
+    ]
+    .map(|name| root().join(name));
+    for file in files_below(&root().join("docs"), &pages)
+        .into_iter()
+        .chain(top)
+    {
         let place = file.strip_prefix(root()).unwrap().display().to_string();
-        complaints(&place, &fs::read_to_string(&file).unwrap(), &banned, &mut wrong);
+        complaints(
+            &place,
+            &fs::read_to_string(&file).unwrap(),
+            &banned,
+            &mut wrong,
+        );
     }
-    assert!(wrong.is_empty(), "{} texts with a banned word:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "{} texts with a banned word:\n{}",
+        wrong.len(),
+        wrong.join("\n")
+    );
 }
 
 #[test]
@@ -134,9 +191,14 @@ fn no_risk_line_contradicts_itself() {
     }) {
         let report: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
         for finding in report["findings"].as_array().unwrap() {
-            let line =
-                ["risk", "impact"].map(|key| finding["remedy"][key].as_str().unwrap_or_default()).join(": ");
-            wrong.extend(contradiction.is_match(&line).then(|| format!("{}: {line}", finding["check"])));
+            let line = ["risk", "impact"]
+                .map(|key| finding["remedy"][key].as_str().unwrap_or_default())
+                .join(": ");
+            wrong.extend(
+                contradiction
+                    .is_match(&line)
+                    .then(|| format!("{}: {line}", finding["check"])),
+            );
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -146,11 +208,17 @@ fn no_risk_line_contradicts_itself() {
 fn a_banned_word_is_found_wherever_it_stands() {
     let banned = banned();
     for one in banned.iter().take(20) {
-        for text in [format!("the node is {} again", one.never), format!("# {}\n", one.never.to_uppercase())]
-        {
+        for text in [
+            format!("the node is {} again", one.never),
+            format!("# {}\n", one.never.to_uppercase()),
+        ] {
             let mut wrong = Vec::new();
             complaints("here", &text, &banned, &mut wrong);
-            assert!(wrong.iter().any(|wrong| wrong.contains(&one.say)), "{}: {wrong:?}", one.never);
+            assert!(
+                wrong.iter().any(|wrong| wrong.contains(&one.say)),
+                "{}: {wrong:?}",
+                one.never
+            );
         }
     }
 }
@@ -167,7 +235,10 @@ fn ids_are_noun_phrases_without_a_banned_word() {
         complaints(id, &id.replace(['/', '-'], " "), &banned, &mut wrong);
         let (_, name) = id.split_once('/').unwrap();
         for part in ["is", "was", "not-well", "cannot", "tells", "says"] {
-            assert!(!name.split('-').any(|word| word == part), "{id}: {part:?} makes a sentence of it");
+            assert!(
+                !name.split('-').any(|word| word == part),
+                "{id}: {part:?} makes a sentence of it"
+            );
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));

@@ -64,26 +64,45 @@ const DENIALS: [&str; 12] = [
 #[ignore = "live: cargo xtask live NAME"]
 fn a_broken_server_never_passes_and_the_units_see_what_a_shell_sees() {
     needs_a_lab!();
-    let lab = Lab::builder().managers(1).workers(1).systemd(true).up().unwrap();
+    let lab = Lab::builder()
+        .managers(1)
+        .workers(1)
+        .systemd(true)
+        .up()
+        .unwrap();
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
     lab.start_registry().unwrap();
     swarm_bench::install_doctor(&lab, Path::new(env!("CARGO_BIN_EXE_swarm-doctor"))).unwrap();
     manager.import_packages("nginx", "nginx:1.22").unwrap();
     manager.shell(SITE, &[REGISTRY]).unwrap();
 
-    let all_nodes =
-        || manager.operator(&["swarm-doctor", "run", "--all-nodes", "--via", "ssh"]).unwrap().run().unwrap();
-    let passes = lab.wait("health", Duration::from_secs(90), || Ok(all_nodes().success()));
+    let all_nodes = || {
+        manager
+            .operator(&["swarm-doctor", "run", "--all-nodes", "--via", "ssh"])
+            .unwrap()
+            .run()
+            .unwrap()
+    };
+    let passes = lab.wait("health", Duration::from_secs(90), || {
+        Ok(all_nodes().success())
+    });
     passes.unwrap_or_else(|_| panic!("{:#?}", all_nodes()));
     worker.shell(FAULTS[0].1, &[]).unwrap();
     assert_eq!(all_nodes().status.code(), Some(1));
-    worker.shell("iptables -I INPUT -p tcp --dport 22 -j REJECT", &[]).unwrap();
+    worker
+        .shell("iptables -I INPUT -p tcp --dport 22 -j REJECT", &[])
+        .unwrap();
     assert_eq!(all_nodes().status.code(), Some(3));
 
     for (check, make, undo) in FAULTS {
         manager.shell(make, &[]).unwrap();
         let in_shell = verdicts(manager, "swarm-doctor run -o prometheus --fail-on never");
-        assert!(in_shell.iter().any(|line| line.contains(check) && line.contains("error")), "{in_shell:#?}");
+        assert!(
+            in_shell
+                .iter()
+                .any(|line| line.contains(check) && line.contains("error")),
+            "{in_shell:#?}"
+        );
         for unit in [
             "systemctl restart swarm-doctor; curl -fsS http://127.0.0.1:9787/metrics; systemctl stop swarm-doctor",
             "systemctl start swarm-doctor-metrics; cat /var/lib/prometheus/node-exporter/swarm-doctor.prom",
@@ -93,7 +112,11 @@ fn a_broken_server_never_passes_and_the_units_see_what_a_shell_sees() {
         for denial in DENIALS {
             // Without these two capabilities, root has to obey the mode of what systemd hides.
             let obey = "CapabilityBoundingSet=~CAP_DAC_OVERRIDE CAP_DAC_READ_SEARCH";
-            let obey = if denial.starts_with("InaccessiblePaths") { obey } else { denial };
+            let obey = if denial.starts_with("InaccessiblePaths") {
+                obey
+            } else {
+                denial
+            };
             let words = [
                 "systemd-run",
                 "--quiet",
@@ -108,7 +131,12 @@ fn a_broken_server_never_passes_and_the_units_see_what_a_shell_sees() {
             ];
             let output = manager.exec(&words).unwrap();
             println!("{check}, {denial}: {}", output.status);
-            assert!(matches!(output.status.code(), Some(1 | 3)), "{}{}", output.stdout, output.stderr);
+            assert!(
+                matches!(output.status.code(), Some(1 | 3)),
+                "{}{}",
+                output.stdout,
+                output.stderr
+            );
         }
         manager.shell(undo, &[]).unwrap();
     }
@@ -116,7 +144,10 @@ fn a_broken_server_never_passes_and_the_units_see_what_a_shell_sees() {
 
 /// The root causes, and the number of checks without a result, in the metrics that a script prints.
 fn verdicts(node: &Node, script: &str) -> BTreeSet<String> {
-    const WANTED: [&str; 2] = ["swarm_doctor_cause{", "swarm_doctor_checks{status=\"unknown\"}"];
+    const WANTED: [&str; 2] = [
+        "swarm_doctor_cause{",
+        "swarm_doctor_checks{status=\"unknown\"}",
+    ];
     let metrics = node.shell(script, &[]).unwrap();
     metrics
         .lines()

@@ -24,7 +24,16 @@ const PRIVILEGED: [&str; 13] = [
 ];
 
 fn in_container(node: &Node, flags: &[&str]) -> Report {
-    parsed(node, &[&["docker", "run", "--rm"], flags, &[IMAGE, "run", "-o", "json"]].concat(), None)
+    parsed(
+        node,
+        &[
+            &["docker", "run", "--rm"],
+            flags,
+            &[IMAGE, "run", "-o", "json"],
+        ]
+        .concat(),
+        None,
+    )
 }
 
 #[test]
@@ -34,24 +43,48 @@ fn a_container_sees_its_host_or_says_how() {
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
     let node = lab.node("node1");
     install(node);
-    lab.import_program(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")), IMAGE).unwrap();
-    node.shell("iptables -I INPUT -p udp --dport 4789 -j DROP", &[]).unwrap();
+    lab.import_program(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")), IMAGE)
+        .unwrap();
+    node.shell("iptables -I INPUT -p udp --dport 4789 -j DROP", &[])
+        .unwrap();
 
     let host = run(node);
     assert!(!host.causes().is_empty());
     let whole = in_container(node, &PRIVILEGED);
-    assert_eq!((whole.causes(), whole.exit), (host.causes(), host.exit), "{}", whole.stderr);
+    assert_eq!(
+        (whole.causes(), whole.exit),
+        (host.causes(), host.exit),
+        "{}",
+        whole.stderr
+    );
 
     // Without a right to enter the namespaces of the host, its files are used.
     let socket = "/var/run/docker.sock:/var/run/docker.sock";
-    let files = in_container(node, &["--pid=host", "--network=host", "-v", "/:/host:ro,rslave"]);
-    assert_eq!((files.causes(), files.exit), (vec![], 3), "{:#}", files.json["findings"]);
+    let files = in_container(
+        node,
+        &["--pid=host", "--network=host", "-v", "/:/host:ro,rslave"],
+    );
+    assert_eq!(
+        (files.causes(), files.exit),
+        (vec![], 3),
+        "{:#}",
+        files.json["findings"]
+    );
     assert!(files.stderr.contains("--privileged"), "{}", files.stderr);
     assert_eq!(files.json["host"]["name"], "node1");
 
     for flags in [&["-v", socket][..], &["--pid=host"], &[]] {
         let report = in_container(node, flags);
-        assert_eq!((report.causes(), report.exit), (vec![], 3), "{flags:?}: {:#}", report.json["findings"]);
-        assert!(report.json["checks"].to_string().contains("docker run --rm --privileged --pid host"));
+        assert_eq!(
+            (report.causes(), report.exit),
+            (vec![], 3),
+            "{flags:?}: {:#}",
+            report.json["findings"]
+        );
+        assert!(
+            report.json["checks"]
+                .to_string()
+                .contains("docker run --rm --privileged --pid host")
+        );
     }
 }

@@ -18,7 +18,8 @@ pub(crate) struct Report {
 
 /// Copies the program under test to a node.
 pub(crate) fn install(node: &Node) {
-    node.install(Path::new(env!("CARGO_BIN_EXE_swarm-doctor"))).unwrap();
+    node.install(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")))
+        .unwrap();
 }
 
 /// `swarm-doctor run -o json`, as root.
@@ -28,7 +29,11 @@ pub(crate) fn run(node: &Node) -> Report {
 
 /// `swarm-doctor run -o json` with further options, and as another user.
 pub(crate) fn run_as(node: &Node, flags: &[&str], user: Option<(u32, u32)>) -> Report {
-    parsed(node, &[&["swarm-doctor", "run", "-o", "json"], flags].concat(), user)
+    parsed(
+        node,
+        &[&["swarm-doctor", "run", "-o", "json"], flags].concat(),
+        user,
+    )
 }
 
 /// The report that a command prints as JSON.
@@ -40,9 +45,20 @@ pub(crate) fn parsed(node: &Node, words: &[&str], user: Option<(u32, u32)>) -> R
     let began = Instant::now();
     let output = command.run().unwrap();
     let took = began.elapsed();
-    let json = serde_json::from_str(&output.stdout)
-        .unwrap_or_else(|error| panic!("{}: {error}: {} {}", node.name(), output.stdout, output.stderr));
-    Report { exit: output.status.code().unwrap_or(-1), json, stderr: output.stderr, took }
+    let json = serde_json::from_str(&output.stdout).unwrap_or_else(|error| {
+        panic!(
+            "{}: {error}: {} {}",
+            node.name(),
+            output.stdout,
+            output.stderr
+        )
+    });
+    Report {
+        exit: output.status.code().unwrap_or(-1),
+        json,
+        stderr: output.stderr,
+        took,
+    }
 }
 
 impl Report {
@@ -61,14 +77,20 @@ impl Report {
         let findings = self.json["findings"].as_array().expect("findings");
         let first = findings.iter().find(|f| f["check"] != "host/ipvs-missing");
         first.map_or_else(String::new, |f| {
-            format!("{} {} {}: {}", f["check"], f["severity"], f["subject"], f["summary"])
+            format!(
+                "{} {} {}: {}",
+                f["check"], f["severity"], f["subject"], f["summary"]
+            )
         })
     }
 
     /// The status of a check.
     pub(crate) fn status(&self, check: &str) -> &str {
         let checks = self.json["checks"].as_array().expect("checks");
-        let one = checks.iter().find(|c| c["id"] == check).unwrap_or_else(|| panic!("no check {check}"));
+        let one = checks
+            .iter()
+            .find(|c| c["id"] == check)
+            .unwrap_or_else(|| panic!("no check {check}"));
         one["status"].as_str().unwrap()
     }
 }

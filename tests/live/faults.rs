@@ -10,7 +10,11 @@ fn each_fault_is_the_first_finding_and_undone_there_is_none() {
     needs_a_lab!();
     let outcomes = passed(|fault| fault.ci.then_some(fault), false);
     // If the bench skips everything, nothing was tested.
-    assert!(outcomes.iter().any(|outcome| outcome.verdict == Verdict::Named));
+    assert!(
+        outcomes
+            .iter()
+            .any(|outcome| outcome.verdict == Verdict::Named)
+    );
 }
 
 #[test]
@@ -18,7 +22,13 @@ fn each_fault_is_the_first_finding_and_undone_there_is_none() {
 fn the_printed_remedy_connects_a_cluster_of_real_nifi() {
     needs_a_lab!();
     let outcomes = passed(
-        |fault| if fault.name == "nifi/web-host-is-service" { fault.with_remedy() } else { None },
+        |fault| {
+            if fault.name == "nifi/web-host-is-service" {
+                fault.with_remedy()
+            } else {
+                None
+            }
+        },
         true,
     );
     assert!(matches!(&outcomes[..], [outcome] if outcome.verdict == Verdict::Healed));
@@ -27,7 +37,11 @@ fn the_printed_remedy_connects_a_cluster_of_real_nifi() {
 /// Runs the chosen faults, with their fixes or with their remedies as printed; none may fail.
 fn passed(choose: impl Fn(Fault) -> Option<Fault>, as_printed: bool) -> Vec<Outcome> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/live/faults");
-    let faults: Vec<_> = faults(&folder).unwrap().into_iter().filter_map(choose).collect();
+    let faults: Vec<_> = faults(&folder)
+        .unwrap()
+        .into_iter()
+        .filter_map(choose)
+        .collect();
     let bench = Bench {
         doctor: env!("CARGO_BIN_EXE_swarm-doctor").into(),
         engines: Vec::new(),
@@ -38,9 +52,18 @@ fn passed(choose: impl Fn(Fault) -> Option<Fault>, as_printed: bool) -> Vec<Outc
         failures: Path::new(env!("CARGO_TARGET_TMPDIR")).join("faults"),
         record: None,
     };
-    let outcomes = bench.run(faults, |outcome| println!("{} {:?}", outcome.fault, outcome.verdict));
+    let outcomes = bench.run(faults, |outcome| {
+        println!("{} {:?}", outcome.fault, outcome.verdict)
+    });
     println!("{}", table(&outcomes, 160));
-    let failed: Vec<_> = outcomes.iter().filter(|outcome| outcome.verdict.fails()).collect();
-    assert!(failed.is_empty(), "{failed:?}\nlogs and bundles: {}", bench.failures.display());
+    let failed: Vec<_> = outcomes
+        .iter()
+        .filter(|outcome| outcome.verdict.fails())
+        .collect();
+    assert!(
+        failed.is_empty(),
+        "{failed:?}\nlogs and bundles: {}",
+        bench.failures.display()
+    );
     outcomes
 }

@@ -8,8 +8,13 @@ const OLD: &str = "{\n  \"live-restore\": true\n}\n";
 const FILE: &str = "/etc/docker/daemon.json";
 
 fn fix(node: &Node, flags: &[&str]) -> (i32, String) {
-    let output = node.exec(&[&["swarm-doctor", "run", "--fix=safe", "--yes"], flags].concat()).unwrap();
-    (output.status.code().unwrap_or(-1), format!("{}{}", output.stdout, output.stderr).replace("\n  ", " "))
+    let output = node
+        .exec(&[&["swarm-doctor", "run", "--fix=safe", "--yes"], flags].concat())
+        .unwrap();
+    (
+        output.status.code().unwrap_or(-1),
+        format!("{}{}", output.stdout, output.stderr).replace("\n  ", " "),
+    )
 }
 
 #[test]
@@ -73,29 +78,57 @@ fn a_file_that_cannot_be_replaced_is_reported_and_stays_unchanged() {
         let flat = said.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(flat.contains(words), "{make}: no {words:?} in {said}");
         assert!(exit == 1 || exit == 5, "{make}: {exit}: {said}");
-        assert_eq!(String::from_utf8(node.read_file(FILE).unwrap()).unwrap(), OLD, "{make}");
+        assert_eq!(
+            String::from_utf8(node.read_file(FILE).unwrap()).unwrap(),
+            OLD,
+            "{make}"
+        );
         node.shell(&format!("F={FILE}; {unmake}"), &[]).unwrap();
-        assert_eq!(node.shell("find /etc -name '.*.swarm-doctor'", &[]).unwrap(), "", "{make}");
+        assert_eq!(
+            node.shell("find /etc -name '.*.swarm-doctor'", &[])
+                .unwrap(),
+            "",
+            "{make}"
+        );
     }
     // A directory instead of the file.
-    node.shell(&format!("rm {FILE}; mkdir {FILE}"), &[]).unwrap();
+    node.shell(&format!("rm {FILE}; mkdir {FILE}"), &[])
+        .unwrap();
     let (exit, said) = fix(node, &[]);
-    assert!(exit != 0 && said.contains("it is a directory"), "{exit}: {said}");
+    assert!(
+        exit != 0 && said.contains("it is a directory"),
+        "{exit}: {said}"
+    );
     node.shell(&format!("rmdir {FILE}"), &[]).unwrap();
     // Owner and mode stay.
     node.write_file(FILE, OLD).unwrap();
-    node.shell(&format!("chown 0:4242 {FILE}; chmod 640 {FILE}"), &[]).unwrap();
+    node.shell(&format!("chown 0:4242 {FILE}; chmod 640 {FILE}"), &[])
+        .unwrap();
     let (exit, said) = fix(node, &[]);
     assert_eq!(exit, 0, "{said}");
-    let mode = || node.shell(&format!("stat -c '%a %u:%g' {FILE}"), &[]).unwrap();
+    let mode = || {
+        node.shell(&format!("stat -c '%a %u:%g' {FILE}"), &[])
+            .unwrap()
+    };
     assert_eq!(mode().trim(), "640 0:4242");
     let history = node.exec(&["swarm-doctor", "history"]).unwrap().stdout;
     assert!(!history.contains("interrupted"), "{history}");
-    let receipt = history.lines().rfind(|line| line.contains("  fixed")).unwrap();
-    let undo = ["swarm-doctor", "undo", receipt.split_whitespace().next().unwrap(), "--yes"];
+    let receipt = history
+        .lines()
+        .rfind(|line| line.contains("  fixed"))
+        .unwrap();
+    let undo = [
+        "swarm-doctor",
+        "undo",
+        receipt.split_whitespace().next().unwrap(),
+        "--yes",
+    ];
     assert!(node.exec(&undo).unwrap().success());
     assert_eq!(mode().trim(), "640 0:4242");
-    assert_eq!(String::from_utf8(node.read_file(FILE).unwrap()).unwrap(), OLD);
+    assert_eq!(
+        String::from_utf8(node.read_file(FILE).unwrap()).unwrap(),
+        OLD
+    );
 }
 
 #[test]
@@ -108,9 +141,18 @@ fn without_a_terminal_and_yes_nothing_is_applied() {
     node.write_file(FILE, OLD).unwrap();
     let output = node.exec(&["swarm-doctor", "run", "--fix"]).unwrap();
     assert_eq!(output.status.code(), Some(5));
-    assert!(output.stderr.contains("--fix=safe --yes"), "{}", output.stderr);
-    for flags in [vec!["--dry-run"], vec!["--fix", "--emit-script", "/root/plan.sh"]] {
-        let output = node.exec(&[&["swarm-doctor", "run"][..], &flags].concat()).unwrap();
+    assert!(
+        output.stderr.contains("--fix=safe --yes"),
+        "{}",
+        output.stderr
+    );
+    for flags in [
+        vec!["--dry-run"],
+        vec!["--fix", "--emit-script", "/root/plan.sh"],
+    ] {
+        let output = node
+            .exec(&[&["swarm-doctor", "run"][..], &flags].concat())
+            .unwrap();
         assert_eq!(output.status.code(), Some(1), "{}", output.stderr);
     }
     assert!(
@@ -118,11 +160,30 @@ fn without_a_terminal_and_yes_nothing_is_applied() {
             .unwrap()
             .contains("fix engine/live-restore safe")
     );
-    assert_eq!(String::from_utf8(node.read_file(FILE).unwrap()).unwrap(), OLD);
-    assert!(!node.exec(&["test", "-e", "/var/lib/swarm-doctor"]).unwrap().success());
+    assert_eq!(
+        String::from_utf8(node.read_file(FILE).unwrap()).unwrap(),
+        OLD
+    );
+    assert!(
+        !node
+            .exec(&["test", "-e", "/var/lib/swarm-doctor"])
+            .unwrap()
+            .success()
+    );
     // Without a running engine there is nothing to reload; the file is changed all the same.
     node.kill_engine().unwrap();
-    let output = node.exec(&["swarm-doctor", "fix", "engine/live-restore", "--yes"]).unwrap();
-    assert!(output.stdout.contains("Fixed 0, 1 not confirmed"), "{}{}", output.stdout, output.stderr);
-    assert!(!String::from_utf8(node.read_file(FILE).unwrap()).unwrap().contains("true"));
+    let output = node
+        .exec(&["swarm-doctor", "fix", "engine/live-restore", "--yes"])
+        .unwrap();
+    assert!(
+        output.stdout.contains("Fixed 0, 1 not confirmed"),
+        "{}{}",
+        output.stdout,
+        output.stderr
+    );
+    assert!(
+        !String::from_utf8(node.read_file(FILE).unwrap())
+            .unwrap()
+            .contains("true")
+    );
 }

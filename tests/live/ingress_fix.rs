@@ -19,32 +19,64 @@ fn the_ingress_fix_returns_each_port_after_a_kill_and_after_an_update() {
     let node = lab.node("node1");
     install(node);
     let shell = |script: &str| {
-        let command = node.command(&["sh", "-c", &format!("exec 2>&1\n{script}")]).unwrap();
-        command.timeout(Duration::from_secs(300)).run().unwrap().stdout
+        let command = node
+            .command(&["sh", "-c", &format!("exec 2>&1\n{script}")])
+            .unwrap();
+        command
+            .timeout(Duration::from_secs(300))
+            .run()
+            .unwrap()
+            .stdout
     };
-    let spec = || node.docker(&["service", "inspect", "-f", "{{json .Spec}}", "shop"]).unwrap();
+    let spec = || {
+        node.docker(&["service", "inspect", "-f", "{{json .Spec}}", "shop"])
+            .unwrap()
+    };
     let create =
         "docker service create -d --no-resolve-image --name shop --replicas 0 -p 8001:80 $1 sleep 9999
         ip addr add 10.0.0.200/24 dev eth0";
     node.shell(create, &[swarm_lab::IMAGE]).unwrap();
 
-    let said = shell(&format!("{HALFWAY}; swarm-doctor run -o json; kill -KILL $!; wait"));
-    assert!(!said.contains("change/fix-interrupted"), "a fix that still runs is no finding: {said}");
+    let said = shell(&format!(
+        "{HALFWAY}; swarm-doctor run -o json; kill -KILL $!; wait"
+    ));
+    assert!(
+        !said.contains("change/fix-interrupted"),
+        "a fix that still runs is no finding: {said}"
+    );
     let said = shell("swarm-doctor run -o json");
-    assert!(said.contains("change/fix-interrupted") && said.contains("stop publishing 8001:80"), "{said}");
+    assert!(
+        said.contains("change/fix-interrupted") && said.contains("stop publishing 8001:80"),
+        "{said}"
+    );
     let serve = r#"swarm-doctor serve --address 127.0.0.1:9787 & trap "kill $!" EXIT
         until bash -c 'exec 3<>/dev/tcp/127.0.0.1/9787 && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3'; do sleep 0.2; done"#;
-    for view in ["swarm-doctor run '!host/ipvs-missing'", "swarm-doctor why :8001", serve] {
+    for view in [
+        "swarm-doctor run '!host/ipvs-missing'",
+        "swarm-doctor why :8001",
+        serve,
+    ] {
         let said = shell(view);
         assert!(said.contains("interrupted"), "{view}: {said}");
     }
     let said = shell("swarm-doctor run '!change/fix-interrupted' -o json");
-    assert!(said.contains("findings") && !said.contains("change/fix-interrupted"), "{said}");
+    assert!(
+        said.contains("findings") && !said.contains("change/fix-interrupted"),
+        "{said}"
+    );
     let said = shell("swarm-doctor fix network/subnet-overlap --yes");
     assert!(spec().contains(r#""PublishedPort":8001"#), "{said}");
 
     let update = "until docker service update -d --label-add release=3 shop; do sleep 1; done";
-    let said = shell(&format!("{HALFWAY}; {update}; kill -CONT $!; wait; swarm-doctor history"));
-    assert!(spec().contains(r#""PublishedPort":8001"#) && spec().contains("release"), "{said}");
-    assert!(said.contains("  fixed  ") && said.contains("docker service rollback shop"), "{said}");
+    let said = shell(&format!(
+        "{HALFWAY}; {update}; kill -CONT $!; wait; swarm-doctor history"
+    ));
+    assert!(
+        spec().contains(r#""PublishedPort":8001"#) && spec().contains("release"),
+        "{said}"
+    );
+    assert!(
+        said.contains("  fixed  ") && said.contains("docker service rollback shop"),
+        "{said}"
+    );
 }

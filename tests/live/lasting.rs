@@ -10,7 +10,12 @@ use swarm_lab::{Lab, Node};
 const LIMIT: Duration = Duration::from_secs(150);
 
 fn servers(workers: usize) -> Lab {
-    let lab = Lab::builder().managers(1).workers(workers).systemd(true).up().unwrap();
+    let lab = Lab::builder()
+        .managers(1)
+        .workers(workers)
+        .systemd(true)
+        .up()
+        .unwrap();
     swarm_bench::install_doctor(&lab, Path::new(env!("CARGO_BIN_EXE_swarm-doctor"))).unwrap();
     lab
 }
@@ -26,16 +31,36 @@ fn a_second_address_outlasts_a_reboot() {
     needs_a_lab!();
     let lab = servers(1);
     let manager = lab.node("node1");
-    manager.shell("sed -i s,2.1/,2.11/, /etc/systemd/network/10-eth0.network", &[]).unwrap();
+    manager
+        .shell(
+            "sed -i s,2.1/,2.11/, /etc/systemd/network/10-eth0.network",
+            &[],
+        )
+        .unwrap();
     reboot(manager);
-    let is_found = || Ok(manager.exec(&["swarm-doctor", "run"])?.stdout.contains("ip route prepend"));
+    let is_found = || {
+        Ok(manager
+            .exec(&["swarm-doctor", "run"])?
+            .stdout
+            .contains("ip route prepend"))
+    };
     lab.wait("the stale address", LIMIT, is_found).unwrap();
     let said = fix(manager, "disruptive", "");
-    assert!(said.contains("Fixed.") && !said.contains("only for now"), "{said}");
+    assert!(
+        said.contains("Fixed.") && !said.contains("only for now"),
+        "{said}"
+    );
 
     reboot(manager);
-    assert!(manager.shell("ip route get 192.0.2.2", &[]).unwrap().contains("src 192.0.2.1 "));
-    let passes = lab.wait("a report without errors", LIMIT, || Ok(run(manager).exit == 0));
+    assert!(
+        manager
+            .shell("ip route get 192.0.2.2", &[])
+            .unwrap()
+            .contains("src 192.0.2.1 ")
+    );
+    let passes = lab.wait("a report without errors", LIMIT, || {
+        Ok(run(manager).exit == 0)
+    });
     assert!(passes.is_ok(), "{}", run(manager).first());
 }
 
@@ -48,11 +73,18 @@ fn a_disabled_engine_is_started_and_enabled() {
     let fail_to_start = r#"systemctl disable --now docker docker.socket
         echo "$1" > /etc/docker/daemon.json; systemctl start docker || systemctl stop docker docker.socket; sleep 2"#;
     for (options, then) in [
-        (r#"{"hosts": ["unix:///run/other.sock"]}"#, "rm /etc/docker/daemon.json"),
+        (
+            r#"{"hosts": ["unix:///run/other.sock"]}"#,
+            "rm /etc/docker/daemon.json",
+        ),
         (r#"{"live-restore": true}"#, "true"),
     ] {
-        node.shell(&format!("{fail_to_start}; {then}"), &[options]).unwrap();
+        node.shell(&format!("{fail_to_start}; {then}"), &[options])
+            .unwrap();
         let said = fix(node, "disruptive", "");
-        assert!(said.contains("Fixed.") && node.shell("systemctl is-enabled docker", &[]).is_ok(), "{said}");
+        assert!(
+            said.contains("Fixed.") && node.shell("systemctl is-enabled docker", &[]).is_ok(),
+            "{said}"
+        );
     }
 }

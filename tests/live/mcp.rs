@@ -31,36 +31,70 @@ fn a_conversation_shows_no_secret_and_changes_nothing() {
     let calls = [
         ("run", json!({}), Ok("web")),
         ("cancel", json!({}), Ok("cancelled: True")),
-        ("why", json!({"what": format!("http://{outsider}/")}), Ok("no known address of a node")),
-        ("why", json!({"what": "http://localhost:443/"}), Ok("No request was sent")),
+        (
+            "why",
+            json!({"what": format!("http://{outsider}/")}),
+            Ok("no known address of a node"),
+        ),
+        (
+            "why",
+            json!({"what": "http://localhost:443/"}),
+            Ok("No request was sent"),
+        ),
         ("why", json!({"what": "web"}), Ok("web runs")),
-        ("why", json!({"what": "http://shop.example/"}), Ok("HTTP 200")),
-        ("why", json!({"what": "web", "target": format!("{outsider}:22")}), Err("neither in this swarm")),
+        (
+            "why",
+            json!({"what": "http://shop.example/"}),
+            Ok("HTTP 200"),
+        ),
+        (
+            "why",
+            json!({"what": "web", "target": format!("{outsider}:22")}),
+            Err("neither in this swarm"),
+        ),
         ("show", json!({"name": "web"}), Ok("port = 8080")),
         ("show", json!({"name": "node1"}), Ok("docker_gwbridge")),
         ("show", json!({"name": "../../root/private"}), Err("web")),
         ("logs", json!({"name": "web"}), Ok("starting with")),
-        ("explain", json!({"text": "/root/private"}), Ok("No known error")),
+        (
+            "explain",
+            json!({"text": "/root/private"}),
+            Ok("No known error"),
+        ),
         ("timeline", json!({}), Ok("UTC")),
-        ("preflight", json!({"change": "drain", "target": "node1"}), Ok("web")),
+        (
+            "preflight",
+            json!({"change": "drain", "target": "node1"}),
+            Ok("web"),
+        ),
     ];
     run(node);
     // To list the files that a container has written, the engine mounts its layers, which touches their folders.
     // containerd writes to its database on a schedule of its own.
     let state = || {
-        node.shell(&format!("({SNAPSHOT}\n) | sed -E '/overlay2.* d |bolt.meta.db f /s/ [0-9.]+$//'"), &[])
-            .unwrap()
+        node.shell(
+            &format!("({SNAPSHOT}\n) | sed -E '/overlay2.* d |bolt.meta.db f /s/ [0-9.]+$//'"),
+            &[],
+        )
+        .unwrap()
     };
     let before = state();
     // The delay makes each examination long enough to report progress and to be cancelled.
     let traced = "strace -f --seccomp-bpf -o /run/lab/trace -e trace=%file,connect,sendto,write,writev -e inject=connect:delay_exit=100000 swarm-doctor mcp --timeout 20s";
-    let server = node.command(&Vec::from_iter(traced.split(' '))).unwrap().into_std();
-    let Some(seen) = converse("auto", &server, &calls) else { return };
+    let server = node
+        .command(&Vec::from_iter(traced.split(' ')))
+        .unwrap()
+        .into_std();
+    let Some(seen) = converse("auto", &server, &calls) else {
+        return;
+    };
 
     assert!(!seen.to_string().contains("planted"), "{seen:#}");
     assert_eq!(seen["answers"][0]["progress"][0], 1.0);
     same(&before, &state());
-    let trace = node.shell("grep -v ' write(1,' /run/lab/trace", &[]).unwrap();
+    let trace = node
+        .shell("grep -v ' write(1,' /run/lab/trace", &[])
+        .unwrap();
     assert!(trace.contains("\"GET /"));
     let outsider = format!("inet_addr(\"{outsider}\")");
     for forbidden in [

@@ -17,7 +17,9 @@ impl Bundles {
         let bundles = Self(tempfile::tempdir().unwrap());
         for node in nodes {
             let there = "/root/bundle.tar.zst";
-            let collected = node.exec(&["swarm-doctor", "collect", "-f", there]).unwrap();
+            let collected = node
+                .exec(&["swarm-doctor", "collect", "-f", there])
+                .unwrap();
             assert!(collected.success(), "{}: {}", node.name(), collected.stderr);
             std::fs::write(bundles.path(node.name()), node.read_file(there).unwrap()).unwrap();
             node.remove_file(there).unwrap();
@@ -30,8 +32,12 @@ impl Bundles {
     }
 
     fn all(&self) -> Vec<PathBuf> {
-        let files = std::fs::read_dir(self.0.path()).unwrap().map(|entry| entry.unwrap().path());
-        files.filter(|path| path.to_string_lossy().ends_with(".zst")).collect()
+        let files = std::fs::read_dir(self.0.path())
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        files
+            .filter(|path| path.to_string_lossy().ends_with(".zst"))
+            .collect()
     }
 
     /// The findings of all bundles together, which must equal those of one merged bundle.
@@ -41,7 +47,11 @@ impl Bundles {
         let file = self.0.path().join("merged.tar.zst");
         let written = [&merge[..], &["-f".into(), file.clone()]].concat();
         let output = started(&written);
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         let merged = doctor(&["run".into(), "--bundle".into(), file.clone()]);
         std::fs::remove_file(file).unwrap();
         assert_eq!(direct["findings"], merged["findings"]);
@@ -58,8 +68,12 @@ fn started(words: &[PathBuf]) -> Output {
 
 fn doctor(words: &[PathBuf]) -> Value {
     let output = started(&[words, &["-o".into(), "json".into()]].concat());
-    serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("{words:?}: {error}: {}", String::from_utf8_lossy(&output.stderr)))
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| {
+        panic!(
+            "{words:?}: {error}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        )
+    })
 }
 
 fn causes(report: &Value) -> Vec<Finding> {
@@ -71,7 +85,15 @@ fn causes(report: &Value) -> Vec<Finding> {
     };
     let findings = report["findings"].as_array().expect("findings").iter();
     let named = findings.filter(|f| f["check"] != "host/ipvs-missing");
-    named.map(|f| (text(&f["check"]), subject(&f["subject"]), text(&f["summary"]))).collect()
+    named
+        .map(|f| {
+            (
+                text(&f["check"]),
+                subject(&f["subject"]),
+                text(&f["summary"]),
+            )
+        })
+        .collect()
 }
 
 fn live(node: &Node) -> Vec<Finding> {
@@ -118,16 +140,30 @@ fn three_bundles_give_the_root_cause_of_the_live_run() {
 
     // A port is closed on one node.
     let rule = ["-p", "udp", "--dport", "4789", "-j", "DROP"];
-    node3.exec(&[&["iptables", "-I", "INPUT"], &rule[..]].concat()).unwrap();
+    node3
+        .exec(&[&["iptables", "-I", "INPUT"], &rule[..]].concat())
+        .unwrap();
     let cause = wait_for(&lab, node3, "host/firewall-drops-swarm");
     let after = Bundles::of(lab.nodes());
     assert_eq!(after.judged(), [cause]);
     let difference = difference(&before.path("node3"), &after.path("node3"));
     let changes = changes(&difference);
-    assert!(changes.iter().any(|it| it.contains("INPUT: ") && it.contains("4789")), "{changes:#?}");
-    assert!(changes.iter().any(|it| it.contains("192.0.2.1 over ingress: answers -> lost")), "{changes:#?}");
+    assert!(
+        changes
+            .iter()
+            .any(|it| it.contains("INPUT: ") && it.contains("4789")),
+        "{changes:#?}"
+    );
+    assert!(
+        changes
+            .iter()
+            .any(|it| it.contains("192.0.2.1 over ingress: answers -> lost")),
+        "{changes:#?}"
+    );
     assert_eq!(difference["new"][0]["check"], "host/firewall-drops-swarm");
-    node3.exec(&[&["iptables", "-D", "INPUT"], &rule[..]].concat()).unwrap();
+    node3
+        .exec(&[&["iptables", "-D", "INPUT"], &rule[..]].concat())
+        .unwrap();
 
     // A node no longer has its advertise address.
     let moved = "ip addr flush dev eth0; ip addr add 192.0.2.33/24 dev eth0";
@@ -136,24 +172,55 @@ fn three_bundles_give_the_root_cause_of_the_live_run() {
     let cause = wait_for(&lab, node3, "swarm/stale-advertise-addr");
     let after = Bundles::of(lab.nodes());
     assert_eq!(after.judged(), [cause]);
-    let changes = self::changes(&self::difference(&before.path("node3"), &after.path("node3")));
-    assert!(changes.iter().any(|it| it.contains("eth0 192.0.2.3/24: present -> -")), "{changes:#?}");
-    node3.shell("ip addr flush dev eth0; ip addr add 192.0.2.3/24 dev eth0", &[]).unwrap();
-    lab.wait("all nodes", Duration::from_secs(120), || down().map(|down| !down)).unwrap();
+    let changes = self::changes(&self::difference(
+        &before.path("node3"),
+        &after.path("node3"),
+    ));
+    assert!(
+        changes
+            .iter()
+            .any(|it| it.contains("eth0 192.0.2.3/24: present -> -")),
+        "{changes:#?}"
+    );
+    node3
+        .shell(
+            "ip addr flush dev eth0; ip addr add 192.0.2.3/24 dev eth0",
+            &[],
+        )
+        .unwrap();
+    lab.wait("all nodes", Duration::from_secs(120), || {
+        down().map(|down| !down)
+    })
+    .unwrap();
     // Gossip logs errors about unreachable nodes for some time.
     let well = || lab.nodes().iter().all(|node| live(node).is_empty());
-    lab.wait("health", Duration::from_secs(120), || Ok(well())).unwrap();
+    lab.wait("health", Duration::from_secs(120), || Ok(well()))
+        .unwrap();
 
     // An engine does not start.
-    node2.write_file("/etc/docker/daemon.json", "{\"live-restore\": true}\n").unwrap();
+    node2
+        .write_file("/etc/docker/daemon.json", "{\"live-restore\": true}\n")
+        .unwrap();
     node2.stop_engine().unwrap();
-    assert!(node2.start_engine(&[]).is_err(), "the engine takes live-restore in a swarm");
-    lab.wait("a node that is down", Duration::from_secs(120), down).unwrap();
+    assert!(
+        node2.start_engine(&[]).is_err(),
+        "the engine takes live-restore in a swarm"
+    );
+    lab.wait("a node that is down", Duration::from_secs(120), down)
+        .unwrap();
     let cause = wait_for(&lab, node2, "engine/live-restore");
     let after = Bundles::of(lab.nodes());
     assert_eq!(after.judged(), [cause]);
-    let changes = self::changes(&self::difference(&before.path("node2"), &after.path("node2")));
-    assert!(changes.iter().any(|it| it == "daemon-json live-restore: - -> true"), "{changes:#?}");
+    let changes = self::changes(&self::difference(
+        &before.path("node2"),
+        &after.path("node2"),
+    ));
+    assert!(
+        changes
+            .iter()
+            .any(|it| it == "daemon-json live-restore: - -> true"),
+        "{changes:#?}"
+    );
 
     // Without a bundle of the worker, the others report it.
     node2.power_off().unwrap();

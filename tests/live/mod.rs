@@ -6,7 +6,10 @@
     clippy::panic,
     reason = "a failed lab must fail the test"
 )]
-#![expect(clippy::print_stdout, reason = "a test prints what it skips and its progress")]
+#![expect(
+    clippy::print_stdout,
+    reason = "a test prints what it skips and its progress"
+)]
 
 mod all_nodes;
 mod backup;

@@ -28,18 +28,29 @@ enum Way {
 
 /// Breaks and repairs a new swarm for each way. `trial` returns the nodes that have to work afterwards.
 fn each_way(managers: usize, workers: usize, ways: &[Way], trial: fn(&Lab, Way) -> &[Node]) {
-    let hold =
-        std::env::var("SWARM_DOCTOR_HOLD").ok().map(|seconds| Duration::from_secs(seconds.parse().unwrap()));
+    let hold = std::env::var("SWARM_DOCTOR_HOLD")
+        .ok()
+        .map(|seconds| Duration::from_secs(seconds.parse().unwrap()));
     thread::scope(|scope| {
         for way in &ways[..if hold.is_some() { ways.len() } else { 1 }] {
             scope.spawn(move || {
-                let lab = Lab::builder().managers(managers).workers(workers).up().unwrap();
+                let lab = Lab::builder()
+                    .managers(managers)
+                    .workers(workers)
+                    .up()
+                    .unwrap();
                 lab.nodes().iter().for_each(install);
                 lab.start_ssh().unwrap();
                 lab.node("node1").shell(DEPLOY, &[]).unwrap();
-                lab.wait("traffic before the fault", LIMIT, || Ok(carries_traffic(lab.nodes()))).unwrap();
+                lab.wait("traffic before the fault", LIMIT, || {
+                    Ok(carries_traffic(lab.nodes()))
+                })
+                .unwrap();
                 let members = trial(&lab, *way);
-                lab.wait(&format!("traffic after {way:?}"), LIMIT, || Ok(carries_traffic(members))).unwrap();
+                lab.wait(&format!("traffic after {way:?}"), LIMIT, || {
+                    Ok(carries_traffic(members))
+                })
+                .unwrap();
                 if let Some(hold) = hold {
                     thread::sleep(hold);
                     assert!(carries_traffic(members), "{way:?}");
@@ -56,19 +67,30 @@ fn carries_traffic(nodes: &[Node]) -> bool {
     let states = nodes[0].shell("timeout 10 docker node ls --format '{{.Status}}'", &[]);
     let fetches = |other: &Node| {
         let addr = other
-            .shell("docker inspect -f '{{.NetworkSettings.Networks.app.IPAddress}}' $(docker ps -q)", &[])
+            .shell(
+                "docker inspect -f '{{.NetworkSettings.Networks.app.IPAddress}}' $(docker ps -q)",
+                &[],
+            )
             .ok()?;
         nodes[0]
-            .shell("docker exec $(docker ps -q) timeout 8 wget -qO- \"http://$1/greeting\"", &[&addr])
+            .shell(
+                "docker exec $(docker ps -q) timeout 8 wget -qO- \"http://$1/greeting\"",
+                &[&addr],
+            )
             .ok()
     };
     states.is_ok_and(|states| states.lines().eq(vec!["Ready"; nodes.len()]))
-        && nodes[1..].iter().all(|other| fetches(other).as_deref() == Some("hello"))
+        && nodes[1..]
+            .iter()
+            .all(|other| fetches(other).as_deref() == Some("hello"))
 }
 
 /// Restarts all engines, with these addresses in the order of the nodes.
 fn restart_with(lab: &Lab, addrs: &[&str]) {
-    lab.nodes().iter().rev().for_each(|node| node.stop_engine().unwrap());
+    lab.nodes()
+        .iter()
+        .rev()
+        .for_each(|node| node.stop_engine().unwrap());
     for (node, addr) in lab.nodes().iter().zip(addrs) {
         node.shell(
             "ip addr flush dev eth0; ip addr add $1/24 dev eth0; echo \"$2\" > /root/hosts",
@@ -78,9 +100,18 @@ fn restart_with(lab: &Lab, addrs: &[&str]) {
     }
     for node in lab.nodes() {
         // The engine of a worker without its address exits again.
-        node.shell("/etc/init.d/docker start < /dev/null > /dev/null 2>&1 || true", &[]).unwrap();
+        node.shell(
+            "/etc/init.d/docker start < /dev/null > /dev/null 2>&1 || true",
+            &[],
+        )
+        .unwrap();
     }
-    let answers = || Ok(lab.node("node1").shell("timeout 5 docker version", &[]).is_ok());
+    let answers = || {
+        Ok(lab
+            .node("node1")
+            .shell("timeout 5 docker version", &[])
+            .is_ok())
+    };
     lab.wait("the engine of node1", LIMIT, answers).unwrap();
 }
 
@@ -89,7 +120,9 @@ fn first_cause(lab: &Lab, node: &str, flags: &[&str], words: &str) -> Value {
     let mut first = Value::Null;
     let named = lab.wait(words, LIMIT, || {
         first = run_as(lab.node(node), flags, None).json["findings"][0].take();
-        Ok(first["summary"].as_str().is_some_and(|summary| summary.contains(words)))
+        Ok(first["summary"]
+            .as_str()
+            .is_some_and(|summary| summary.contains(words)))
     });
     assert!(named.is_ok(), "{first:#}");
     first
@@ -101,12 +134,21 @@ fn type_steps(lab: &Lab, finding: &Value, alternative: bool) -> String {
     for step in finding["remedy"]["steps"].as_array().unwrap() {
         if (step["alternative"] == true) == alternative {
             let node = lab.node(step["node"].as_str().unwrap());
-            let commands: Vec<_> =
-                step["commands"].as_array().unwrap().iter().filter_map(Value::as_str).collect();
+            let commands: Vec<_> = step["commands"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter_map(Value::as_str)
+                .collect();
             let at_terminal = "swarm-doctor() { (hostname; echo n) | script -qec \"NO_COLOR=1 COLUMNS=300 swarm-doctor $*\" /dev/null; }";
             said += &run_script(
                 node,
-                &[swarm_bench::HOST_COMMANDS, at_terminal, &commands.join("\n")].join("\n"),
+                &[
+                    swarm_bench::HOST_COMMANDS,
+                    at_terminal,
+                    &commands.join("\n"),
+                ]
+                .join("\n"),
             );
         }
     }
@@ -114,8 +156,19 @@ fn type_steps(lab: &Lab, finding: &Value, alternative: bool) -> String {
 }
 
 fn run_script(node: &Node, script: &str) -> String {
-    let output = node.command(&["bash", "-c", script]).unwrap().timeout(LIMIT).run().unwrap();
-    println!("{}: {}\n{}{}", node.name(), script.lines().last().unwrap(), output.stdout, output.stderr);
+    let output = node
+        .command(&["bash", "-c", script])
+        .unwrap()
+        .timeout(LIMIT)
+        .run()
+        .unwrap();
+    println!(
+        "{}: {}\n{}{}",
+        node.name(),
+        script.lines().last().unwrap(),
+        output.stdout,
+        output.stderr
+    );
     output.stdout + &output.stderr
 }
 
@@ -123,7 +176,12 @@ fn run_script(node: &Node, script: &str) -> String {
 #[ignore = "live: cargo xtask live NAME"]
 fn the_only_manager_gets_its_old_address_back() {
     needs_a_lab!();
-    let ways = [Way::Fixed(THIS_NODE), Way::Fixed(ALL_NODES), Way::Typed(THIS_NODE), Way::Typed(ALL_NODES)];
+    let ways = [
+        Way::Fixed(THIS_NODE),
+        Way::Fixed(ALL_NODES),
+        Way::Typed(THIS_NODE),
+        Way::Typed(ALL_NODES),
+    ];
     each_way(1, 1, &ways, |lab, way| {
         restart_with(lab, &["192.0.2.11", "192.0.2.2"]);
         let (Way::Typed(flags) | Way::Fixed(flags)) = way;
@@ -132,7 +190,10 @@ fn the_only_manager_gets_its_old_address_back() {
             Way::Typed(_) => type_steps(lab, &cause, false),
             Way::Fixed(_) => run_script(
                 lab.node("node1"),
-                &format!("swarm-doctor run --fix=disruptive --yes {}", flags.join(" ")),
+                &format!(
+                    "swarm-doctor run --fix=disruptive --yes {}",
+                    flags.join(" ")
+                ),
             ),
         };
         lab.nodes()
@@ -146,12 +207,21 @@ fn the_only_manager_moves_when_its_old_address_is_gone() {
     each_way(
         1,
         2,
-        &[Way::Fixed(ALL_NODES), Way::Fixed(THIS_NODE), Way::Typed(THIS_NODE), Way::Typed(ALL_NODES)],
+        &[
+            Way::Fixed(ALL_NODES),
+            Way::Fixed(THIS_NODE),
+            Way::Typed(THIS_NODE),
+            Way::Typed(ALL_NODES),
+        ],
         |lab, way| {
-            lab.node("node1").docker(&["node", "update", "--label-add", "disk=ssd", "node2"]).unwrap();
+            lab.node("node1")
+                .docker(&["node", "update", "--label-add", "disk=ssd", "node2"])
+                .unwrap();
             // node3 becomes a stranger, and gets the address of the manager.
             lab.node("node3").docker(&["swarm", "leave"]).unwrap();
-            lab.node("node1").docker(&["node", "rm", "--force", "node3"]).unwrap();
+            lab.node("node1")
+                .docker(&["node", "rm", "--force", "node3"])
+                .unwrap();
             restart_with(lab, &["192.0.2.11", "192.0.2.2", "192.0.2.1"]);
             let (Way::Typed(flags) | Way::Fixed(flags)) = way;
             let cause = first_cause(lab, "node1", flags, "advertises 192.0.2.1,");
@@ -183,38 +253,61 @@ fn the_only_manager_moves_when_its_old_address_is_gone() {
 #[ignore = "live: cargo xtask live NAME"]
 fn all_nodes_come_up_in_another_subnet() {
     needs_a_lab!();
-    each_way(1, 2, &[Way::Fixed(ALL_NODES), Way::Typed(THIS_NODE), Way::Typed(ALL_NODES)], |lab, way| {
-        restart_with(lab, &["198.51.100.1", "198.51.100.2", "198.51.100.3"]);
-        let (Way::Typed(flags) | Way::Fixed(flags)) = way;
-        let cause = first_cause(lab, "node1", flags, "the subnet changed from 192.0.2.0/24");
-        if let Way::Typed(_) = way {
-            type_steps(lab, &cause, false);
-        } else {
-            let fix = format!(
-                "printf 'y\\nq\\n' | script -qec 'swarm-doctor run --fix {}' /dev/null",
-                flags.join(" ")
-            );
-            assert!(run_script(lab.node("node1"), &fix).contains("Fixed until the next reboot"));
-        }
-        lab.nodes()
-    });
+    each_way(
+        1,
+        2,
+        &[
+            Way::Fixed(ALL_NODES),
+            Way::Typed(THIS_NODE),
+            Way::Typed(ALL_NODES),
+        ],
+        |lab, way| {
+            restart_with(lab, &["198.51.100.1", "198.51.100.2", "198.51.100.3"]);
+            let (Way::Typed(flags) | Way::Fixed(flags)) = way;
+            let cause = first_cause(lab, "node1", flags, "the subnet changed from 192.0.2.0/24");
+            if let Way::Typed(_) = way {
+                type_steps(lab, &cause, false);
+            } else {
+                let fix = format!(
+                    "printf 'y\\nq\\n' | script -qec 'swarm-doctor run --fix {}' /dev/null",
+                    flags.join(" ")
+                );
+                assert!(
+                    run_script(lab.node("node1"), &fix).contains("Fixed until the next reboot")
+                );
+            }
+            lab.nodes()
+        },
+    );
 }
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
 fn two_managers_swap_their_addresses() {
     needs_a_lab!();
-    each_way(3, 0, &[Way::Typed(ALL_NODES), Way::Typed(THIS_NODE)], |lab, way| {
-        restart_with(lab, &["192.0.2.1", "192.0.2.3", "192.0.2.2"]);
-        let (Way::Typed(flags) | Way::Fixed(flags)) = way;
-        let cause_on = |node| first_cause(lab, node, flags, "node2 and node3 have swapped IP addresses");
-        let cause = cause_on("node1");
-        if flags == ALL_NODES {
-            assert_eq!(cause["remedy"], cause_on("node3")["remedy"]);
-        }
-        type_steps(lab, &cause, false);
-        lab.nodes()
-    });
+    each_way(
+        3,
+        0,
+        &[Way::Typed(ALL_NODES), Way::Typed(THIS_NODE)],
+        |lab, way| {
+            restart_with(lab, &["192.0.2.1", "192.0.2.3", "192.0.2.2"]);
+            let (Way::Typed(flags) | Way::Fixed(flags)) = way;
+            let cause_on = |node| {
+                first_cause(
+                    lab,
+                    node,
+                    flags,
+                    "node2 and node3 have swapped IP addresses",
+                )
+            };
+            let cause = cause_on("node1");
+            if flags == ALL_NODES {
+                assert_eq!(cause["remedy"], cause_on("node3")["remedy"]);
+            }
+            type_steps(lab, &cause, false);
+            lab.nodes()
+        },
+    );
 }
 
 #[test]
@@ -222,10 +315,24 @@ fn two_managers_swap_their_addresses() {
 fn one_of_two_managers_leaves() {
     needs_a_lab!();
     each_way(2, 1, &[Way::Typed(THIS_NODE)], |lab, _| {
-        lab.node("node1").docker(&["swarm", "leave", "--force"]).unwrap();
-        let undecided = first_cause(lab, "node2", THIS_NODE, "has left it or its dockerd is stopped");
-        assert_eq!(undecided["remedy"]["steps"][1]["commands"][0], "swarm-doctor run --all-nodes");
-        type_steps(lab, &first_cause(lab, "node2", &["--all-nodes"], "node1 left it"), false);
+        lab.node("node1")
+            .docker(&["swarm", "leave", "--force"])
+            .unwrap();
+        let undecided = first_cause(
+            lab,
+            "node2",
+            THIS_NODE,
+            "has left it or its dockerd is stopped",
+        );
+        assert_eq!(
+            undecided["remedy"]["steps"][1]["commands"][0],
+            "swarm-doctor run --all-nodes"
+        );
+        type_steps(
+            lab,
+            &first_cause(lab, "node2", &["--all-nodes"], "node1 left it"),
+            false,
+        );
         &lab.nodes()[1..]
     });
 }

@@ -30,12 +30,16 @@ const SERVE: &str = "setsid swarm-doctor serve --fresh 1s --notify-after 6s --st
     < /dev/null >> /srv/log 2>&1 & echo $! > /srv/pid";
 
 const CREATE: &str = "docker service create -d -q --no-resolve-image --name";
-const STATUS: &str = "curl -s --noproxy '*' -o /dev/null -w '%{http_code}' http://127.0.0.1:9787/health";
+const STATUS: &str =
+    "curl -s --noproxy '*' -o /dev/null -w '%{http_code}' http://127.0.0.1:9787/health";
 
 /// The text of all messages of a channel.
 fn texts(node: &Node, command: &str, key: &str) -> String {
     let lines = node.shell(command, &[]).unwrap_or_default();
-    lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()[key].to_string()).collect()
+    lines
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap()[key].to_string())
+        .collect()
 }
 
 #[test]
@@ -58,7 +62,8 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     install(node);
     node.install(&ntfy).unwrap();
     shell("docker run --rm --network none -v /srv:/srv lab/busybox:1 cp /bin/busybox /srv");
-    node.write_file("/srv/said", "error: <!channel> ``` @everyone\n").unwrap();
+    node.write_file("/srv/said", "error: <!channel> ``` @everyone\n")
+        .unwrap();
     node.write_file("/srv/receiver", RECEIVER).unwrap();
     shell(&format!("{CREATE} good lab/busybox:1 sleep 9999"));
     shell(&format!(
@@ -69,7 +74,10 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     // The cause comes and goes while no receiver runs.
     shell(SERVE);
     until("grep -q 'cannot notify Slack' /srv/log");
-    assert_eq!(["good", "bad", "none"].map(|name| shell(&format!("{STATUS}/{name}"))), ["200", "503", "404"]);
+    assert_eq!(
+        ["good", "bad", "none"].map(|name| shell(&format!("{STATUS}/{name}"))),
+        ["200", "503", "404"]
+    );
     shell("docker service rm bad");
     until(r#"[ $(grep -l '"resolved":true' /srv/state/*.json | wc -l) = 4 ]"#);
     shell("kill -9 $(cat /srv/pid); sleep 1");
@@ -77,12 +85,18 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     shell(SERVE);
     until(r#"[ $(grep -lF '"waiting":[]' /srv/state/*.json | wc -l) = 4 ]"#);
 
-    let (slack, discord) =
-        (texts(node, "cat /srv/slack", "text"), texts(node, "cat /srv/discord", "content"));
+    let (slack, discord) = (
+        texts(node, "cat /srv/slack", "text"),
+        texts(node, "cat /srv/discord", "content"),
+    );
     for text in [
         &slack,
         &discord,
-        &texts(node, "curl -s --noproxy '*' 'http://127.0.0.1:82/hidden/json?poll=1'", "message"),
+        &texts(
+            node,
+            "curl -s --noproxy '*' 'http://127.0.0.1:82/hidden/json?poll=1'",
+            "message",
+        ),
     ] {
         assert_eq!(
             ["Broken since", "Next: ", "Resolved at"].map(|words| text.matches(words).count()),
@@ -90,8 +104,19 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
             "{text}"
         );
     }
-    assert!(slack.contains("&lt;!channel&gt;") && discord.matches("```").count() == 2, "{slack} {discord}");
-    assert_eq!(texts(node, "cat /srv/discord", "allowed_mentions"), r#"{"parse":[]}"#);
-    assert_eq!(texts(node, "cat /srv/hook", "events").matches("service/crash-loop").count(), 2);
+    assert!(
+        slack.contains("&lt;!channel&gt;") && discord.matches("```").count() == 2,
+        "{slack} {discord}"
+    );
+    assert_eq!(
+        texts(node, "cat /srv/discord", "allowed_mentions"),
+        r#"{"parse":[]}"#
+    );
+    assert_eq!(
+        texts(node, "cat /srv/hook", "events")
+            .matches("service/crash-loop")
+            .count(),
+        2
+    );
     shell("[ ! -e /srv/violations ] && ! grep -r hidden /srv/log /srv/state");
 }

@@ -24,7 +24,9 @@ fn an_address_that_only_the_log_names_is_tried_again() {
     worker.shell(LOG_FAILURE, &[unknown]).unwrap();
     assert_eq!(run(worker).status(CHECK), "error");
 
-    manager.shell(r#"ip address add "$1/24" dev eth0"#, &[unknown]).unwrap();
+    manager
+        .shell(r#"ip address add "$1/24" dev eth0"#, &[unknown])
+        .unwrap();
     worker.shell("ip neigh flush all", &[]).unwrap();
     assert_eq!(run(worker).status(CHECK), "healthy");
 }

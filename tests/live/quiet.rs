@@ -26,7 +26,8 @@ fn a_run_asks_for_no_unknown_name_and_no_removed_container() {
     install(node);
     node.shell(SERVICES, &[]).unwrap();
     let before = node.log().len();
-    node.shell("swarm-doctor collect -f /root/quiet.tar.zst", &[]).unwrap();
+    node.shell("swarm-doctor collect -f /root/quiet.tar.zst", &[])
+        .unwrap();
     let log = node.log();
     let errors: Vec<&str> = log[before..]
         .lines()
@@ -35,12 +36,18 @@ fn a_run_asks_for_no_unknown_name_and_no_removed_container() {
     assert_eq!(errors, [""; 0]);
     // Older engines do not log a question that fails.
     let bundle =
-        swarm_doctor::bundle::read_from(&node.read_file("/root/quiet.tar.zst").unwrap()[..]).unwrap();
+        swarm_doctor::bundle::read_from(&node.read_file("/root/quiet.tar.zst").unwrap()[..])
+            .unwrap();
     let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
     let answers = snapshot.hosts[0]
         .containers
         .items()
         .iter()
         .flat_map(|container| &container.netns.get().unwrap().answers);
-    assert_eq!(answers.map(|answer| answer.name.as_str()).collect::<Vec<_>>(), ["member", "tasks.member"]);
+    assert_eq!(
+        answers
+            .map(|answer| answer.name.as_str())
+            .collect::<Vec<_>>(),
+        ["member", "tasks.member"]
+    );
 }

@@ -29,15 +29,33 @@ fn one_run_in_a_broken_swarm_gives_valid_reports_in_all_formats() {
         ("markdown", &[Consumer::CommonMark]),
         ("html", &[Consumer::Vnu, Consumer::Chromium]),
     ];
-    let mut words = vec!["swarm-doctor".to_owned(), "run".to_owned(), "-o".to_owned(), "nagios".to_owned()];
-    words.extend(files.iter().map(|(name, _)| format!("--report={name}=/root/{name}")));
+    let mut words = vec![
+        "swarm-doctor".to_owned(),
+        "run".to_owned(),
+        "-o".to_owned(),
+        "nagios".to_owned(),
+    ];
+    words.extend(
+        files
+            .iter()
+            .map(|(name, _)| format!("--report={name}=/root/{name}")),
+    );
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let ran = within(Duration::from_secs(60), || {
         let ran = node.exec(&words).unwrap();
         (ran.status.code() == Some(2)).then_some(ran)
     });
-    assert!(ran.stdout.starts_with("SWARM CRITICAL - "), "{}", ran.stdout);
-    assert!(ran.stdout.contains("network/gossip-port-blocked on node1 -> node2"), "{}", ran.stdout);
+    assert!(
+        ran.stdout.starts_with("SWARM CRITICAL - "),
+        "{}",
+        ran.stdout
+    );
+    assert!(
+        ran.stdout
+            .contains("network/gossip-port-blocked on node1 -> node2"),
+        "{}",
+        ran.stdout
+    );
     for (name, consumers) in files {
         let report = String::from_utf8(node.read_file(&format!("/root/{name}")).unwrap()).unwrap();
         assert!(report.contains("gossip-port-blocked"), "{name}: {report}");
@@ -45,7 +63,11 @@ fn one_run_in_a_broken_swarm_gives_valid_reports_in_all_formats() {
             match consumer.missing() {
                 Some(why) => swarm_lab::skip(&format!("{name}: {why}")),
                 None => match consumer.read(&report) {
-                    Ok(()) => println!("{name}: {} bytes, accepted by {}", report.len(), consumer.name()),
+                    Ok(()) => println!(
+                        "{name}: {} bytes, accepted by {}",
+                        report.len(),
+                        consumer.name()
+                    ),
                     Err(complaint) => panic!("{name}: {}: {complaint}", consumer.name()),
                 },
             }
@@ -54,7 +76,9 @@ fn one_run_in_a_broken_swarm_gives_valid_reports_in_all_formats() {
 
     // The server caches a report and refreshes it once it is stale.
     within(Duration::from_secs(60), || {
-        get(node, "/report.json").contains("gossip-port-blocked").then_some(())
+        get(node, "/report.json")
+            .contains("gossip-port-blocked")
+            .then_some(())
     });
     assert!(get(node, "/report.html").contains("network/gossip-port-blocked"));
     assert!(get(node, "/healthz").ends_with("ok\n"));
@@ -70,7 +94,9 @@ fn serve(node: &Node) -> String {
 /// The server's answer.
 fn get(node: &Node, path: &str) -> String {
     let ask = "exec 3<> /dev/tcp/127.0.0.1/9787; printf 'GET %s HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n' \"$1\" >&3; cat <&3";
-    node.exec(&["bash", "-euc", ask, "bash", path]).unwrap().stdout
+    node.exec(&["bash", "-euc", ask, "bash", path])
+        .unwrap()
+        .stdout
 }
 
 fn within<T>(limit: Duration, attempt: impl Fn() -> Option<T>) -> T {

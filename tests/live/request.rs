@@ -84,16 +84,37 @@ fn curl_gets(lab: &Lab, url: &str, status: &str) {
     let to_node = format!("::{}:", lab.node("node1").address());
     let script = "curl -s --noproxy '*' -m 5 --cacert /ca.pem --connect-to \"$1\" -o /dev/null -w '%{http_code}' \"$2\" || true";
     let has_status = || Ok(lab.node("node2").shell(script, &[&to_node, url])?.trim() == status);
-    lab.wait(&format!("{status} for {url}"), Duration::from_secs(120), has_status).unwrap();
+    lab.wait(
+        &format!("{status} for {url}"),
+        Duration::from_secs(120),
+        has_status,
+    )
+    .unwrap();
 }
 
 #[track_caller]
 fn why(lab: &Lab, arguments: &[&str], exit: i32, says: &str) -> Report {
-    let command =
-        ["env", "SSL_CERT_FILE=/srv/site/ca.pem", "swarm-doctor", "why", "-o", "json", "--timeout", "20s"];
+    let command = [
+        "env",
+        "SSL_CERT_FILE=/srv/site/ca.pem",
+        "swarm-doctor",
+        "why",
+        "-o",
+        "json",
+        "--timeout",
+        "20s",
+    ];
     let answer = parsed(lab.node("node1"), &[&command, arguments].concat(), None);
-    let said = if exit == 1 { &answer.json["findings"][0]["summary"] } else { &answer.json };
-    assert!(answer.exit == exit && said.to_string().contains(says), "{arguments:?}: {:#}", answer.json);
+    let said = if exit == 1 {
+        &answer.json["findings"][0]["summary"]
+    } else {
+        &answer.json
+    };
+    assert!(
+        answer.exit == exit && said.to_string().contains(says),
+        "{arguments:?}: {:#}",
+        answer.json
+    );
     answer
 }
 
@@ -105,10 +126,15 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
     let manager = lab.node("node1");
     install(manager);
     manager.import_packages("nginx", "nginx:1.22").unwrap();
-    manager.import_packages("python3-minimal", "python:3").unwrap();
+    manager
+        .import_packages("python3-minimal", "python:3")
+        .unwrap();
     manager.shell(SITE, &[]).unwrap();
-    lab.node("node2").write_file("/ca.pem", manager.read_file("/srv/site/ca.pem").unwrap()).unwrap();
-    let access_log = || String::from_utf8(manager.read_file("/srv/site/access.log").unwrap()).unwrap();
+    lab.node("node2")
+        .write_file("/ca.pem", manager.read_file("/srv/site/ca.pem").unwrap())
+        .unwrap();
+    let access_log =
+        || String::from_utf8(manager.read_file("/srv/site/access.log").unwrap()).unwrap();
     let price = "https://shop.example:8443/cgi-bin/price";
     curl_gets(&lab, price, "200");
 
@@ -123,31 +149,95 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
     );
     assert!(!access_log().contains("swarm-doctor"));
     why(&lab, &[with_login], 0, "gets HTTP 200");
-    assert_eq!((access_log().matches("swarm-doctor/").count(), access_log().contains("ann")), (1, false));
+    assert_eq!(
+        (
+            access_log().matches("swarm-doctor/").count(),
+            access_log().contains("ann")
+        ),
+        (1, false)
+    );
 
     // An update that leaves the task running, healed by the remedy as it is printed.
     manager
-        .docker(&["service", "update", "-d", "--no-resolve-image", "--env-rm", "CURRENCY", "api"])
+        .docker(&[
+            "service",
+            "update",
+            "-d",
+            "--no-resolve-image",
+            "--env-rm",
+            "CURRENCY",
+            "api",
+        ])
         .unwrap();
     curl_gets(&lab, price, "500");
-    let answer = why(&lab, &[price, "--save", "/b.tar.zst"], 1, "the request to api gets HTTP 500");
+    let answer = why(
+        &lab,
+        &[price, "--save", "/b.tar.zst"],
+        1,
+        "the request to api gets HTTP 500",
+    );
     // The program logs nothing, so only the time points to the update.
     let step = &answer.json["findings"][0]["remedy"]["steps"][1];
     assert_eq!(step["alternative"], true);
-    assert!(step["text"].as_str().unwrap().contains("CURRENCY"), "{step}");
-    manager.shell(step["commands"][0].as_str().unwrap(), &[]).unwrap();
+    assert!(
+        step["text"].as_str().unwrap().contains("CURRENCY"),
+        "{step}"
+    );
+    manager
+        .shell(step["commands"][0].as_str().unwrap(), &[])
+        .unwrap();
     curl_gets(&lab, price, "200");
-    why(&lab, &[price, "--bundle", "/b.tar.zst"], 1, "the request to api gets HTTP 500");
+    why(
+        &lab,
+        &[price, "--bundle", "/b.tar.zst"],
+        1,
+        "the request to api gets HTTP 500",
+    );
 
     for (url, status, exit, says) in [
         ("https://shop.example:8443/large", "200", 0, "gets HTTP 200"),
-        ("https://shop.example:8443/moved", "302", 1, "which answers 404"),
-        ("https://shop.example:8443/login", "401", 3, "no login was sent"),
-        ("https://shop.example:8443/cart", "404", 1, "front forwards the request to files (line 13"),
-        ("https://shop.example:8443/old/", "502", 1, "files listens on 8000"),
-        ("https://shop.example:8443/busy/", "504", 1, "busy on node1 is overloaded"),
-        ("https://shop.example:9443/", "000", 1, "front serves expired on 2020-04-01"),
-        ("https://blog.example:8443/large", "000", 1, "is not valid for blog.example"),
+        (
+            "https://shop.example:8443/moved",
+            "302",
+            1,
+            "which answers 404",
+        ),
+        (
+            "https://shop.example:8443/login",
+            "401",
+            3,
+            "no login was sent",
+        ),
+        (
+            "https://shop.example:8443/cart",
+            "404",
+            1,
+            "front forwards the request to files (line 13",
+        ),
+        (
+            "https://shop.example:8443/old/",
+            "502",
+            1,
+            "files listens on 8000",
+        ),
+        (
+            "https://shop.example:8443/busy/",
+            "504",
+            1,
+            "busy on node1 is overloaded",
+        ),
+        (
+            "https://shop.example:9443/",
+            "000",
+            1,
+            "front serves expired on 2020-04-01",
+        ),
+        (
+            "https://blog.example:8443/large",
+            "000",
+            1,
+            "is not valid for blog.example",
+        ),
     ] {
         curl_gets(&lab, url, status);
         why(&lab, &[url], exit, says);
@@ -159,14 +249,32 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
         ("inner", 1, "HTTP 404", 0),
         ("gone", 1, "nginx answers by itself", 0),
         ("slow", 0, "the request to api is slow", 1),
-        ("made-up-2020?code=made-up", 1, "cannot purge /cgi-bin/purge/***", 2),
+        (
+            "made-up-2020?code=made-up",
+            1,
+            "cannot purge /cgi-bin/purge/***",
+            2,
+        ),
     ] {
         manager.write_file("/srv/site/purged", "").unwrap();
-        let answer = why(&lab, &[&format!("https://shop.example:8443/cgi-bin/purge/{path}")], exit, says)
-            .json
-            .to_string();
-        assert_eq!(manager.read_file("/srv/site/purged").unwrap().len(), carried_out, "{path}");
-        assert_eq!(answer.contains("2 GET requests were sent"), carried_out == 2, "{answer}");
+        let answer = why(
+            &lab,
+            &[&format!("https://shop.example:8443/cgi-bin/purge/{path}")],
+            exit,
+            says,
+        )
+        .json
+        .to_string();
+        assert_eq!(
+            manager.read_file("/srv/site/purged").unwrap().len(),
+            carried_out,
+            "{path}"
+        );
+        assert_eq!(
+            answer.contains("2 GET requests were sent"),
+            carried_out == 2,
+            "{answer}"
+        );
         assert!(!answer.contains("made-up"), "{answer}");
     }
 
@@ -180,30 +288,62 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
     // The bridge floods these packets, so they are last seen at the server.
     manager.shell(WRONG_MAC, &[]).unwrap();
     curl_gets(&lab, large, "000");
-    let answer = why(&lab, &[large], 1, "the task of front, at a static ARP entry");
+    let answer = why(
+        &lab,
+        &[large],
+        1,
+        "the task of front, at a static ARP entry",
+    );
     heals(answer);
 
     // The proxy sends no ARP. The doctor's own request must neither heal that nor blame the server.
     let mute = "nft 'add table arp mute; add chain arp mute out { type filter hook output priority 0; policy drop; }'";
     manager.shell(CHANGE_NETWORK, &["front", mute]).unwrap();
     for _ in 0..2 {
-        why(&lab, &["front", "files:8000"], 1, "no packet leaves the task of front");
+        why(
+            &lab,
+            &["front", "files:8000"],
+            1,
+            "no packet leaves the task of front",
+        );
     }
-    manager.shell(CHANGE_NETWORK, &["front", "nft delete table arp mute"]).unwrap();
+    manager
+        .shell(CHANGE_NETWORK, &["front", "nft delete table arp mute"])
+        .unwrap();
 
     // Again no packet leaves the proxy, but now the fault is with the server.
-    manager.shell(CHANGE_NETWORK, &["files", "echo 8 > /proc/sys/net/ipv4/conf/all/arp_ignore"]).unwrap();
+    manager
+        .shell(
+            CHANGE_NETWORK,
+            &["files", "echo 8 > /proc/sys/net/ipv4/conf/all/arp_ignore"],
+        )
+        .unwrap();
     curl_gets(&lab, large, "502");
-    let answer = why(&lab, &[large], 1, "the task of files receives ARP requests and does not answer");
+    let answer = why(
+        &lab,
+        &[large],
+        1,
+        "the task of files receives ARP requests and does not answer",
+    );
     heals(answer);
 
     // The replies leave through docker_gwbridge, so they are last seen on the node. The server goes on repeating them,
     // which would refill the ARP caches, so this comes after those cases.
     let astray = "ip route add 10.0.1.0/25 via $(ip route show default | cut -d' ' -f3)";
     let no_filter = "for file in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $file; done";
-    manager.shell(CHANGE_NETWORK, &["files", &format!("{no_filter}; {astray}")]).unwrap();
+    manager
+        .shell(
+            CHANGE_NETWORK,
+            &["files", &format!("{no_filter}; {astray}")],
+        )
+        .unwrap();
     curl_gets(&lab, large, "000");
-    heals(why(&lab, &[large], 1, "the task of files, at a route that sends 10.0.1.0/25 out"));
+    heals(why(
+        &lab,
+        &[large],
+        1,
+        "the task of files, at a route that sends 10.0.1.0/25 out",
+    ));
 
     let flaky = "https://shop.example:8443/flaky";
     for _ in 0..3 {
@@ -248,7 +388,10 @@ fn one_failing_replica_fails_the_request() {
     // After a request that fails, it is the turn of the replica that works.
     manager.write_file("/srv/site/2", "").unwrap();
     manager
-        .shell(r#"for try in 1 2; do curl -fs --noproxy '*' "$1" || exit 0; done; exit 1"#, &[&url])
+        .shell(
+            r#"for try in 1 2; do curl -fs --noproxy '*' "$1" || exit 0; done; exit 1"#,
+            &[&url],
+        )
         .unwrap();
     why(&lab, &[&url], 1, "HTTP 500");
 }

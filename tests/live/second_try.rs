@@ -42,11 +42,18 @@ fn a_mistyped_password_is_asked_for_again() {
     needs_a_lab!();
     let lab = two_nodes();
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
-    let service = "-d --name api --restart-delay 1s --update-monitor 5s --constraint node.hostname==node1";
-    manager.shell(&format!(r#"{CREATE} {service} lab/busybox:1 sh -c "$1""#), &[NEEDS_PASSWORD]).unwrap();
+    let service =
+        "-d --name api --restart-delay 1s --update-monitor 5s --constraint node.hostname==node1";
+    manager
+        .shell(
+            &format!(r#"{CREATE} {service} lab/busybox:1 sh -c "$1""#),
+            &[NEEDS_PASSWORD],
+        )
+        .unwrap();
     for (password, verdict) in [("tulip-sevn", "Failed: "), ("tulip-seven", "Fixed.")] {
         wait_for_report(&lab, manager, "DB_PASSWORD");
-        let mut session = Session::running(worker, "swarm-doctor run --all-nodes --fix --timeout 10s");
+        let mut session =
+            Session::running(worker, "swarm-doctor run --all-nodes --fix --timeout 10s");
         if session.sees_one_of(&["Which way?", "Value of DB_PASSWORD"]) == "Which way?" {
             session.types("2\n");
             session.sees("Value of DB_PASSWORD");
@@ -61,7 +68,10 @@ fn a_mistyped_password_is_asked_for_again() {
     }
     assert!(
         !manager
-            .shell("swarm-doctor history; cat /var/lib/swarm-doctor/receipts/*/journal*", &[])
+            .shell(
+                "swarm-doctor history; cat /var/lib/swarm-doctor/receipts/*/journal*",
+                &[]
+            )
             .unwrap()
             .contains("tulip")
     );
@@ -73,9 +83,16 @@ fn a_lost_connection_leaves_a_receipt_that_knows_of_the_stack_file() {
     needs_a_lab!();
     let lab = two_nodes();
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
-    lab.nodes().iter().for_each(|node| node.write_file("/srv/shop.yml", STACK).unwrap());
+    lab.nodes()
+        .iter()
+        .for_each(|node| node.write_file("/srv/shop.yml", STACK).unwrap());
     worker.shell("chmod 444 /srv/shop.yml", &[]).unwrap();
-    manager.shell("docker stack deploy --resolve-image never -c /srv/shop.yml shop", &[]).unwrap();
+    manager
+        .shell(
+            "docker stack deploy --resolve-image never -c /srv/shop.yml shop",
+            &[],
+        )
+        .unwrap();
     wait_for_report(&lab, manager, "--publish-add");
 
     let mut session = Session::running(
@@ -85,18 +102,38 @@ fn a_lost_connection_leaves_a_receipt_that_knows_of_the_stack_file() {
     session.sees("is read-only");
     session.sees("Apply this fix");
     session.types("y\n");
-    let is_applied =
-        || Ok(manager.docker(&["service", "inspect", "shop_web"])?.contains(r#""TargetPort": 8081"#));
-    lab.wait("the update", Duration::from_secs(60), is_applied).unwrap();
-    manager.shell("iptables -I INPUT -p tcp --dport 22 -j REJECT --reject-with tcp-reset", &[]).unwrap();
+    let is_applied = || {
+        Ok(manager
+            .docker(&["service", "inspect", "shop_web"])?
+            .contains(r#""TargetPort": 8081"#))
+    };
+    lab.wait("the update", Duration::from_secs(60), is_applied)
+        .unwrap();
+    manager
+        .shell(
+            "iptables -I INPUT -p tcp --dport 22 -j REJECT --reject-with tcp-reset",
+            &[],
+        )
+        .unwrap();
     session.sees("The change may");
     assert_eq!(session.exit_code(), Some(5));
     assert_eq!(worker.read_file("/srv/shop.yml").unwrap(), STACK.as_bytes());
 
     manager.shell("iptables -D INPUT 1", &[]).unwrap();
     wait_for_report(&lab, manager, "was interrupted");
-    assert_eq!(run_as(worker, &["--all-nodes"], None).causes()[0], "change/fix-interrupted");
+    assert_eq!(
+        run_as(worker, &["--all-nodes"], None).causes()[0],
+        "change/fix-interrupted"
+    );
     let said = fix(manager, "safe", "");
-    assert!(said.contains("target: 8081") && said.contains("Left: make the same change"), "{said}");
-    assert!(manager.shell("swarm-doctor history", &[]).unwrap().contains("until the next deploy"));
+    assert!(
+        said.contains("target: 8081") && said.contains("Left: make the same change"),
+        "{said}"
+    );
+    assert!(
+        manager
+            .shell("swarm-doctor history", &[])
+            .unwrap()
+            .contains("until the next deploy")
+    );
 }

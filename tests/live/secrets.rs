@@ -79,35 +79,68 @@ networks: {none: {external: true}}
 fn written(node: &Node) -> BTreeMap<String, Vec<u8>> {
     let mut written = BTreeMap::new();
     let mut say = |words: &[&str]| {
-        let command = node.command(&[&["swarm-doctor", "--debug"], words].concat()).unwrap();
+        let command = node
+            .command(&[&["swarm-doctor", "--debug"], words].concat())
+            .unwrap();
         let output = command.env("DB_SECRET", "planted-shell").run().unwrap();
-        written.insert(words.join(" "), [output.stdout, output.stderr].concat().into_bytes());
+        written.insert(
+            words.join(" "),
+            [output.stdout, output.stderr].concat().into_bytes(),
+        );
     };
-    let join = ["preflight", "--join", "192.0.2.1", "--token", "SWMTKN-1-aaa-planted-join-token"];
+    let join = [
+        "preflight",
+        "--join",
+        "192.0.2.1",
+        "--token",
+        "SWMTKN-1-aaa-planted-join-token",
+    ];
     for format in Format::value_variants() {
         let format = format.to_possible_value().unwrap();
         let shown = ["-v", "-o", format.get_name()];
-        for words in [&["run"][..], &["preflight", "--stack", "/root/stack.yml"], &join] {
+        for words in [
+            &["run"][..],
+            &["preflight", "--stack", "/root/stack.yml"],
+            &join,
+        ] {
             say(&[words, &shown].concat());
         }
     }
-    for words in [&["run", "--dry-run"][..], &["matrix"], &["matrix", "-o", "json"], &["run", "--stats"]] {
+    for words in [
+        &["run", "--dry-run"][..],
+        &["matrix"],
+        &["matrix", "-o", "json"],
+        &["run", "--stats"],
+    ] {
         say(words);
     }
     say(&["run", "--emit-script", "/root/script"]);
     say(&["collect", "-f", "/root/collected.tar.zst"]);
     say(&["collect", "--anonymize", "-f", "/root/anonymous.tar.zst"]);
-    say(&["preflight", "--stack", "/root/stack.yml", "--save", "/root/stack.tar.zst"]);
+    say(&[
+        "preflight",
+        "--stack",
+        "/root/stack.yml",
+        "--save",
+        "/root/stack.tar.zst",
+    ]);
     written.insert("script".into(), node.read_file("/root/script").unwrap());
     let serve = "setsid --fork swarm-doctor serve < /dev/null > /root/output 2>&1; until [ -s /root/output ]; do sleep 0.1; done";
     node.shell(serve, &[]).unwrap();
     for path in ["/metrics", "/report.json", "/report.html"] {
         let ask = "exec 3<> /dev/tcp/127.0.0.1/9787; printf 'GET %s HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n' \"$1\" >&3; cat <&3";
-        let answer = node.exec(&["bash", "-euc", ask, "bash", path]).unwrap().stdout;
+        let answer = node
+            .exec(&["bash", "-euc", ask, "bash", path])
+            .unwrap()
+            .stdout;
         assert!(answer.starts_with("HTTP/1.1 200"), "{path}: {answer}");
         written.insert(format!("serve {path}"), answer.into_bytes());
     }
-    for file in ["/root/collected.tar.zst", "/root/anonymous.tar.zst", "/root/stack.tar.zst"] {
+    for file in [
+        "/root/collected.tar.zst",
+        "/root/anonymous.tar.zst",
+        "/root/stack.tar.zst",
+    ] {
         let bundle = swarm_doctor::bundle::read_from(&node.read_file(file).unwrap()[..]).unwrap();
         for (name, content) in bundle.artifacts {
             written.insert(format!("{file}: {name}"), content);
@@ -124,37 +157,56 @@ fn no_secret_is_written_anywhere() {
     let node = lab.node("node1");
     install(node);
     let unknown = node.shell(PLANT, &[]).unwrap();
-    node.write_file("/etc/docker/daemon.json", DAEMON_JSON).unwrap();
+    node.write_file("/etc/docker/daemon.json", DAEMON_JSON)
+        .unwrap();
     node.write_file("/root/stack.yml", STACK).unwrap();
     let logged = || Ok(node.log().contains("planted-log-auth"));
-    lab.wait("the log", std::time::Duration::from_secs(30), logged).unwrap();
+    lab.wait("the log", std::time::Duration::from_secs(30), logged)
+        .unwrap();
     let written = written(node);
     // The bundle contains the public values next to the secrets.
-    let all = |name: &str| written.iter().any(|(_, text)| String::from_utf8_lossy(text).contains(name));
-    for name in ["DB_PASSWORD", "com.example.password", "splunk-token", "POSTGRES_PASSWORD", "Keys:["]
-        .into_iter()
-        .chain([
-            "mysqladmin ping",
-            "redis-cli -a",
-            "--requirepass",
-            "X-Api-Key",
-            "TLS_KEY",
-            "sshpass",
-            "bot:",
-        ])
-    {
+    let all = |name: &str| {
+        written
+            .iter()
+            .any(|(_, text)| String::from_utf8_lossy(text).contains(name))
+    };
+    for name in [
+        "DB_PASSWORD",
+        "com.example.password",
+        "splunk-token",
+        "POSTGRES_PASSWORD",
+        "Keys:[",
+    ]
+    .into_iter()
+    .chain([
+        "mysqladmin ping",
+        "redis-cli -a",
+        "--requirepass",
+        "X-Api-Key",
+        "TLS_KEY",
+        "sshpass",
+        "bot:",
+    ]) {
         assert!(all(name), "nothing tells of {name}");
     }
-    assert!(all("collect engine/services.json: ") && all("cause 1 is "), "the debug log is missing");
+    assert!(
+        all("collect engine/services.json: ") && all("cause 1 is "),
+        "the debug log is missing"
+    );
     assert!(all("AUTH_URL=http://web:8080"));
-    for (name, text) in written.iter().filter(|(name, _)| name.contains(".tar.zst: ")) {
+    for (name, text) in written
+        .iter()
+        .filter(|(name, _)| name.contains(".tar.zst: "))
+    {
         assert!(
             !String::from_utf8_lossy(text).contains("unlisted"),
             "{name} holds a secret of no known shape"
         );
     }
-    let secrets: Vec<&str> =
-        unknown.lines().chain(["planted", "PLANTED", "252 113 94", "49082bafec6d"]).collect();
+    let secrets: Vec<&str> = unknown
+        .lines()
+        .chain(["planted", "PLANTED", "252 113 94", "49082bafec6d"])
+        .collect();
     assert_eq!(secrets.len(), 7, "{unknown}");
     for (name, text) in &written {
         let text = String::from_utf8_lossy(text);

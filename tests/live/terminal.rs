@@ -35,10 +35,18 @@ impl<'a> Session<'a> {
         node.write_file("/run/screen", "").unwrap();
         let words = ["script", "-qefc", command, "/run/screen"];
         let mut command = node.command(&words).unwrap().into_std();
-        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
         let mut child = command.spawn().unwrap();
         let keys = child.stdin.take().unwrap();
-        Self { node, child, keys, seen: 0 }
+        Self {
+            node,
+            child,
+            keys,
+            seen: 0,
+        }
     }
 
     /// Waits until this text appears after the previously awaited one.
@@ -50,15 +58,21 @@ impl<'a> Session<'a> {
     pub(super) fn sees_one_of<'w>(&mut self, texts: &[&'w str]) -> &'w str {
         let began = Instant::now();
         loop {
-            let screen = String::from_utf8_lossy(&self.node.read_file("/run/screen").unwrap()).into_owned();
+            let screen =
+                String::from_utf8_lossy(&self.node.read_file("/run/screen").unwrap()).into_owned();
             let rest = screen.get(self.seen..).unwrap_or_default();
-            if let Some((at, words)) =
-                texts.iter().filter_map(|words| Some((rest.find(words)?, *words))).min()
+            if let Some((at, words)) = texts
+                .iter()
+                .filter_map(|words| Some((rest.find(words)?, *words)))
+                .min()
             {
                 self.seen += at + words.len();
                 return words;
             }
-            assert!(began.elapsed() < Duration::from_secs(120), "no {texts:?} in {rest}");
+            assert!(
+                began.elapsed() < Duration::from_secs(120),
+                "no {texts:?} in {rest}"
+            );
             sleep(Duration::from_millis(100));
         }
     }
@@ -75,7 +89,10 @@ impl<'a> Session<'a> {
     /// The exit code, and the content of the file afterwards.
     fn ends(mut self) -> (Option<i32>, String) {
         let code = self.child.wait().unwrap().code();
-        (code, String::from_utf8(self.node.read_file(FILE).unwrap()).unwrap())
+        (
+            code,
+            String::from_utf8(self.node.read_file(FILE).unwrap()).unwrap(),
+        )
     }
 }
 
@@ -86,7 +103,10 @@ fn each_answer_of_the_dialogue_has_its_effect() {
     let lab = Lab::builder().managers(1).up().unwrap();
     let node = lab.node("node1");
     install(node);
-    if !node.exec(&["script", "--version"]).is_ok_and(|output| output.success()) {
+    if !node
+        .exec(&["script", "--version"])
+        .is_ok_and(|output| output.success())
+    {
         swarm_lab::skip("no script, which opens a terminal");
         return;
     }
@@ -137,8 +157,11 @@ services:
     let shell = |script: &str| node.shell(script, &[]).unwrap();
     let file = || String::from_utf8(node.read_file("/srv/stack.yml").unwrap()).unwrap();
     let answered = || {
-        shell("until swarm-doctor run -o short | grep -q 'crash-loop.*SMTP_HOST=VALUE'; do sleep 1; done");
-        let mut session = Session::running(node, "swarm-doctor fix crash-loop --stack /srv/stack.yml");
+        shell(
+            "until swarm-doctor run -o short | grep -q 'crash-loop.*SMTP_HOST=VALUE'; do sleep 1; done",
+        );
+        let mut session =
+            Session::running(node, "swarm-doctor fix crash-loop --stack /srv/stack.yml");
         session.sees("Value of SMTP_HOST");
         session.types("localhost\n");
         session.sees("SMTP_HOST: (none)");
@@ -158,7 +181,10 @@ services:
     yes.types("y\n");
     yes.sees("Fixed 1");
     yes.ends();
-    assert_eq!(file(), format!("{STACK}    environment:\n      SMTP_HOST: localhost\n"));
+    assert_eq!(
+        file(),
+        format!("{STACK}    environment:\n      SMTP_HOST: localhost\n")
+    );
     assert!(shell("swarm-doctor history").contains("SMTP_HOST: (none)"));
     shell("swarm-doctor undo --yes --level disruptive $(ls /var/lib/swarm-doctor/receipts)");
     assert_eq!(file(), STACK);
@@ -171,7 +197,10 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
     let lab = Lab::builder().managers(1).up().unwrap();
     let node = lab.node("node1");
     install(node);
-    if !node.exec(&["script", "--version"]).is_ok_and(|output| output.success()) {
+    if !node
+        .exec(&["script", "--version"])
+        .is_ok_and(|output| output.success())
+    {
         swarm_lab::skip("no script, which opens a terminal");
         return;
     }
@@ -191,10 +220,25 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
     // A second doctor runs at the same time.
     let mut first = Session::begin(node);
     first.sees(QUESTION);
-    let second = node.exec(&["swarm-doctor", "run", "--fix=safe", "--yes"]).unwrap();
-    assert_eq!(second.status.code(), Some(5), "{}{}", second.stdout, second.stderr);
-    assert!(second.stderr.contains("is changing this node"), "{}", second.stderr);
-    assert_eq!(String::from_utf8(node.read_file(FILE).unwrap()).unwrap(), OLD);
+    let second = node
+        .exec(&["swarm-doctor", "run", "--fix=safe", "--yes"])
+        .unwrap();
+    assert_eq!(
+        second.status.code(),
+        Some(5),
+        "{}{}",
+        second.stdout,
+        second.stderr
+    );
+    assert!(
+        second.stderr.contains("is changing this node"),
+        "{}",
+        second.stderr
+    );
+    assert_eq!(
+        String::from_utf8(node.read_file(FILE).unwrap()).unwrap(),
+        OLD
+    );
     first.types("y\n");
     first.sees("Fixed");
     assert_eq!(first.ends().0, Some(0));
@@ -212,7 +256,20 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
     // Whether the request took effect is visible in the engine only.
     assert!(!history().contains("interrupted"), "{}", history());
     node.start_engine(&[]).unwrap();
-    let after = node.exec(&["swarm-doctor", "run", "--fix=safe", "--yes"]).unwrap();
-    assert_eq!(after.status.code(), Some(0), "{}{}", after.stdout, after.stderr);
-    assert!(!node.docker(&["network", "ls", "-q", "--filter", "name=ingress"]).unwrap().is_empty());
+    let after = node
+        .exec(&["swarm-doctor", "run", "--fix=safe", "--yes"])
+        .unwrap();
+    assert_eq!(
+        after.status.code(),
+        Some(0),
+        "{}{}",
+        after.stdout,
+        after.stderr
+    );
+    assert!(
+        !node
+            .docker(&["network", "ls", "-q", "--filter", "name=ingress"])
+            .unwrap()
+            .is_empty()
+    );
 }

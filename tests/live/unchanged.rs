@@ -31,8 +31,24 @@ fn a_run_leaves_files_namespaces_rules_and_containers_as_they_were() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
     let node = lab.node("node1");
-    let create = ["service", "create", "-q", "--no-resolve-image", "--name", "web", "--publish", "8080:80"];
-    node.docker(&[&create[..], &["--mode", "global", swarm_lab::IMAGE, "sleep", "100000"]].concat()).unwrap();
+    let create = [
+        "service",
+        "create",
+        "-q",
+        "--no-resolve-image",
+        "--name",
+        "web",
+        "--publish",
+        "8080:80",
+    ];
+    node.docker(
+        &[
+            &create[..],
+            &["--mode", "global", swarm_lab::IMAGE, "sleep", "100000"],
+        ]
+        .concat(),
+    )
+    .unwrap();
     install(node);
     // The first run may find pages and caches of the engine still being written.
     run(node);
@@ -45,10 +61,25 @@ fn a_run_leaves_files_namespaces_rules_and_containers_as_they_were() {
         assert_eq!(run(node).exit, 0);
     }
     assert_eq!(run_as(node, &["--listen", "2s"], None).exit, 0);
-    assert!(node.exec(&["swarm-doctor", "matrix"]).unwrap().status.success());
+    assert!(
+        node.exec(&["swarm-doctor", "matrix"])
+            .unwrap()
+            .status
+            .success()
+    );
     // A dry run and a declined fix change nothing either.
-    assert!(node.exec(&["swarm-doctor", "run", "--fix=destructive", "--dry-run"]).unwrap().success());
-    assert_eq!(node.exec(&["swarm-doctor", "run", "--fix"]).unwrap().status.code(), Some(5));
+    assert!(
+        node.exec(&["swarm-doctor", "run", "--fix=destructive", "--dry-run"])
+            .unwrap()
+            .success()
+    );
+    assert_eq!(
+        node.exec(&["swarm-doctor", "run", "--fix"])
+            .unwrap()
+            .status
+            .code(),
+        Some(5)
+    );
     same(&before, &node.shell(SNAPSHOT, &[]).unwrap());
 
     // The same with several findings.
@@ -57,7 +88,13 @@ fn a_run_leaves_files_namespaces_rules_and_containers_as_they_were() {
         nft add table inet own; nft add chain inet own in '{ type filter hook input priority 0; }'
         nft add rule inet own in udp dport 7946 drop"#;
     node.shell(ill, &[]).unwrap();
-    let causes = || run(node).causes().iter().map(|id| (*id).to_owned()).collect::<Vec<_>>();
+    let causes = || {
+        run(node)
+            .causes()
+            .iter()
+            .map(|id| (*id).to_owned())
+            .collect::<Vec<_>>()
+    };
     assert!(causes().len() >= 2, "{:?}", causes());
     let before = node.shell(SNAPSHOT, &[]).unwrap();
     for flags in [
@@ -66,8 +103,16 @@ fn a_run_leaves_files_namespaces_rules_and_containers_as_they_were() {
         vec!["--fix=destructive", "--dry-run"],
         vec!["--emit-script", "/run/lab/plan"],
     ] {
-        let output = node.exec(&[&["swarm-doctor", "run"][..], &flags].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(1), "{flags:?}: {}{}", output.stdout, output.stderr);
+        let output = node
+            .exec(&[&["swarm-doctor", "run"][..], &flags].concat())
+            .unwrap();
+        assert_eq!(
+            output.status.code(),
+            Some(1),
+            "{flags:?}: {}{}",
+            output.stdout,
+            output.stderr
+        );
     }
     same(&before, &node.shell(SNAPSHOT, &[]).unwrap());
 }
@@ -80,9 +125,12 @@ fn a_script_from_bundles_fixes_only_the_nodes_on_which_it_runs() {
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
     install(manager);
     install(worker);
-    worker.shell("echo 0 > /proc/sys/net/ipv4/ip_forward", &[]).unwrap();
+    worker
+        .shell("echo 0 > /proc/sys/net/ipv4/ip_forward", &[])
+        .unwrap();
     let bundle = |node: &swarm_lab::Node| {
-        node.exec(&["swarm-doctor", "run", "--save", "/run/own.tar.zst"]).unwrap();
+        node.exec(&["swarm-doctor", "run", "--save", "/run/own.tar.zst"])
+            .unwrap();
         node.read_file("/run/own.tar.zst").unwrap()
     };
     let (one, other) = (bundle(manager), bundle(worker));
@@ -97,10 +145,23 @@ fn a_script_from_bundles_fixes_only_the_nodes_on_which_it_runs() {
         "--emit-script",
         "/run/plan.sh",
     ];
-    let output = manager.exec(&[&["swarm-doctor", "run"][..], &emit].concat()).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{}{}", output.stdout, output.stderr);
+    let output = manager
+        .exec(&[&["swarm-doctor", "run"][..], &emit].concat())
+        .unwrap();
+    assert_eq!(
+        output.status.code(),
+        Some(1),
+        "{}{}",
+        output.stdout,
+        output.stderr
+    );
     let script = manager.read_file("/run/plan.sh").unwrap();
-    assert!(manager.shell("sh /run/plan.sh", &[]).unwrap().contains("nothing to do on node1"));
+    assert!(
+        manager
+            .shell("sh /run/plan.sh", &[])
+            .unwrap()
+            .contains("nothing to do on node1")
+    );
     assert_eq!(run(worker).causes(), ["host/ip-forward-off"]);
     worker.write_file("/run/plan.sh", script).unwrap();
     worker.shell("sh /run/plan.sh", &[]).unwrap();
@@ -108,7 +169,13 @@ fn a_script_from_bundles_fixes_only_the_nodes_on_which_it_runs() {
 }
 
 pub(super) fn same(before: &str, after: &str) {
-    let gone: Vec<_> = before.lines().filter(|line| !after.contains(line)).collect();
-    let come: Vec<_> = after.lines().filter(|line| !before.contains(line)).collect();
+    let gone: Vec<_> = before
+        .lines()
+        .filter(|line| !after.contains(line))
+        .collect();
+    let come: Vec<_> = after
+        .lines()
+        .filter(|line| !before.contains(line))
+        .collect();
     assert!(before == after, "gone: {gone:#?}\ncome: {come:#?}");
 }

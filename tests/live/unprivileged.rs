@@ -24,7 +24,13 @@ fn without_privileges_checks_are_unknown_with_a_reason() {
         .collect();
     assert!(!unknown.is_empty());
     for one in unknown {
-        assert!(one["reason"].as_str().unwrap().contains("permission denied"), "{one}");
+        assert!(
+            one["reason"]
+                .as_str()
+                .unwrap()
+                .contains("permission denied"),
+            "{one}"
+        );
     }
     let allowed = run_as(node, &["--allow-unknown"], Some((65534, 65534)));
     assert_eq!(allowed.exit, 0);

@@ -16,17 +16,43 @@ fn an_unreachable_vip_is_a_consequence_of_missing_ipvs_and_its_tasks_answer() {
     }
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
     let manager = lab.node("node1");
-    manager.docker(&["network", "create", "-d", "overlay", "app"]).unwrap();
+    manager
+        .docker(&["network", "create", "-d", "overlay", "app"])
+        .unwrap();
     let serve = ["httpd", "-f", "-p", "8080"];
     // Services of a stack have an underscore in their names.
-    let create = ["service", "create", "-q", "--no-resolve-image", "--network", "app", "--mode", "global"];
-    manager.docker(&[&create[..], &["--name", "shop_web", swarm_lab::IMAGE], &serve].concat()).unwrap();
+    let create = [
+        "service",
+        "create",
+        "-q",
+        "--no-resolve-image",
+        "--network",
+        "app",
+        "--mode",
+        "global",
+    ];
+    manager
+        .docker(
+            &[
+                &create[..],
+                &["--name", "shop_web", swarm_lab::IMAGE],
+                &serve,
+            ]
+            .concat(),
+        )
+        .unwrap();
     for node in lab.nodes() {
         install(node);
         let mut last = String::new();
         let folded = lab.wait("unreachable VIP", Duration::from_secs(60), || {
             let report = run(node);
-            assert_eq!(report.causes(), [""; 0], "{}: {:#}", node.name(), report.json["findings"]);
+            assert_eq!(
+                report.causes(),
+                [""; 0],
+                "{}: {:#}",
+                node.name(),
+                report.json["findings"]
+            );
             let kernel = &report.json["findings"][0];
             last = kernel.to_string();
             let silent = &kernel["consequences"][0];

@@ -21,8 +21,16 @@ use swarm_facts::Snapshot;
 use swarm_model::{BuiltIn, Check, CheckContext, Evidence, Finding, Findings};
 
 /// The keys of a finding that are reviewed. The others repeat these for readers of older releases.
-const REVIEWED: [&str; 8] =
-    ["check", "confidence", "consequences", "evidence", "remedy", "severity", "subject", "summary"];
+const REVIEWED: [&str; 8] = [
+    "check",
+    "confidence",
+    "consequences",
+    "evidence",
+    "remedy",
+    "severity",
+    "subject",
+    "summary",
+];
 /// Two lines of a terminal, in characters.
 const MAX_SUMMARY: usize = 160;
 const LONG_WORD: usize = 20;
@@ -33,7 +41,9 @@ fn main() -> ExitCode {
         let id: &str = &check.meta.id;
         for kind in folders(&fixtures().join(id)) {
             let folder = fixtures().join(id).join(&kind);
-            trials.push(Trial::test(format!("{id}/{kind}"), move || test(check, &scenario(id, &folder))));
+            trials.push(Trial::test(format!("{id}/{kind}"), move || {
+                test(check, &scenario(id, &folder))
+            }));
         }
     }
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
@@ -42,7 +52,11 @@ fn main() -> ExitCode {
 fn test(check: &BuiltIn, scenario: &Scenario) -> Result<(), Failed> {
     // Checks that run on request have to be asked for.
     let selection = if scenario.check.starts_with("posture/") {
-        Selection::of(std::slice::from_ref(&scenario.check), "a test", &Catalogue::default())?
+        Selection::of(
+            std::slice::from_ref(&scenario.check),
+            "a test",
+            &Catalogue::default(),
+        )?
     } else {
         Selection::default()
     };
@@ -61,16 +75,30 @@ fn test(check: &BuiltIn, scenario: &Scenario) -> Result<(), Failed> {
     }
     let before = fs::read_to_string(&file).unwrap_or_default();
     if now != before {
-        let difference = similar::TextDiff::from_lines(&before, &now).unified_diff().to_string();
+        let difference = similar::TextDiff::from_lines(&before, &now)
+            .unified_diff()
+            .to_string();
         return Err(format!("{}\n{difference}", scenario.say).into());
     }
     let mut out = Findings::new(&check.meta);
-    check.judge(&CheckContext::new(&Snapshot::from_bundle(&scenario.bundle)), &mut out);
+    check.judge(
+        &CheckContext::new(&Snapshot::from_bundle(&scenario.bundle)),
+        &mut out,
+    );
     if out.found.is_empty() == scenario.kind.starts_with("fires") {
-        return Err(format!("{} It finds {:?}, unknown: {:?}", scenario.say, out.found, out.unknown).into());
+        return Err(format!(
+            "{} It finds {:?}, unknown: {:?}",
+            scenario.say, out.found, out.unknown
+        )
+        .into());
     }
     let is_blank = |piece: &Evidence| text(piece).trim().is_empty();
-    if out.found.iter().flat_map(|finding| finding.evidence()).any(is_blank) {
+    if out
+        .found
+        .iter()
+        .flat_map(|finding| finding.evidence())
+        .any(is_blank)
+    {
         return Err("evidence without text".into());
     }
     if let Some(finding) = out.found.iter().find(|finding| is_too_long(finding)) {
@@ -95,10 +123,20 @@ fn is_too_long(finding: &Finding) -> bool {
     let summary = &finding.summary;
     let is_quoted = |at: &usize| {
         let start: String = summary[at + 2..].chars().take(40).collect();
-        finding.evidence().iter().any(|piece| text(piece).contains(&start))
+        finding
+            .evidence()
+            .iter()
+            .any(|piece| text(piece).contains(&start))
     };
-    let end = summary.match_indices(": ").map(|(at, _)| at).find(is_quoted).unwrap_or(summary.len());
-    let length: usize = summary[..end].split(' ').map(|word| word.chars().count().min(LONG_WORD) + 1).sum();
+    let end = summary
+        .match_indices(": ")
+        .map(|(at, _)| at)
+        .find(is_quoted)
+        .unwrap_or(summary.len());
+    let length: usize = summary[..end]
+        .split(' ')
+        .map(|word| word.chars().count().min(LONG_WORD) + 1)
+        .sum();
     // This one lists every wrong option of a file.
     length - 1 > MAX_SUMMARY && finding.check != "engine/daemon-json-refused"
 }
@@ -106,10 +144,21 @@ fn is_too_long(finding: &Finding) -> bool {
 /// The findings, each missing fact once, and whether the scenario's own check is unknown. Other checks are not named: a new
 /// one would change every report.
 fn reviewed(report: &Value, own: &str) -> Value {
-    let unknown = || report["checks"].as_array().unwrap().iter().filter(|check| check["status"] == "unknown");
+    let unknown = || {
+        report["checks"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|check| check["status"] == "unknown")
+    };
     let gaps = unknown().flat_map(|check| check["unknown"].as_array().unwrap());
-    let line =
-        |gap: &Value| format!("{}: {}", gap["need"].as_str().unwrap(), gap["reason"].as_str().unwrap());
+    let line = |gap: &Value| {
+        format!(
+            "{}: {}",
+            gap["need"].as_str().unwrap(),
+            gap["reason"].as_str().unwrap()
+        )
+    };
     let missing: BTreeSet<String> = gaps.filter(|gap| gap["open"] == true).map(line).collect();
     let mut reviewed = json!({ "findings": findings(&report["findings"]) });
     if !missing.is_empty() {

@@ -4,20 +4,31 @@ use anyhow::Context;
 use serde_json::Value;
 
 /// The repositories that sources cite without their owner.
-const OWNERS: [(&str, &str); 3] = [("moby", "moby"), ("swarmkit", "moby"), ("libnetwork", "moby")];
+const OWNERS: [(&str, &str); 3] = [
+    ("moby", "moby"),
+    ("swarmkit", "moby"),
+    ("libnetwork", "moby"),
+];
 
 /// A line of an explanation, with links to the checks and issues that it names.
 pub(crate) fn linked(line: &str, own: &str) -> String {
     let word = |word: &str| {
-        let bare = word.trim_start_matches('(').trim_end_matches([',', '.', ';', ':', ')']);
-        link(bare, own)
-            .map_or_else(|| word.to_owned(), |url| word.replacen(bare, &format!("[{bare}]({url})"), 1))
+        let bare = word
+            .trim_start_matches('(')
+            .trim_end_matches([',', '.', ';', ':', ')']);
+        link(bare, own).map_or_else(
+            || word.to_owned(),
+            |url| word.replacen(bare, &format!("[{bare}]({url})"), 1),
+        )
     };
     line.split(' ').map(word).collect::<Vec<_>>().join(" ")
 }
 
 fn link(word: &str, own: &str) -> Option<String> {
-    if let Some(id) = word.strip_prefix('`').and_then(|word| word.strip_suffix('`')) {
+    if let Some(id) = word
+        .strip_prefix('`')
+        .and_then(|word| word.strip_suffix('`'))
+    {
         let is_other = id != own && swarm_checks::built_in().any(|check| check.meta.id == id);
         return is_other.then(|| format!("../{id}.md"));
     }
@@ -36,15 +47,24 @@ pub(crate) fn example(id: &str) -> anyhow::Result<String> {
     let Ok(text) = std::fs::read_to_string(crate::root().join(&fixture).join("report.json")) else {
         return Ok(String::new());
     };
-    let report: Value = serde_json::from_str(&text).with_context(|| format!("failed to read {fixture}"))?;
+    let report: Value =
+        serde_json::from_str(&text).with_context(|| format!("failed to read {fixture}"))?;
     let causes = report["findings"].as_array().into_iter().flatten();
-    let consequences =
-        causes.clone().flat_map(|cause| cause["consequences"].as_array().into_iter().flatten());
-    let Some(finding) = causes.chain(consequences).find(|finding| finding["check"] == id) else {
+    let consequences = causes
+        .clone()
+        .flat_map(|cause| cause["consequences"].as_array().into_iter().flatten());
+    let Some(finding) = causes
+        .chain(consequences)
+        .find(|finding| finding["check"] == id)
+    else {
         return Ok(String::new());
     };
     let summary = finding["summary"].as_str().unwrap_or_default();
-    let remedy =
-        finding["remedy"]["title"].as_str().map(|title| format!("Remedy: {title}\n")).unwrap_or_default();
-    Ok(format!("\n## Example\n\nFrom [a fixture](../../../{fixture}):\n\n```text\n{summary}\n{remedy}```\n"))
+    let remedy = finding["remedy"]["title"]
+        .as_str()
+        .map(|title| format!("Remedy: {title}\n"))
+        .unwrap_or_default();
+    Ok(format!(
+        "\n## Example\n\nFrom [a fixture](../../../{fixture}):\n\n```text\n{summary}\n{remedy}```\n"
+    ))
 }

@@ -13,15 +13,21 @@ const PROGRAMS: [(&str, &str); 6] = [
     ("shellcheck", "shellcheck"),
     ("pip3", "python3-pip"),
 ];
-const HEAVY_PROGRAMS: [(&str, &str); 2] = [("chromium", "chromium"), ("java", "default-jre-headless")];
+const HEAVY_PROGRAMS: [(&str, &str); 2] =
+    [("chromium", "chromium"), ("java", "default-jre-headless")];
 
 /// npm packages with schemas, by the name of their directory in `target/debug/consumers`.
 const PACKAGES: [(&str, &str); 2] = [
     ("mocha-junit-reporter", "mocha-junit-reporter@2.2.1"),
     ("jest-sarif", "@microsoft/jest-sarif@1.0.0-beta.0"),
 ];
-const HEAVY_PACKAGES: [(&str, &str); 2] =
-    [("vnu-jar", "vnu-jar@26.9.27"), ("sarif-multitool-linux", "@microsoft/sarif-multitool-linux@5.7.0")];
+const HEAVY_PACKAGES: [(&str, &str); 2] = [
+    ("vnu-jar", "vnu-jar@26.9.27"),
+    (
+        "sarif-multitool-linux",
+        "@microsoft/sarif-multitool-linux@5.7.0",
+    ),
+];
 
 /// The official MCP client, and the linter of our Python files.
 const PYTHON_PACKAGES: [&str; 2] = ["mcp==2.4.1", "ruff==0.17.8"];
@@ -31,8 +37,20 @@ pub(crate) fn python() -> anyhow::Result<()> {
     let folder = crate::target_directory().join("debug/consumers/python");
     if !folder.is_dir() {
         let partial = folder.with_extension("partial");
-        let install = ["-m", "pip", "install", "--quiet", "--upgrade", "--only-binary=:all:", "--target"];
-        let status = Command::new("python3").args(install).arg(&partial).args(PYTHON_PACKAGES).status();
+        let install = [
+            "-m",
+            "pip",
+            "install",
+            "--quiet",
+            "--upgrade",
+            "--only-binary=:all:",
+            "--target",
+        ];
+        let status = Command::new("python3")
+            .args(install)
+            .arg(&partial)
+            .args(PYTHON_PACKAGES)
+            .status();
         ensure!(
             status.context("failed to start python3")?.success(),
             "pip failed to install {PYTHON_PACKAGES:?}"
@@ -41,7 +59,11 @@ pub(crate) fn python() -> anyhow::Result<()> {
     }
     let lint = ["check", "--no-cache", "tests/mcp", "tests/bench"];
     ensure!(
-        Command::new(folder.join("bin/ruff")).args(lint).current_dir(crate::root()).status()?.success(),
+        Command::new(folder.join("bin/ruff"))
+            .args(lint)
+            .current_dir(crate::root())
+            .status()?
+            .success(),
         "ruff failed"
     );
     Ok(())
@@ -53,7 +75,10 @@ pub(crate) fn missing(all: bool) -> Vec<&'static str> {
     let installed = |name: &str| std::env::split_paths(&path).any(|dir| dir.join(name).is_file());
     let heavy: &[(&str, &str)] = if all { &HEAVY_PROGRAMS } else { &[] };
     let programs = PROGRAMS.iter().chain(heavy);
-    programs.filter(|(program, _)| !installed(program)).map(|(_, package)| *package).collect()
+    programs
+        .filter(|(program, _)| !installed(program))
+        .map(|(_, package)| *package)
+        .collect()
 }
 
 /// Downloads the npm packages. Without a package, its tests are skipped with a message.
@@ -88,7 +113,12 @@ fn unpack(package: &str, folder: &Path) -> anyhow::Result<()> {
     // Unpack into a temporary directory and rename it, so that an existing directory is complete.
     let partial = folder.with_extension("partial");
     std::fs::create_dir_all(&partial)?;
-    let status = Command::new("tar").arg("-xzf").args(archive).arg("-C").arg(&partial).status()?;
+    let status = Command::new("tar")
+        .arg("-xzf")
+        .args(archive)
+        .arg("-C")
+        .arg(&partial)
+        .status()?;
     if !status.success() {
         bail!("tar ended with {status}");
     }

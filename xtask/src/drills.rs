@@ -36,14 +36,26 @@ pub(crate) struct Drills {
 impl Drills {
     pub(crate) fn run(self) -> Result<ExitCode> {
         let missing = swarm_lab::missing();
-        ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));
+        ensure!(
+            missing.is_empty(),
+            "no lab can run here: {}",
+            missing.join(", ")
+        );
         let restore = self.doctor.map_or_else(crate::faults::build, Ok)?;
         let backup = self.backup_with.unwrap_or_else(|| restore.clone());
         for program in [&backup, &restore] {
             // In a node it is installed under its file name.
-            ensure!(program.ends_with("swarm-doctor"), "{} is not called swarm-doctor", program.display());
+            ensure!(
+                program.ends_with("swarm-doctor"),
+                "{} is not called swarm-doctor",
+                program.display()
+            );
         }
-        let programs = Programs { backup, restore, engine: self.engine };
+        let programs = Programs {
+            backup,
+            restore,
+            engine: self.engine,
+        };
         let (next, passed) = (AtomicU64::new(self.first), AtomicU64::new(0));
         let work = || loop {
             let number = next.fetch_add(1, Ordering::Relaxed);
@@ -53,8 +65,14 @@ impl Drills {
             let (drill, began) = (Drill::random(self.seed, number), Instant::now());
             let result = drill.run(&programs);
             passed.fetch_add(result.is_ok().into(), Ordering::Relaxed);
-            let verdict = result.map_or_else(|error| format!("FAILED: {error:#}"), |()| "passed".to_owned());
-            println!("{number:3} | {drill} | {} s | {verdict}", began.elapsed().as_secs());
+            let verdict = result.map_or_else(
+                |error| format!("FAILED: {error:#}"),
+                |()| "passed".to_owned(),
+            );
+            println!(
+                "{number:3} | {drill} | {} s | {verdict}",
+                began.elapsed().as_secs()
+            );
         };
         thread::scope(|scope| {
             for _ in 0..self.jobs {
@@ -63,6 +81,10 @@ impl Drills {
         });
         let passed = passed.into_inner();
         println!("{passed} of {} drills passed", self.count);
-        Ok(if passed == self.count { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(if passed == self.count {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        })
     }
 }

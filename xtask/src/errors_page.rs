@@ -15,7 +15,12 @@ pub(crate) fn page() -> String {
          `known_error`. Words in capitals stand for your own values. Rows of your own: [rules](rules/errors.md).\n\n",
     );
     for place in places() {
-        page += &format!("- [{0}](#{0}): {1} ({2})\n", place.name(), place.text(), place.rows().len());
+        page += &format!(
+            "- [{0}](#{0}): {1} ({2})\n",
+            place.name(),
+            place.text(),
+            place.rows().len()
+        );
     }
     for place in places() {
         page += &format!("\n## {}\n\n{}.\n", place.name(), place.text());
@@ -31,8 +36,15 @@ fn entry(row: &Row) -> Option<String> {
         [] => String::new(),
         commands => format!("\n```sh\n{}\n```\n", commands.join("\n")),
     };
-    let prose = |text: String| text.replace('<', "\\<").replace('*', "\\*").replace('\n', " ");
-    let meanings = found.meanings().into_iter().map(|meaning| format!("\n  - {}", prose(meaning.cause)));
+    let prose = |text: String| {
+        text.replace('<', "\\<")
+            .replace('*', "\\*")
+            .replace('\n', " ")
+    };
+    let meanings = found
+        .meanings()
+        .into_iter()
+        .map(|meaning| format!("\n  - {}", prose(meaning.cause)));
     let remedy = if row.meanings.is_empty() {
         format!("Remedy: {}.", prose(found.remedy()))
     } else {

@@ -81,25 +81,39 @@ pub(crate) struct Faults {
 impl Faults {
     pub(crate) fn run(self) -> Result<ExitCode> {
         let (faults, shop_faults) = if self.shop {
-            (Vec::new(), self.named(shop::faults(&self.folder())?, |fault| &fault.name)?)
+            (
+                Vec::new(),
+                self.named(shop::faults(&self.folder())?, |fault| &fault.name)?,
+            )
         } else {
             (self.selected()?, Vec::new())
         };
         if self.list {
-            faults.iter().for_each(|fault| println!("{}: {}", fault.name, fault.say));
-            shop_faults.iter().for_each(|fault| println!("{}: {}", fault.name, fault.say));
+            faults
+                .iter()
+                .for_each(|fault| println!("{}: {}", fault.name, fault.say));
+            shop_faults
+                .iter()
+                .for_each(|fault| println!("{}: {}", fault.name, fault.say));
             return Ok(ExitCode::SUCCESS);
         }
         let doctor = match &self.doctor {
             // In a node it is installed under its file name.
             Some(doctor) => {
-                ensure!(doctor.ends_with("swarm-doctor"), "{} is not called swarm-doctor", doctor.display());
+                ensure!(
+                    doctor.ends_with("swarm-doctor"),
+                    "{} is not called swarm-doctor",
+                    doctor.display()
+                );
                 doctor.clone()
             }
             None => build()?,
         };
         if self.qemu {
-            let results = [("--json", self.json.as_deref()), ("--record", self.record.as_deref())];
+            let results = [
+                ("--json", self.json.as_deref()),
+                ("--record", self.record.as_deref()),
+            ];
             return crate::vm::bench::run(&doctor, &self.folder(), &self.engines, results);
         }
         if self.guest && !swarm_lab::in_guest() {
@@ -107,7 +121,9 @@ impl Faults {
         }
         let meter = CpuMeter::start();
         let code = self.run_here(faults, &shop_faults, doctor);
-        let Err(starved) = meter.check() else { return code };
+        let Err(starved) = meter.check() else {
+            return code;
+        };
         if let Err(error) = code {
             eprintln!("{error:#}");
         }
@@ -125,7 +141,11 @@ impl Faults {
             faults.iter().try_for_each(Fault::fetch_images)?;
             systemd |= faults.iter().any(|fault| fault.systemd);
         }
-        let images = if self.shop { shop::images() } else { self.generated.images() };
+        let images = if self.shop {
+            shop::images()
+        } else {
+            self.generated.images()
+        };
         let kept = self.generated.kept_lab();
         let mut guest = match kept.and_then(Guest::open) {
             Some(guest) => guest,
@@ -135,12 +155,25 @@ impl Faults {
             guest.keep()?;
         }
         // The guest has one CPU.
-        guest::repeat_in(&guest, &["--jobs", "1", "--doctor", &doctor.to_string_lossy()]).map(ExitCode::from)
+        guest::repeat_in(
+            &guest,
+            &["--jobs", "1", "--doctor", &doctor.to_string_lossy()],
+        )
+        .map(ExitCode::from)
     }
 
-    fn run_here(self, faults: Vec<Fault>, shop_faults: &[shop::Fault], doctor: PathBuf) -> Result<ExitCode> {
+    fn run_here(
+        self,
+        faults: Vec<Fault>,
+        shop_faults: &[shop::Fault],
+        doctor: PathBuf,
+    ) -> Result<ExitCode> {
         let missing = swarm_lab::missing();
-        ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));
+        ensure!(
+            missing.is_empty(),
+            "no lab can run here: {}",
+            missing.join(", ")
+        );
         let failures = crate::target_directory().join("faults");
         let bench = Bench {
             doctor,
@@ -153,7 +186,11 @@ impl Faults {
             record: self.record,
         };
         if self.shop {
-            let questions: &[_] = if self.no_questions { &[] } else { &shop::Question::ALL };
+            let questions: &[_] = if self.no_questions {
+                &[]
+            } else {
+                &shop::Question::ALL
+            };
             return crate::shop::run(&bench, shop_faults, questions, self.json.as_deref());
         }
         if let Some(code) = self.generated.run(&bench, self.json.as_deref())? {
@@ -168,18 +205,31 @@ impl Faults {
     }
 
     fn folder(&self) -> PathBuf {
-        let standard = if self.shop { "tests/live/shop" } else { "tests/live/faults" };
-        self.folder.clone().unwrap_or_else(|| crate::root().join(standard))
+        let standard = if self.shop {
+            "tests/live/shop"
+        } else {
+            "tests/live/faults"
+        };
+        self.folder
+            .clone()
+            .unwrap_or_else(|| crate::root().join(standard))
     }
 
     /// The faults that the command line names, or all if it names none.
     fn named<T>(&self, mut faults: Vec<T>, name_of: fn(&T) -> &str) -> Result<Vec<T>> {
         for name in &self.names {
             let any = faults.iter().any(|fault| name_of(fault).starts_with(name));
-            ensure!(any, "no fault's name starts with {name:?}; --list shows them");
+            ensure!(
+                any,
+                "no fault's name starts with {name:?}; --list shows them"
+            );
         }
         if !self.names.is_empty() {
-            faults.retain(|fault| self.names.iter().any(|name| name_of(fault).starts_with(name)));
+            faults.retain(|fault| {
+                self.names
+                    .iter()
+                    .any(|name| name_of(fault).starts_with(name))
+            });
         }
         Ok(faults)
     }
@@ -198,7 +248,10 @@ impl Faults {
             faults = faults.iter().filter_map(Fault::with_remedy).collect();
         }
         if let Some(workers) = self.workers {
-            for fault in faults.iter_mut().filter(|fault| fault.swarm == Swarm::default()) {
+            for fault in faults
+                .iter_mut()
+                .filter(|fault| fault.swarm == Swarm::default())
+            {
                 fault.swarm.workers = workers.into();
             }
         }
@@ -209,7 +262,10 @@ impl Faults {
 fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<ExitCode> {
     let (began, count) = (Instant::now(), faults.len());
     let outcomes = bench.run(faults, |outcome| {
-        eprintln!("{:5.0} s  {}  {:?}", outcome.seconds, outcome.fault, outcome.verdict);
+        eprintln!(
+            "{:5.0} s  {}  {:?}",
+            outcome.seconds, outcome.fault, outcome.verdict
+        );
         if let Some(miss) = &outcome.first_miss {
             eprintln!("         first answer: {miss}");
         }
@@ -220,11 +276,18 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
     println!("{}", swarm_bench::table(&outcomes, 160));
     if let Some(path) = json {
         let text = serde_json::to_string_pretty(&outcomes)?;
-        std::fs::write(path, text).with_context(|| format!("failed to write {}", path.display()))?;
+        std::fs::write(path, text)
+            .with_context(|| format!("failed to write {}", path.display()))?;
     }
-    let failed = outcomes.iter().filter(|outcome| outcome.verdict.fails()).count();
+    let failed = outcomes
+        .iter()
+        .filter(|outcome| outcome.verdict.fails())
+        .count();
     let minutes = began.elapsed().as_secs_f64() / 60.0;
-    println!("{count} faults, {} verdicts, {failed} failed, {minutes:.1} min", outcomes.len());
+    println!(
+        "{count} faults, {} verdicts, {failed} failed, {minutes:.1} min",
+        outcomes.len()
+    );
     let number = |is: fn(&Outcome) -> bool| outcomes.iter().filter(|it| is(it)).count();
     println!(
         "right at the first answer: {}, only later: {}, never: {}",
@@ -241,9 +304,15 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
         );
     }
     if failed > 0 {
-        println!("logs and bundles of the failed labs: {}", bench.failures.display());
+        println!(
+            "logs and bundles of the failed labs: {}",
+            bench.failures.display()
+        );
     }
-    Ok(guest::exit_code(failed > 0, number(|it| matches!(it.verdict, Verdict::Starved(_)))))
+    Ok(guest::exit_code(
+        failed > 0,
+        number(|it| matches!(it.verdict, Verdict::Starved(_))),
+    ))
 }
 
 fn healthy(bench: &Bench, runs: usize) -> Result<ExitCode> {
@@ -251,15 +320,22 @@ fn healthy(bench: &Bench, runs: usize) -> Result<ExitCode> {
     for alarm in &alarms {
         println!("false alarm: {alarm}");
     }
-    Ok(if alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if alarms.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }
 
 fn scale(bench: &Bench, sizes: &[usize]) -> Result<ExitCode> {
     let mut first = None;
     for nodes in sizes {
         let cost = swarm_bench::all_nodes_cost(bench, *nodes)?;
-        let figures @ [paths, seconds, memory] =
-            [(nodes * (nodes - 1)) as f64, cost.time.as_secs_f64(), cost.memory as f64 / 1024.0];
+        let figures @ [paths, seconds, memory] = [
+            (nodes * (nodes - 1)) as f64,
+            cost.time.as_secs_f64(),
+            cost.memory as f64 / 1024.0,
+        ];
         let base = first.get_or_insert(figures);
         let ratios = [0, 1, 2].map(|at| figures[at] / base[at]);
         println!(
@@ -270,19 +346,29 @@ fn scale(bench: &Bench, sizes: &[usize]) -> Result<ExitCode> {
 }
 
 fn churn(bench: &Bench, minutes: u64) -> Result<ExitCode> {
-    let (runs, alarms) =
-        swarm_bench::churn(bench, Duration::from_secs(60 * minutes), |line| println!("{line}"))?;
+    let (runs, alarms) = swarm_bench::churn(bench, Duration::from_secs(60 * minutes), |line| {
+        println!("{line}")
+    })?;
     for alarm in &alarms {
         println!("not confirmed: {alarm}");
     }
-    println!("{runs} runs, {} alarms that the settled swarm does not confirm", alarms.len());
-    Ok(if alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    println!(
+        "{runs} runs, {} alarms that the settled swarm does not confirm",
+        alarms.len()
+    );
+    Ok(if alarms.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }
 
 /// Builds the doctor; returns its path.
 pub(crate) fn build() -> Result<PathBuf> {
     // With `--workspace` it shares its dependencies with the tests.
-    let status = crate::cargo().args(["build", "--workspace", "--bin", "swarm-doctor"]).status();
+    let status = crate::cargo()
+        .args(["build", "--workspace", "--bin", "swarm-doctor"])
+        .status();
     if !status.context("failed to start cargo")?.success() {
         bail!("the doctor does not build");
     }

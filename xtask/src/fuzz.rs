@@ -6,15 +6,19 @@ use std::process::{Command, Stdio};
 
 /// Runs the targets whose names begin so, each in a separate process.
 pub(crate) fn fuzz(target: Option<&str>, seconds: u64) -> anyhow::Result<()> {
-    let library = library()
-        .context("libFuzzer is not installed; install libfuzzer-14-dev or a later one, or set LIBFUZZER")?;
+    let library = library().context(
+        "libFuzzer is not installed; install libfuzzer-14-dev or a later one, or set LIBFUZZER",
+    )?;
     let tests = |arguments: &[&str]| {
         let mut cargo = Command::new("cargo");
         cargo
             .current_dir(crate::root())
             .args(["test", "--quiet", "--workspace", "--tests", "--"])
             .args(arguments)
-            .env("RUSTC_WORKSPACE_WRAPPER", crate::root().join("tests/fuzz/instrument"))
+            .env(
+                "RUSTC_WORKSPACE_WRAPPER",
+                crate::root().join("tests/fuzz/instrument"),
+            )
             .env("LIBFUZZER", &library)
             .env(swarm_fuzz::SECONDS, seconds.to_string())
             .stderr(Stdio::inherit());
@@ -24,7 +28,10 @@ pub(crate) fn fuzz(target: Option<&str>, seconds: u64) -> anyhow::Result<()> {
     let listed = tests(&["--list", &prefix])?;
     ensure!(listed.status.success(), "the build failed");
     let listed = String::from_utf8_lossy(&listed.stdout);
-    let names: Vec<&str> = listed.lines().filter_map(|line| line.strip_suffix(": test")).collect();
+    let names: Vec<&str> = listed
+        .lines()
+        .filter_map(|line| line.strip_suffix(": test"))
+        .collect();
     ensure!(!names.is_empty(), "no test is named {prefix}");
     let mut failed = Vec::new();
     for name in names {
@@ -41,7 +48,12 @@ pub(crate) fn fuzz(target: Option<&str>, seconds: u64) -> anyhow::Result<()> {
 fn library() -> Option<PathBuf> {
     let installed = || {
         let folders = std::fs::read_dir("/usr/lib").ok()?.flatten();
-        folders.map(|folder| folder.path().join("lib/libFuzzer.a")).filter(|path| path.exists()).max()
+        folders
+            .map(|folder| folder.path().join("lib/libFuzzer.a"))
+            .filter(|path| path.exists())
+            .max()
     };
-    std::env::var_os("LIBFUZZER").map(PathBuf::from).or_else(installed)
+    std::env::var_os("LIBFUZZER")
+        .map(PathBuf::from)
+        .or_else(installed)
 }

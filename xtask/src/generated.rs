@@ -50,13 +50,23 @@ pub(crate) struct Generated {
     #[arg(long = "layout", value_name = "NAME", value_delimiter = ',')]
     layouts: Vec<Layout>,
     /// Give the site these faults in turn, in place of random ones; `none` is a healthy site
-    #[arg(long = "fault", value_name = "NAME", value_delimiter = ',', requires = "site")]
+    #[arg(
+        long = "fault",
+        value_name = "NAME",
+        value_delimiter = ',',
+        requires = "site"
+    )]
     site_faults: Vec<String>,
     /// Run the second application on the site; only for the faults `any-value` and `none`
     #[arg(long, requires = "site_faults", conflicts_with = "guest")]
     ledger: bool,
     /// Only the sites, swarms or repairs with these numbers
-    #[arg(long = "trial", value_name = "NUMBER", value_delimiter = ',', requires = "numbered")]
+    #[arg(
+        long = "trial",
+        value_name = "NUMBER",
+        value_delimiter = ',',
+        requires = "numbered"
+    )]
     trials: Vec<u64>,
     /// Leave the last site deployed, with its fault, in a lab of this name; reuses that lab if it is up
     #[arg(long, value_name = "LAB")]
@@ -65,7 +75,12 @@ pub(crate) struct Generated {
     #[arg(long, requires = "generate")]
     pairs: bool,
     /// Judge each fault again after this time
-    #[arg(long, value_name = "SECONDS", default_value_t = 0, requires = "generate")]
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        default_value_t = 0,
+        requires = "generate"
+    )]
     hold: u64,
     /// Another binary that judges each fault too
     #[arg(long, value_name = "FILE", requires = "generate")]
@@ -102,19 +117,42 @@ impl Generated {
 
     /// Runs the trials, if any are asked for.
     pub(crate) fn run(self, bench: &Bench, json: Option<&Path>) -> Result<Option<ExitCode>> {
-        let layouts = if self.layouts.is_empty() { Layout::ALL.to_vec() } else { self.layouts };
+        let layouts = if self.layouts.is_empty() {
+            Layout::ALL.to_vec()
+        } else {
+            self.layouts
+        };
         let print = |line: &str| println!("{line}");
         if let Some(minutes) = self.healthy_site {
-            let alarms =
-                site::soak(bench, &layouts, self.keep.as_deref(), Duration::from_secs(minutes * 60), print)?;
-            return Ok(Some(if alarms == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
+            let alarms = site::soak(
+                bench,
+                &layouts,
+                self.keep.as_deref(),
+                Duration::from_secs(minutes * 60),
+                print,
+            )?;
+            return Ok(Some(if alarms == 0 {
+                ExitCode::SUCCESS
+            } else {
+                ExitCode::FAILURE
+            }));
         }
         if let Some(runs) = self.idle_site {
             let lines = site::count_log_lines(bench, &layouts, self.keep.as_deref(), runs, print)?;
-            return Ok(Some(if lines == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
+            return Ok(Some(if lines == 0 {
+                ExitCode::SUCCESS
+            } else {
+                ExitCode::FAILURE
+            }));
         }
-        let Some(count) = self.generate else { return Ok(None) };
-        let numbers: Vec<u64> = if self.trials.is_empty() { (0..count).collect() } else { self.trials };
+        let Some(count) = self.generate else {
+            return Ok(None);
+        };
+        let numbers: Vec<u64> = if self.trials.is_empty() {
+            (0..count).collect()
+        } else {
+            self.trials
+        };
         if self.drains || self.deployments || self.reboots || self.repairs {
             let progress = |line: &str| eprintln!("{line}");
             let wrong = if self.drains {
@@ -128,31 +166,57 @@ impl Generated {
             };
             wrong.iter().for_each(|line| println!("wrong: {line}"));
             println!("{} of {} answers were wrong", wrong.len(), numbers.len());
-            return Ok(Some(if wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
+            return Ok(Some(if wrong.is_empty() {
+                ExitCode::SUCCESS
+            } else {
+                ExitCode::FAILURE
+            }));
         }
         if self.swarms {
             return crate::swarms::run(bench, self.seed, &numbers, json).map(Some);
         }
         let (faults, hold) = (1 + usize::from(self.pairs), Duration::from_secs(self.hold));
-        let generate = Generate { count, seed: self.seed, faults, hold, baseline: self.baseline, layers_of };
+        let generate = Generate {
+            count,
+            seed: self.seed,
+            faults,
+            hold,
+            baseline: self.baseline,
+            layers_of,
+        };
         if self.site {
-            let application = if self.ledger { site::Application::Ledger } else { site::Application::Shop };
-            let selection =
-                Selection { numbers, layouts, application, faults: self.site_faults, kept_lab: self.keep };
+            let application = if self.ledger {
+                site::Application::Ledger
+            } else {
+                site::Application::Shop
+            };
+            let selection = Selection {
+                numbers,
+                layouts,
+                application,
+                faults: self.site_faults,
+                kept_lab: self.keep,
+            };
             return crate::sites::run(&generate, &selection, bench, json).map(Some);
         }
         let trials: Vec<Trial> = generate.run(bench, show).into_iter().flatten().collect();
         let mut counts: BTreeMap<Grade, (usize, usize)> = BTreeMap::new();
         for trial in &trials {
             counts.entry(trial.grade.0).or_default().0 += 1;
-            trial.baseline.iter().for_each(|(grade, _)| counts.entry(*grade).or_default().1 += 1);
+            trial
+                .baseline
+                .iter()
+                .for_each(|(grade, _)| counts.entry(*grade).or_default().1 += 1);
         }
         println!("{:<12} {:>6} {:>8}", "grade", "doctor", "baseline");
         for (grade, (doctor, baseline)) in counts {
             println!("{:<12} {doctor:>6} {baseline:>8}", format!("{grade:?}"));
         }
         let recovered = trials.iter().filter_map(|trial| trial.after_undo.as_ref());
-        let lingering = recovered.clone().filter(|errors| !errors.is_empty()).count();
+        let lingering = recovered
+            .clone()
+            .filter(|errors| !errors.is_empty())
+            .count();
         println!(
             "{} of {count} trials ran; {lingering} of {} that recovered left an error",
             trials.len(),
@@ -164,7 +228,11 @@ impl Generated {
         let is_right = trials.len() as u64 == count
             && lingering == 0
             && trials.iter().all(|trial| trial.grade.0.is_right());
-        Ok(Some(if is_right { ExitCode::SUCCESS } else { ExitCode::FAILURE }))
+        Ok(Some(if is_right {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        }))
     }
 }
 
@@ -173,9 +241,17 @@ fn show(trial: &Result<Trial>) {
         Ok(trial) => trial,
         Err(error) => return eprintln!("{error:#}"),
     };
-    let baseline =
-        trial.baseline.as_ref().map(|(grade, _)| format!(" (baseline {grade:?})")).unwrap_or_default();
-    eprintln!("{:4} {:?}{baseline}  {}", trial.number, trial.grade.0, trial.faults.join(" AND "));
+    let baseline = trial
+        .baseline
+        .as_ref()
+        .map(|(grade, _)| format!(" (baseline {grade:?})"))
+        .unwrap_or_default();
+    eprintln!(
+        "{:4} {:?}{baseline}  {}",
+        trial.number,
+        trial.grade.0,
+        trial.faults.join(" AND ")
+    );
     let details = if trial.grade.0.is_right() {
         Vec::new()
     } else {
@@ -185,13 +261,19 @@ fn show(trial: &Result<Trial>) {
     if let Some(seconds) = trial.right_after.filter(|seconds| *seconds > 0.0) {
         eprintln!("       the right answer came after {seconds:.0} s");
     }
-    trial.after_undo.iter().flatten().for_each(|line| eprintln!("       after the undo: {line}"));
+    trial
+        .after_undo
+        .iter()
+        .flatten()
+        .for_each(|line| eprintln!("       after the undo: {line}"));
 }
 
 /// The layers of faults that a check can be right about, by the conditions that it finds broken.
 fn layers_of(check: &str) -> Vec<Layer> {
-    let role =
-        swarm_checks::built_in().find(|it| it.meta.id == check).map(|it| it.meta.role).unwrap_or_default();
+    let role = swarm_checks::built_in()
+        .find(|it| it.meta.id == check)
+        .map(|it| it.meta.role)
+        .unwrap_or_default();
     let layers = |condition: Condition| match (condition, condition.layer()) {
         (Condition::ForwardRules, _) => vec![Layer::Engine, Layer::Underlay],
         (Condition::Reach, _) => vec![Layer::Service, Layer::Overlay],

@@ -117,7 +117,11 @@ impl Command {
         match self {
             Self::Up(up) if up.guest && !swarm_lab::in_guest() => return up.run_in_guest(),
             Self::Up(up) => up.run()?,
-            Self::Exec { name, node, command } => return exec(&name.name, &node, &command),
+            Self::Exec {
+                name,
+                node,
+                command,
+            } => return exec(&name.name, &node, &command),
             Self::Power { name, node, action } => power(&name.name, &node, action)?,
             Self::Status => status()?,
             Self::Down { name, all } => down(&name.name, all)?,
@@ -133,7 +137,12 @@ impl Up {
         if let Some(version) = &self.nifi {
             swarm_lab::fetch_nifi(version)?;
         }
-        let mut guest = Guest::boot(Some(&self.name.name), &self.engines, self.systemd, &Images::default())?;
+        let mut guest = Guest::boot(
+            Some(&self.name.name),
+            &self.engines,
+            self.systemd,
+            &Images::default(),
+        )?;
         let code = guest::repeat_in(&guest, &[])?;
         if code == 0 {
             guest.keep()?;
@@ -215,7 +224,9 @@ fn exec(lab: &str, node: &str, words: &[String]) -> Result<ExitCode> {
         .context("failed to start nsenter")?;
     // As a shell does: 128 plus the number of the signal.
     let code = status.code().or(status.signal().map(|signal| 128 + signal));
-    Ok(ExitCode::from(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)))
+    Ok(ExitCode::from(
+        code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1),
+    ))
 }
 
 fn status() -> Result<()> {
@@ -270,9 +281,15 @@ fn list_engines(wanted: &[String]) -> Result<()> {
 fn show(lab: &Lab) {
     let mut text = format!("{} in {}\n", lab.name(), lab.dir().display());
     for node in lab.nodes() {
-        let pid = node.pid1().map_or_else(|| "-".to_owned(), |pid| pid.to_string());
-        let (name, address, version, state) =
-            (node.name(), node.address(), node.engine().version(), state(node));
+        let pid = node
+            .pid1()
+            .map_or_else(|| "-".to_owned(), |pid| pid.to_string());
+        let (name, address, version, state) = (
+            node.name(),
+            node.address(),
+            node.engine().version(),
+            state(node),
+        );
         text += &format!("  {name:<8} {address:<12} {version:<9} pid {pid:<8} {state}\n");
     }
     let _ = io::stdout().write_all(text.as_bytes());

@@ -1,6 +1,13 @@
 //! The developer commands.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command prints")]
-#![expect(clippy::disallowed_methods, reason = "the developer commands start cargo, apt-get and chroot")]
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a command prints"
+)]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the developer commands start cargo, apt-get and chroot"
+)]
 
 mod check_page;
 mod consumers;
@@ -129,7 +136,9 @@ fn main() -> ExitCode {
         Xtask::Live { name } => live::live(&name.unwrap_or_default()).map(|()| ExitCode::SUCCESS),
         Xtask::Install => test::install(false).map(|()| ExitCode::SUCCESS),
         Xtask::Dist { arch } => dist::dist(arch).map(|_| ExitCode::SUCCESS),
-        Xtask::Package { binary, arch } => package::package(binary, &arch).map(|()| ExitCode::SUCCESS),
+        Xtask::Package { binary, arch } => {
+            package::package(binary, &arch).map(|()| ExitCode::SUCCESS)
+        }
         Xtask::Generate { check } => generate::generate(check).map(|()| ExitCode::SUCCESS),
         Xtask::NewCheck { id } => new_check::new_check(&id).map(|()| ExitCode::SUCCESS),
         Xtask::RecordFixture { folder, node, lab } => {
@@ -140,7 +149,9 @@ fn main() -> ExitCode {
         }
         Xtask::UpgradeBundle { paths } => upgrade::upgrade_all(&paths).map(|()| ExitCode::SUCCESS),
         Xtask::Upstream { checkout } => upstream::upstream(&checkout),
-        Xtask::Fuzz { target, seconds } => fuzz::fuzz(target.as_deref(), seconds).map(|()| ExitCode::SUCCESS),
+        Xtask::Fuzz { target, seconds } => {
+            fuzz::fuzz(target.as_deref(), seconds).map(|()| ExitCode::SUCCESS)
+        }
         Xtask::Faults(faults) => faults.run(),
         Xtask::Drills(drills) => drills.run(),
         Xtask::Recoveries(recoveries) => recoveries.run(),
@@ -161,10 +172,9 @@ fn cargo() -> std::process::Command {
 fn command(program: &str) -> std::process::Command {
     let mut command = std::process::Command::new(program);
     for (name, _) in std::env::vars_os() {
-        if name
-            .to_str()
-            .is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"))
-        {
+        if name.to_str().is_some_and(|name| {
+            name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")
+        }) {
             command.env_remove(name);
         }
     }

@@ -41,18 +41,29 @@ base = "healthy/one-manager/node1"
 
 /// Writes the files of a check and adds it to its category.
 pub(crate) fn new_check(id: &str) -> anyhow::Result<()> {
-    let (category, name) =
-        id.split_once('/').context("an id is CATEGORY/NAME, such as network/packet-loss")?;
-    let plain = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_lowercase() || b == b'-');
-    ensure!(plain(category) && plain(name), "an id has lower-case letters and hyphens only");
+    let (category, name) = id
+        .split_once('/')
+        .context("an id is CATEGORY/NAME, such as network/packet-loss")?;
+    let plain =
+        |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_lowercase() || b == b'-');
+    ensure!(
+        plain(category) && plain(name),
+        "an id has lower-case letters and hyphens only"
+    );
     let module = name.replace('-', "_");
     let folder = crate::root().join("checks/src").join(category);
     let list = folder.join("mod.rs");
-    let text = fs::read_to_string(&list).with_context(|| format!("there is no category {category}"))?;
+    let text =
+        fs::read_to_string(&list).with_context(|| format!("there is no category {category}"))?;
     let file = folder.join(format!("{module}.rs"));
     ensure!(!file.exists(), "{} exists already", file.display());
-    let (at, _) = text.match_indices("mod ").next().context("the category has no list of modules")?;
-    let end = text.rfind("];").context("the category has no list of checks")?;
+    let (at, _) = text
+        .match_indices("mod ")
+        .next()
+        .context("the category has no list of modules")?;
+    let end = text
+        .rfind("];")
+        .context("the category has no list of checks")?;
     let (head, body, tail) = (&text[..at], &text[at..end], &text[end..]);
     let listed = format!("{head}mod {module};\n{body}    &{module}::CHECK,\n{tail}");
     fs::write(&list, listed)?;
@@ -62,7 +73,11 @@ pub(crate) fn new_check(id: &str) -> anyhow::Result<()> {
         fs::create_dir_all(&folder)?;
         fs::write(folder.join("scenario.toml"), SCENARIO)?;
     }
-    println!("wrote {}, fixtures/{id}/ and the line in {}", file.display(), list.display());
+    println!(
+        "wrote {}, fixtures/{id}/ and the line in {}",
+        file.display(),
+        list.display()
+    );
     println!(
         "next: fill in the TODOs, cargo fmt, cargo xtask generate, and write the reports of its scenarios with"
     );
@@ -88,7 +103,10 @@ pub(crate) fn record_fixture(folder: &str, node: &str, lab: &str) -> anyhow::Res
     node.remove_file("/root/fixture.tar.zst")?;
     fs::create_dir_all(&target)?;
     let mut tar = Command::new("tar");
-    tar.args(["--zstd", "--strip-components=1", "-xf"]).arg(&bundle).arg("-C").arg(&target);
+    tar.args(["--zstd", "--strip-components=1", "-xf"])
+        .arg(&bundle)
+        .arg("-C")
+        .arg(&target);
     let status = tar.status()?;
     ensure!(status.success(), "tar exited with {status}");
     println!("recorded {}", target.display());

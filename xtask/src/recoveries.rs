@@ -36,10 +36,18 @@ pub(crate) struct Recoveries {
 impl Recoveries {
     pub(crate) fn run(self) -> Result<ExitCode> {
         let missing = swarm_lab::missing();
-        ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));
+        ensure!(
+            missing.is_empty(),
+            "no lab can run here: {}",
+            missing.join(", ")
+        );
         let doctor = self.doctor.map_or_else(crate::faults::build, Ok)?;
         // In a node it is installed under its file name.
-        ensure!(doctor.ends_with("swarm-doctor"), "{} is not called swarm-doctor", doctor.display());
+        ensure!(
+            doctor.ends_with("swarm-doctor"),
+            "{} is not called swarm-doctor",
+            doctor.display()
+        );
         fs::create_dir_all(&self.transcripts)?;
         let (next, passed) = (AtomicU64::new(self.first), AtomicU64::new(0));
         let work = || loop {
@@ -50,11 +58,20 @@ impl Recoveries {
             let (recovery, began) = (Recovery::random(self.seed, number), Instant::now());
             let mut transcript = String::new();
             let result = recovery.run(&doctor, self.engine.as_deref(), &mut transcript);
-            let written = fs::write(self.transcripts.join(format!("{}-{number}.txt", self.seed)), transcript);
+            let written = fs::write(
+                self.transcripts.join(format!("{}-{number}.txt", self.seed)),
+                transcript,
+            );
             let result = result.and(written.map_err(Into::into));
             passed.fetch_add(result.is_ok().into(), Ordering::Relaxed);
-            let verdict = result.map_or_else(|error| format!("FAILED: {error:#}"), |()| "passed".to_owned());
-            println!("{number:3} | {recovery} | {} s | {verdict}", began.elapsed().as_secs());
+            let verdict = result.map_or_else(
+                |error| format!("FAILED: {error:#}"),
+                |()| "passed".to_owned(),
+            );
+            println!(
+                "{number:3} | {recovery} | {} s | {verdict}",
+                began.elapsed().as_secs()
+            );
         };
         thread::scope(|scope| {
             for _ in 0..self.jobs {
@@ -63,6 +80,10 @@ impl Recoveries {
         });
         let passed = passed.into_inner();
         println!("{passed} of {} recoveries passed", self.count);
-        Ok(if passed == self.count { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(if passed == self.count {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        })
     }
 }

@@ -30,46 +30,90 @@ pub(crate) fn run(
     })?;
     trials.sort_by(|one, other| one.fault.cmp(&other.fault));
     println!("{}", shop::table(&trials, questions));
-    errors.iter().for_each(|error| println!("not counted: {error:#}"));
-    let broken = trials.iter().filter(|trial| trial.curl_failure.is_some()).count();
-    let not_undone = trials.iter().filter(|trial| trial.undo_failure.is_some()).count();
+    errors
+        .iter()
+        .for_each(|error| println!("not counted: {error:#}"));
+    let broken = trials
+        .iter()
+        .filter(|trial| trial.curl_failure.is_some())
+        .count();
+    let not_undone = trials
+        .iter()
+        .filter(|trial| trial.undo_failure.is_some())
+        .count();
     println!(
         "{} of {} faults ran; curl failed in {broken}, and the undo in {not_undone}",
         trials.len(),
         faults.len()
     );
-    questions.iter().for_each(|question| print_counts(&trials, *question));
+    questions
+        .iter()
+        .for_each(|question| print_counts(&trials, *question));
 
-    let recorded = bench.record.as_ref().map(|folder| folder.join("trials.json"));
+    let recorded = bench
+        .record
+        .as_ref()
+        .map(|folder| folder.join("trials.json"));
     for path in json.into_iter().chain(recorded.as_deref()) {
         std::fs::write(path, serde_json::to_string_pretty(&trials)?)?;
     }
     let starved = errors.iter().filter(|error| error.is::<Starved>()).count();
-    Ok(guest::exit_code(errors.len() > starved || not_undone > 0, starved))
+    Ok(guest::exit_code(
+        errors.len() > starved || not_undone > 0,
+        starved,
+    ))
 }
 
 fn print_counts(trials: &[Trial], question: Question) {
     let answered = |trial: &Trial, is: fn(&Answer) -> bool| {
-        trial.answers.iter().any(|answer| answer.question == question && is(answer))
+        trial
+            .answers
+            .iter()
+            .any(|answer| answer.question == question && is(answer))
     };
-    let right = trials.iter().filter(|trial| answered(trial, |answer| answer.is_right)).count();
+    let right = trials
+        .iter()
+        .filter(|trial| answered(trial, |answer| answer.is_right))
+        .count();
     let broken = trials.iter().filter(|trial| trial.curl_failure.is_some());
-    let passed = Vec::from_iter(broken.filter(|trial| answered(trial, |answer| answer.exit == Some(0))));
+    let passed =
+        Vec::from_iter(broken.filter(|trial| answered(trial, |answer| answer.exit == Some(0))));
     println!(
         "{}: right in {right} of {}; exit 0 where curl failed: {}",
         question.name(),
         trials.len(),
         passed.len()
     );
-    passed.iter().for_each(|trial| println!("    {}", trial.fault));
+    passed
+        .iter()
+        .for_each(|trial| println!("    {}", trial.fault));
 }
 
 fn describe(trial: &Trial) -> String {
-    let curl = trial.curl_failure.as_deref().unwrap_or("curl works, so the fault breaks nothing for it");
+    let curl = trial
+        .curl_failure
+        .as_deref()
+        .unwrap_or("curl works, so the fault breaks nothing for it");
     let mut lines = vec![trial.fault.clone(), format!("{}: {curl}", trial.url)];
-    for answer @ Answer { question, check, summary, seconds, .. } in &trial.answers {
-        lines.push(format!("{} ({}, {seconds} s) {check} {summary}", question.name(), shop::grade(answer)));
+    for answer @ Answer {
+        question,
+        check,
+        summary,
+        seconds,
+        ..
+    } in &trial.answers
+    {
+        lines.push(format!(
+            "{} ({}, {seconds} s) {check} {summary}",
+            question.name(),
+            shop::grade(answer)
+        ));
     }
-    lines.extend(trial.undo_failure.iter().map(|failure| format!("NOT UNDONE: {failure}")));
+    lines.extend(
+        trial
+            .undo_failure
+            .iter()
+            .map(|failure| format!("NOT UNDONE: {failure}")),
+    );
     lines.join("\n    ")
 }

@@ -27,10 +27,22 @@ const GROUPS: [Group; 6] = [
         title: "curl fails",
         has: |trial| trial.outcome == Outcome::Broken,
         rows: &[
-            ("why URL exits with 0", |answers| answers.url.exit == 0, true),
-            ("why URL exits with 3", |answers| answers.url.exit == 3, false),
+            (
+                "why URL exits with 0",
+                |answers| answers.url.exit == 0,
+                true,
+            ),
+            (
+                "why URL exits with 3",
+                |answers| answers.url.exit == 3,
+                false,
+            ),
             ("run exits with 0", |answers| answers.run.exit == 0, false),
-            ("why --wait exits with 0", |answers| answers.wait_exit == 0, false),
+            (
+                "why --wait exits with 0",
+                |answers| answers.wait_exit == 0,
+                false,
+            ),
         ],
     },
     Group {
@@ -42,7 +54,11 @@ const GROUPS: [Group; 6] = [
         },
         rows: &[
             ("run exits with 0", |answers| answers.run.exit == 0, true),
-            ("why --wait exits with 0", |answers| answers.wait_exit == 0, false),
+            (
+                "why --wait exits with 0",
+                |answers| answers.wait_exit == 0,
+                false,
+            ),
         ],
     },
     Group {
@@ -50,20 +66,40 @@ const GROUPS: [Group; 6] = [
         has: |trial| trial.outcome == Outcome::Healthy,
         rows: &[
             ("run exits with 1", |answers| answers.run.exit == 1, true),
-            ("why URL exits with 1", |answers| answers.url.exit == 1, true),
-            ("why --wait exits with 1", |answers| answers.wait_exit == 1, true),
-            ("a command exits with 3", |answers| exits(answers).contains(&3), false),
+            (
+                "why URL exits with 1",
+                |answers| answers.url.exit == 1,
+                true,
+            ),
+            (
+                "why --wait exits with 1",
+                |answers| answers.wait_exit == 1,
+                true,
+            ),
+            (
+                "a command exits with 3",
+                |answers| exits(answers).contains(&3),
+                false,
+            ),
         ],
     },
     Group {
         title: "curl works in spite of the fault",
         has: |trial| trial.outcome == Outcome::Harmless,
-        rows: &[("a command exits with 1", |answers| exits(answers).contains(&1), false)],
+        rows: &[(
+            "a command exits with 1",
+            |answers| exits(answers).contains(&1),
+            false,
+        )],
     },
     Group {
         title: "curl changes its outcome",
         has: |trial| trial.outcome == Outcome::Unsteady,
-        rows: &[("why URL exits with 0", |answers| answers.url.exit == 0, false)],
+        rows: &[(
+            "why URL exits with 0",
+            |answers| answers.url.exit == 0,
+            false,
+        )],
     },
     Group {
         title: "all trials",
@@ -109,10 +145,16 @@ pub(crate) fn run(
     print_named_settings(&trials, &selection.layouts);
     print_right_causes(&trials);
     if bench.as_printed {
-        println!("the printed remedy repaired {}", trials.iter().filter(|trial| trial.is_repaired).count());
+        println!(
+            "the printed remedy repaired {}",
+            trials.iter().filter(|trial| trial.is_repaired).count()
+        );
     }
     let starved = starved.into_inner();
-    Ok(guest::exit_code(!agrees || trials.len() + starved < selection.numbers.len(), starved))
+    Ok(guest::exit_code(
+        !agrees || trials.len() + starved < selection.numbers.len(),
+        starved,
+    ))
 }
 
 /// Returns whether the doctor gave no forbidden answer.
@@ -123,10 +165,15 @@ fn print_exit_codes(trials: &[Trial]) -> bool {
         let chosen: Vec<&Trial> = trials.iter().filter(|trial| (group.has)(trial)).collect();
         println!("{}: {}", group.title, chosen.len());
         for &(text, counts, is_forbidden) in group.rows {
-            let wrong = chosen.iter().filter(|trial| is_forbidden && counts(&trial.doctor));
+            let wrong = chosen
+                .iter()
+                .filter(|trial| is_forbidden && counts(&trial.doctor));
             let numbers: Vec<String> = wrong.map(|trial| trial.number.to_string()).collect();
-            let note =
-                if numbers.is_empty() { String::new() } else { format!("  WRONG: {}", numbers.join(",")) };
+            let note = if numbers.is_empty() {
+                String::new()
+            } else {
+                format!("  WRONG: {}", numbers.join(","))
+            };
             println!("{}{note}", row(text, &chosen, counts));
             agrees &= numbers.is_empty();
         }
@@ -136,12 +183,31 @@ fn print_exit_codes(trials: &[Trial]) -> bool {
 
 fn print_named_settings(trials: &[Trial], layouts: &[Layout]) {
     for layout in layouts {
-        let own = trials.iter().filter(|trial| trial.circumstances.layout == *layout);
-        let broken: Vec<&Trial> = own.filter(|trial| trial.outcome == Outcome::Broken).collect();
+        let own = trials
+            .iter()
+            .filter(|trial| trial.circumstances.layout == *layout);
+        let broken: Vec<&Trial> = own
+            .filter(|trial| trial.outcome == Outcome::Broken)
+            .collect();
         println!("curl fails with {}: {}", layout.name(), broken.len());
-        println!("{}", row("run names the setting first", &broken, |answers| answers.run.names_setting));
-        println!("{}", row("why URL names the setting first", &broken, |answers| answers.url.names_setting));
-        println!("{}", row("why URL names the place first", &broken, |answers| answers.url.names_place));
+        println!(
+            "{}",
+            row("run names the setting first", &broken, |answers| answers
+                .run
+                .names_setting)
+        );
+        println!(
+            "{}",
+            row("why URL names the setting first", &broken, |answers| {
+                answers.url.names_setting
+            })
+        );
+        println!(
+            "{}",
+            row("why URL names the place first", &broken, |answers| answers
+                .url
+                .names_place)
+        );
     }
 }
 
@@ -153,45 +219,104 @@ fn print_right_causes(trials: &[Trial]) {
     ] {
         let fits = |trial: &&Trial| {
             trial.is_update == is_update
-                && trial.change.as_ref().is_some_and(|change| change.is_on_node() == is_on_node)
+                && trial
+                    .change
+                    .as_ref()
+                    .is_some_and(|change| change.is_on_node() == is_on_node)
         };
-        let broken =
-            Vec::from_iter(trials.iter().filter(fits).filter(|trial| trial.outcome == Outcome::Broken));
+        let broken = Vec::from_iter(
+            trials
+                .iter()
+                .filter(fits)
+                .filter(|trial| trial.outcome == Outcome::Broken),
+        );
         println!("curl fails after {title}: {}", broken.len());
-        println!("{}", row("the first cause of run is right", &broken, |answers| answers.run.is_right));
-        println!("{}", row("that of why URL is right", &broken, |answers| answers.url.is_right));
         println!(
             "{}",
-            row("one of the two is right", &broken, |answers| answers.run.is_right || answers.url.is_right)
+            row("the first cause of run is right", &broken, |answers| {
+                answers.run.is_right
+            })
+        );
+        println!(
+            "{}",
+            row("that of why URL is right", &broken, |answers| answers
+                .url
+                .is_right)
+        );
+        println!(
+            "{}",
+            row("one of the two is right", &broken, |answers| answers
+                .run
+                .is_right
+                || answers.url.is_right)
         );
     }
 }
 
 fn row(text: &str, trials: &[&Trial], counts: fn(&Answers) -> bool) -> String {
     let doctor = trials.iter().filter(|trial| counts(&trial.doctor)).count();
-    let baselines: Vec<&Answers> = trials.iter().filter_map(|trial| trial.baseline.as_ref()).collect();
+    let baselines: Vec<&Answers> = trials
+        .iter()
+        .filter_map(|trial| trial.baseline.as_ref())
+        .collect();
     if baselines.is_empty() {
         return format!("  {text:<42} {doctor:>6}");
     }
-    format!("  {text:<42} {doctor:>6} {:>8}", baselines.iter().filter(|answers| counts(answers)).count())
+    format!(
+        "  {text:<42} {doctor:>6} {:>8}",
+        baselines.iter().filter(|answers| counts(answers)).count()
+    )
 }
 
 fn describe(trial: &Trial) -> String {
-    let Trial { number, outcome, circumstances, doctor, .. } = trial;
-    let update = if trial.is_update { ", by an update" } else { "" };
-    let mut lines =
-        vec![format!("{number} {} {outcome:?}: {circumstances}{update}", circumstances.layout.name())];
+    let Trial {
+        number,
+        outcome,
+        circumstances,
+        doctor,
+        ..
+    } = trial;
+    let update = if trial.is_update {
+        ", by an update"
+    } else {
+        ""
+    };
+    let mut lines = vec![format!(
+        "{number} {} {outcome:?}: {circumstances}{update}",
+        circumstances.layout.name()
+    )];
     if let Some(change) = &trial.change {
-        lines.push(format!("{} ({:?}) of {}: {}", trial.fault, change.kind, change.part, change.said));
+        lines.push(format!(
+            "{} ({:?}) of {}: {}",
+            trial.fault, change.kind, change.part, change.said
+        ));
     }
-    lines.extend(trial.symptom.iter().map(|symptom| format!("{}: {symptom}", trial.url)));
+    lines.extend(
+        trial
+            .symptom
+            .iter()
+            .map(|symptom| format!("{}: {symptom}", trial.url)),
+    );
     lines.push(format!("run {} {}", grade(&doctor.run), doctor.run.cause));
     lines.push(format!("url {} {}", grade(&doctor.url), doctor.url.cause));
     lines.push(format!("wait {}", doctor.wait_exit));
-    if let Some(Answers { run, url, wait_exit }) = &trial.baseline {
-        lines.push(format!("baseline: run {}, url {}, wait {wait_exit}", grade(run), grade(url)));
+    if let Some(Answers {
+        run,
+        url,
+        wait_exit,
+    }) = &trial.baseline
+    {
+        lines.push(format!(
+            "baseline: run {}, url {}, wait {wait_exit}",
+            grade(run),
+            grade(url)
+        ));
     }
-    lines.extend(trial.is_repaired.then(|| "the printed remedy repaired it".to_owned()));
+    lines.extend(
+        trial
+            .is_repaired
+            .then(|| "the printed remedy repaired it".to_owned()),
+    );
     lines.join("\n    ")
 }
 

@@ -22,33 +22,59 @@ pub(crate) fn clear() -> Result<()> {
 pub(crate) fn note(name: &str, reason: &str) -> Result<()> {
     let line = format!("{name}\t{}\n", reason.replace('\n', " "));
     print!("skipped: {line}");
-    Ok(fs::OpenOptions::new().append(true).open(file())?.write_all(line.as_bytes())?)
+    Ok(fs::OpenOptions::new()
+        .append(true)
+        .open(file())?
+        .write_all(line.as_bytes())?)
 }
 
 /// Prints the skips. With `CI` set, one that is not declared is an error.
 pub(crate) fn report() -> Result<()> {
     let noted = fs::read_to_string(file())?;
-    let skips: BTreeSet<(&str, &str)> = noted.lines().filter_map(|line| line.split_once('\t')).collect();
+    let skips: BTreeSet<(&str, &str)> = noted
+        .lines()
+        .filter_map(|line| line.split_once('\t'))
+        .collect();
     println!("== skipped: {}", skips.len());
     for (test, reason) in &skips {
         println!("   {test}: {reason}");
     }
     let undeclared = undeclared(&skips, &fs::read_to_string(crate::root().join(DECLARED))?);
     let allowed = undeclared.is_empty() || std::env::var_os("CI").is_none();
-    ensure!(allowed, "skipped, and not declared in {DECLARED}: {}", undeclared.join(", "));
+    ensure!(
+        allowed,
+        "skipped, and not declared in {DECLARED}: {}",
+        undeclared.join(", ")
+    );
     Ok(())
 }
 
 fn undeclared<'a>(skips: &BTreeSet<(&'a str, &str)>, declared: &str) -> Vec<&'a str> {
-    let is_declared = |test: &str| declared.lines().any(|line| line.split(' ').next() == Some(test));
-    skips.iter().map(|(test, _)| *test).filter(|test| !is_declared(test)).collect()
+    let is_declared = |test: &str| {
+        declared
+            .lines()
+            .any(|line| line.split(' ').next() == Some(test))
+    };
+    skips
+        .iter()
+        .map(|(test, _)| *test)
+        .filter(|test| !is_declared(test))
+        .collect()
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
     fn only_the_whole_name_declares_a_skip() {
-        let skips = [("live::a", "no engine"), ("live::ab", "not root"), ("live::c", "")].into();
-        assert_eq!(super::undeclared(&skips, "# live::c\nlive::ab needs root\n"), ["live::a", "live::c"]);
+        let skips = [
+            ("live::a", "no engine"),
+            ("live::ab", "not root"),
+            ("live::c", ""),
+        ]
+        .into();
+        assert_eq!(
+            super::undeclared(&skips, "# live::c\nlive::ab needs root\n"),
+            ["live::a", "live::c"]
+        );
     }
 }

@@ -26,7 +26,12 @@ pub(crate) struct Test {
     #[arg(long)]
     quick: bool,
     /// Run only these stages
-    #[arg(long, value_name = "STAGE", value_delimiter = ',', conflicts_with = "quick")]
+    #[arg(
+        long,
+        value_name = "STAGE",
+        value_delimiter = ',',
+        conflicts_with = "quick"
+    )]
     only: Vec<Stage>,
 }
 
@@ -67,13 +72,17 @@ impl Test {
 
     fn run_stages(&self, times: &Times) -> Result<()> {
         if !self.quick {
-            times.measure("installation", || prepare(self.all || self.selects(Stage::Slow)))?;
+            times.measure("installation", || {
+                prepare(self.all || self.selects(Stage::Slow))
+            })?;
         }
         skips::clear()?;
         if self.selects(Stage::Lints) {
             times.measure("format, pages and dependencies", || self.short_lints())?;
         }
-        let offline = Offline { all_scenarios: self.all };
+        let offline = Offline {
+            all_scenarios: self.all,
+        };
         if self.selects(Stage::Live) {
             live_tests_beside(times, || self.compute(&offline, times))?;
         } else {
@@ -109,11 +118,20 @@ impl Test {
     /// The work that takes minutes of CPU time and has no time limits, so that a busy host cannot make it fail.
     fn compute(&self, offline: &Offline, times: &Times) -> Result<()> {
         if self.selects(Stage::Lints) {
-            let clippy = ["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
+            let clippy = [
+                "clippy",
+                "--workspace",
+                "--all-targets",
+                "--",
+                "-D",
+                "warnings",
+            ];
             times.measure("clippy", || cargo(&clippy))?;
         }
         if self.selects(Stage::Offline) {
-            times.measure("build of the offline tests", || cargo(&["test", "--workspace", "--no-run"]))?;
+            times.measure("build of the offline tests", || {
+                cargo(&["test", "--workspace", "--no-run"])
+            })?;
             times.measure("scenarios", || offline.scenarios())?;
             times.measure("sweeps", || offline.sweeps())?;
         }
@@ -137,17 +155,31 @@ fn live_tests_beside(times: &Times, work: impl FnOnce() -> Result<()> + Send) ->
             rustix::process::setpriority_process(None, LOWEST_PRIORITY)?;
             work()
         });
-        (times.measure("live tests", || steady::first_try(&tests)), beside.join())
+        (
+            times.measure("live tests", || steady::first_try(&tests)),
+            beside.join(),
+        )
     });
     // A second try has the machine to itself.
-    let live = failed.and_then(|failed| times.measure("second tries", || steady::second_try(&failed)));
+    let live =
+        failed.and_then(|failed| times.measure("second tries", || steady::second_try(&failed)));
     let beside = beside.map_err(|_| anyhow!("the thread beside the live tests panicked"))?;
     live.and(beside)
 }
 
 fn slow_tests(times: &Times) -> Result<()> {
-    let ignored =
-        |module| cargo(&["test", "--workspace", "--test", "it", module, "--", "--ignored", "--nocapture"]);
+    let ignored = |module| {
+        cargo(&[
+            "test",
+            "--workspace",
+            "--test",
+            "it",
+            module,
+            "--",
+            "--ignored",
+            "--nocapture",
+        ])
+    };
     times.measure("optimised static binary", || cargo(&["xtask", "dist"]))?;
     times.measure("slow format tests", || ignored("formats::"))?;
     times.measure("many nodes as one swarm", || ignored("scale::"))
@@ -159,7 +191,9 @@ fn guest() -> Result<()> {
     if !missing.is_empty() {
         return skips::note("guest", &missing.join(", "));
     }
-    let status = crate::cargo().args(["xtask", "faults", "--guest", "--ci", "mesh"]).status();
+    let status = crate::cargo()
+        .args(["xtask", "faults", "--guest", "--ci", "mesh"])
+        .status();
     let status = status.context("failed to start cargo")?;
     if status.code() == Some(STARVED.into()) {
         println!("== guest: neither passed nor failed, because the guest was starved of CPU time");
@@ -180,9 +214,16 @@ fn ensure_no_lab_is_left() -> Result<()> {
 
 /// Runs cargo, which has to succeed.
 fn cargo(arguments: &[&str]) -> Result<()> {
-    let status = crate::cargo().args(arguments).env(swarm_lab::SKIPS, skips::file()).status();
+    let status = crate::cargo()
+        .args(arguments)
+        .env(swarm_lab::SKIPS, skips::file())
+        .status();
     let status = status.context("failed to start cargo")?;
-    ensure!(status.success(), "cargo {} ended with {status}", arguments.join(" "));
+    ensure!(
+        status.success(),
+        "cargo {} ended with {status}",
+        arguments.join(" ")
+    );
     Ok(())
 }
 
@@ -193,8 +234,14 @@ mod tests {
     use clap::{Parser, ValueEnum};
 
     fn selected(line: &str) -> Vec<Stage> {
-        let Xtask::Test(test) = Xtask::parse_from(line.split(' ')) else { panic!("{line}") };
-        Stage::value_variants().iter().copied().filter(|stage| test.selects(*stage)).collect()
+        let Xtask::Test(test) = Xtask::parse_from(line.split(' ')) else {
+            panic!("{line}")
+        };
+        Stage::value_variants()
+            .iter()
+            .copied()
+            .filter(|stage| test.selects(*stage))
+            .collect()
     }
 
     #[test]
@@ -202,7 +249,10 @@ mod tests {
         assert_eq!(selected("xtask test"), [Lints, Live, Offline, Guest]);
         assert_eq!(selected("xtask test --all"), Stage::value_variants());
         assert_eq!(selected("xtask test --quick"), [Lints, Offline]);
-        assert_eq!(selected("xtask test --all --only slow,offline"), [Offline, Slow]);
+        assert_eq!(
+            selected("xtask test --all --only slow,offline"),
+            [Offline, Slow]
+        );
     }
 
     #[test]
@@ -210,6 +260,9 @@ mod tests {
         let name = |stage: &Stage| stage.to_possible_value().unwrap().get_name().to_owned();
         let names: Vec<String> = selected("xtask test").iter().map(name).collect();
         let matrix = format!("stage: [{}]", names.join(", "));
-        assert!(include_str!("../../.github/workflows/ci.yml").contains(&matrix), "{matrix}");
+        assert!(
+            include_str!("../../.github/workflows/ci.yml").contains(&matrix),
+            "{matrix}"
+        );
     }
 }

@@ -9,12 +9,20 @@ use swarm_doctor::bundle::{Writer, each, is_format_1, upgrade, write};
 /// Rewrites each bundle; one in the current format stays unchanged.
 pub(crate) fn upgrade_all(paths: &[PathBuf]) -> anyhow::Result<()> {
     for path in paths {
-        let upgraded = if path.is_dir() { folder(path) } else { file(path) };
+        let upgraded = if path.is_dir() {
+            folder(path)
+        } else {
+            file(path)
+        };
         let upgraded = upgraded.with_context(|| format!("failed to upgrade {}", path.display()))?;
         println!(
             "{}: {}",
             path.display(),
-            if upgraded { "upgraded" } else { "already of the present format" }
+            if upgraded {
+                "upgraded"
+            } else {
+                "already of the present format"
+            }
         );
     }
     Ok(())
@@ -29,7 +37,10 @@ fn file(path: &Path) -> anyhow::Result<bool> {
         [one] => write(one, path).map_err(anyhow::Error::msg)?,
         several => {
             let mut writer = Writer::of_several(path).map_err(anyhow::Error::msg)?;
-            several.iter().try_for_each(|bundle| writer.machine(bundle)).map_err(anyhow::Error::msg)?;
+            several
+                .iter()
+                .try_for_each(|bundle| writer.machine(bundle))
+                .map_err(anyhow::Error::msg)?;
             writer.end().map_err(anyhow::Error::msg)?;
         }
     }
@@ -49,11 +60,17 @@ fn folder(path: &Path) -> anyhow::Result<bool> {
     for name in before.keys().filter(|name| !after.contains_key(*name)) {
         fs::remove_file(path.join(name))?;
     }
-    for (name, content) in after.iter().filter(|(name, content)| before.get(*name) != Some(content)) {
+    for (name, content) in after
+        .iter()
+        .filter(|(name, content)| before.get(*name) != Some(content))
+    {
         let json: serde_json::Value = serde_json::from_slice(content)?;
         fs::write(path.join(name), serde_json::to_string_pretty(&json)? + "\n")?;
     }
-    fs::write(manifest_path, serde_json::to_string_pretty(&manifest)? + "\n")?;
+    fs::write(
+        manifest_path,
+        serde_json::to_string_pretty(&manifest)? + "\n",
+    )?;
     Ok(true)
 }
 
@@ -64,7 +81,11 @@ fn files_below(top: &Path, folder: &Path) -> anyhow::Result<BTreeMap<String, Vec
         if path.is_dir() {
             files.extend(files_below(top, &path)?);
         } else {
-            let name = path.strip_prefix(top)?.to_str().context("a name that is not UTF-8")?.to_owned();
+            let name = path
+                .strip_prefix(top)?
+                .to_str()
+                .context("a name that is not UTF-8")?
+                .to_owned();
             if name != "manifest.json" {
                 files.insert(name, fs::read(&path)?);
             }

@@ -34,7 +34,10 @@ impl Vm {
     pub(crate) fn run(self) -> Result<()> {
         let guest = Qemu::find()?;
         let doctor = crate::faults::build()?;
-        let variants = [("with IPVS", true, !self.without_ipvs), ("without IPVS", false, !self.with_ipvs)];
+        let variants = [
+            ("with IPVS", true, !self.without_ipvs),
+            ("without IPVS", false, !self.with_ipvs),
+        ];
         let mut passed = true;
         let mut ends = Vec::new();
         for (name, ipvs, _) in variants.into_iter().filter(|(.., wanted)| *wanted) {
@@ -44,7 +47,9 @@ impl Vm {
             let took = began.elapsed().as_secs();
             passed &= end.is_ok();
             ends.push(match end {
-                Ok(reports) => format!("pass: {name}, all {reports} reports are as expected, {took} s"),
+                Ok(reports) => {
+                    format!("pass: {name}, all {reports} reports are as expected, {took} s")
+                }
                 Err(error) => format!("FAIL: {name}, after {took} s: {error:#}"),
             });
         }
@@ -60,27 +65,39 @@ impl Vm {
         fs::create_dir(&payload)?;
         fs::copy(doctor, payload.join("swarm-doctor"))?;
         fs::copy(env::current_exe()?, payload.join("xtask"))?;
-        fs::write(payload.join("run"), include_str!("../../tests/lab/src/qemu/scenarios.sh"))?;
+        fs::write(
+            payload.join("run"),
+            include_str!("../../tests/lab/src/qemu/scenarios.sh"),
+        )?;
         let words: &[&str] = if ipvs { &[] } else { &["without=ip_vs"] };
         let began = Instant::now();
         let (mut wrong, mut seen) = (Vec::new(), Vec::new());
-        guest.run(&payload, words, Duration::from_secs(60 * self.limit), |line| {
-            let at = began.elapsed().as_secs();
-            let Some(report) = line.strip_prefix("report ") else {
-                println!("{at:>4} s  {line}");
-                return Ok(());
-            };
-            let report = Report::read(report).with_context(|| format!("failed to read {report:?}"))?;
-            println!("{at:>4} s  {report}");
-            if self.findings {
-                println!("{:#}", report.json["findings"]);
-            }
-            if let Err(error) = report.verify(ipvs) {
-                wrong.push(format!("{report}\n{error:#}\n{:#}", report.json["findings"]));
-            }
-            seen.push(format!("{} {}", report.scenario, report.node));
-            Ok(())
-        })?;
+        guest.run(
+            &payload,
+            words,
+            Duration::from_secs(60 * self.limit),
+            |line| {
+                let at = began.elapsed().as_secs();
+                let Some(report) = line.strip_prefix("report ") else {
+                    println!("{at:>4} s  {line}");
+                    return Ok(());
+                };
+                let report =
+                    Report::read(report).with_context(|| format!("failed to read {report:?}"))?;
+                println!("{at:>4} s  {report}");
+                if self.findings {
+                    println!("{:#}", report.json["findings"]);
+                }
+                if let Err(error) = report.verify(ipvs) {
+                    wrong.push(format!(
+                        "{report}\n{error:#}\n{:#}",
+                        report.json["findings"]
+                    ));
+                }
+                seen.push(format!("{} {}", report.scenario, report.node));
+                Ok(())
+            },
+        )?;
         ensure!(
             wrong.is_empty(),
             "{} of {} reports differ from the expectation:\n{}",
@@ -91,7 +108,11 @@ impl Vm {
         let due = report::scenarios(ipvs)
             .iter()
             .flat_map(|name| ["node1", "node2"].map(|node| format!("{name} {node}")));
-        ensure!(due.eq(seen.iter().cloned()), "there are other reports than expected: {}", seen.join(", "));
+        ensure!(
+            due.eq(seen.iter().cloned()),
+            "there are other reports than expected: {}",
+            seen.join(", ")
+        );
         Ok(seen.len())
     }
 }

@@ -44,10 +44,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             host_setting.setting,
             first.what
         );
-        let host_settings: Vec<&HostSetting> =
-            iter::once(host_setting).chain(rest.map(|(_, host_setting, _)| host_setting)).collect();
+        let host_settings: Vec<&HostSetting> = iter::once(host_setting)
+            .chain(rest.map(|(_, host_setting, _)| host_setting))
+            .collect();
         let finding = out
-            .report(member.subject(), summary, member.evidence(&host_setting.setting))
+            .report(
+                member.subject(),
+                summary,
+                member.evidence(&host_setting.setting),
+            )
             .confidence(first.confidence)
             .remedy(own_name(member, &host_settings, ctx));
         if let Some(app) = member.app.filter(|app| !app.addresses.is_empty()) {
@@ -58,7 +63,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// What a member advertises that leads to another task or to none.
-fn astray<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<(&'m Endpoint, &'m HostSetting, Wrong)> {
+fn astray<'m>(
+    member: &'m Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> Vec<(&'m Endpoint, &'m HostSetting, Wrong)> {
     // A ZooKeeper server lists its peers; no server reads its own entry.
     if !member.is_clustered() || member.program.name == "zookeeper" {
         return Vec::new();
@@ -68,7 +76,11 @@ fn astray<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<(&'m Endpoi
         .map(|(it, host_setting)| (it, host_setting, wrong(host_setting, member, ctx)))
         .collect();
     // Beside an address that leads here, another is for other callers.
-    let here: Vec<&str> = all.iter().filter(|it| it.2.is_none()).map(|(it, ..)| it.what.as_str()).collect();
+    let here: Vec<&str> = all
+        .iter()
+        .filter(|it| it.2.is_none())
+        .map(|(it, ..)| it.what.as_str())
+        .collect();
     all.iter()
         .filter(|(it, ..)| !here.contains(&it.what.as_str()))
         .filter_map(|(it, host_setting, wrong)| Some((*it, *host_setting, wrong.clone()?)))
@@ -84,13 +96,17 @@ struct Wrong {
 
 fn wrong(host_setting: &HostSetting, member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<Wrong> {
     if let Some(what) = shared(&host_setting.host, member) {
-        return Some(Wrong { what, confidence: Confidence::High });
+        return Some(Wrong {
+            what,
+            confidence: Confidence::High,
+        });
     }
     let (what, confidence) = match scope_inside(&host_setting.host, member, ctx) {
         // A single task is reachable at its VIP; of several, any answers.
-        HostScope::Vip { what, own: true } if member.has_twins() => {
-            (format!("{what}, which reaches any of its tasks"), Confidence::High)
-        }
+        HostScope::Vip { what, own: true } if member.has_twins() => (
+            format!("{what}, which reaches any of its tasks"),
+            Confidence::High,
+        ),
         HostScope::Vip { what, own: false } => (what, Confidence::Medium),
         HostScope::Foreign { what, addrs }
             if is_among(&addrs, member) || leads_nowhere(host_setting, &addrs) =>
@@ -123,7 +139,9 @@ fn shared(host: &str, member: &Member<'_>) -> Option<String> {
         .collect();
     let virtuals: Vec<IpAddr> = resolved.flat_map(|name| name.vips()).collect();
     let held = |addr: &IpAddr| {
-        member.app.is_some_and(|app| app.addresses.iter().any(|address| address.addr == *addr))
+        member
+            .app
+            .is_some_and(|app| app.addresses.iter().any(|address| address.addr == *addr))
     };
     let twins: Vec<String> = addrs
         .iter()
@@ -131,8 +149,14 @@ fn shared(host: &str, member: &Member<'_>) -> Option<String> {
         .map(ToString::to_string)
         .collect();
     let own = addrs.iter().any(held);
-    match (own && !twins.is_empty(), (round_robin && member.goes_by(bare)) || fixed) {
-        (true, _) => Some(format!("also {}, another task of the service", twins.join(", "))),
+    match (
+        own && !twins.is_empty(),
+        (round_robin && member.goes_by(bare)) || fixed,
+    ) {
+        (true, _) => Some(format!(
+            "also {}, another task of the service",
+            twins.join(", ")
+        )),
         (false, true) => Some("a name that can reach any of its tasks".to_owned()),
         (false, false) => None,
     }
@@ -140,8 +164,14 @@ fn shared(host: &str, member: &Member<'_>) -> Option<String> {
 
 /// Whether the addresses are in the networks of the container, so that another task holds them or none.
 fn is_among(addrs: &[IpAddr], member: &Member<'_>) -> bool {
-    let held = member.app.map(|app| app.addresses.as_slice()).unwrap_or_default();
-    !addrs.is_empty() && addrs.iter().all(|addr| held.iter().any(|own| own.covers(*addr)))
+    let held = member
+        .app
+        .map(|app| app.addresses.as_slice())
+        .unwrap_or_default();
+    !addrs.is_empty()
+        && addrs
+            .iter()
+            .all(|addr| held.iter().any(|own| own.covers(*addr)))
 }
 
 /// Whether it is a plain name that does not resolve. A name with dots may be for callers from outside.

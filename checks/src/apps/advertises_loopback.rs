@@ -29,16 +29,24 @@ check! {
 }
 
 /// What it advertises at loopback, unless it only serves its own host.
-fn astray<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<(&'m Endpoint, &'m HostSetting)> {
+fn astray<'m>(
+    member: &'m Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> Vec<(&'m Endpoint, &'m HostSetting)> {
     let found = advertised_with(member, &HostScope::Loopback);
-    let own = found.iter().all(|(endpoint, _)| member.is_for_its_host(endpoint.port, ctx));
+    let own = found
+        .iter()
+        .all(|(endpoint, _)| member.is_for_its_host(endpoint.port, ctx));
     if own { Vec::new() } else { found }
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let all = members(ctx, out);
     for (member, (first, host_setting), rest) in first_per_service(&all, |it| astray(it, ctx)) {
-        let (setting, at) = (&host_setting.setting, super::at(&host_setting.host, first.port));
+        let (setting, at) = (
+            &host_setting.setting,
+            super::at(&host_setting.host, first.port),
+        );
         let why = if setting.value.is_empty() {
             format!(", because {} is blank", setting.name)
         } else {
@@ -50,9 +58,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             member.name(),
             first.what
         );
-        let host_settings: Vec<_> =
-            iter::once(host_setting).chain(rest.map(|(_, host_setting)| host_setting)).collect();
-        let finding = out.report(member.subject(), summary, member.evidence(&host_setting.setting));
+        let host_settings: Vec<_> = iter::once(host_setting)
+            .chain(rest.map(|(_, host_setting)| host_setting))
+            .collect();
+        let finding = out.report(
+            member.subject(),
+            summary,
+            member.evidence(&host_setting.setting),
+        );
         for host_setting in host_settings.iter().skip(1) {
             finding.with(member.evidence(&host_setting.setting));
         }

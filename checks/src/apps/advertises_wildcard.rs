@@ -33,27 +33,54 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for (member, (first, host_setting), rest) in
         first_per_service(&all, |it| advertised_with(it, &HostScope::AnyAddress))
     {
-        let host = if host_setting.host.is_empty() { "every interface" } else { &host_setting.host };
+        let host = if host_setting.host.is_empty() {
+            "every interface"
+        } else {
+            &host_setting.host
+        };
         let zookeeper = member.program.name == "zookeeper";
         let identity = member.config.identity.as_ref();
-        let (title, name, what, setting) =
-            (member.program.title, member.name(), &first.what, &host_setting.setting);
+        let (title, name, what, setting) = (
+            member.program.title,
+            member.name(),
+            &first.what,
+            &host_setting.setting,
+        );
         let summary = if zookeeper {
-            let number = identity
-                .map_or_else(|| "has no server number".to_owned(), |id| format!("is server {}", id.value));
+            let number = identity.map_or_else(
+                || "has no server number".to_owned(),
+                |id| format!("is server {}", id.value),
+            );
             format!("ZooKeeper in {name} {number} and has {what} at {host} ({setting})")
         } else {
-            format!("{title} in {name} advertises {} as its {what} ({setting})", super::at(host, first.port))
+            format!(
+                "{title} in {name} advertises {} as its {what} ({setting})",
+                super::at(host, first.port)
+            )
         };
-        let host_settings: Vec<_> =
-            iter::once(host_setting).chain(rest.map(|(_, host_setting)| host_setting)).collect();
-        let finding = out.report(member.subject(), summary, member.evidence(&host_setting.setting));
-        for setting in host_settings.iter().skip(1).map(|host_setting| &host_setting.setting).chain(identity)
+        let host_settings: Vec<_> = iter::once(host_setting)
+            .chain(rest.map(|(_, host_setting)| host_setting))
+            .collect();
+        let finding = out.report(
+            member.subject(),
+            summary,
+            member.evidence(&host_setting.setting),
+        );
+        for setting in host_settings
+            .iter()
+            .skip(1)
+            .map(|host_setting| &host_setting.setting)
+            .chain(identity)
         {
             finding.with(member.evidence(setting));
         }
         finding.with_all(listed_with(member, &HostScope::AnyAddress));
-        for line in member.app.iter().flat_map(|app| &app.log).filter(|line| line.contains("0.0.0.0")).take(1)
+        for line in member
+            .app
+            .iter()
+            .flat_map(|app| &app.log)
+            .filter(|line| line.contains("0.0.0.0"))
+            .take(1)
         {
             finding.with(member.shown(format!("its log: {line}")));
         }

@@ -35,7 +35,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for member in &members(ctx, out) {
         let Some(spec) = member.spec else { continue };
         for requirement in &member.config.requirements {
-            let Some(Choice { setting, story, fix, variables, certain }) = choice(requirement, spec) else {
+            let Some(Choice {
+                setting,
+                story,
+                fix,
+                variables,
+                certain,
+            }) = choice(requirement, spec)
+            else {
                 continue;
             };
             if reported.contains(&member.service) || !is_several(member) {
@@ -53,7 +60,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
             let mut remedy = configure(member.service, "advertises", fix, variables);
             if let Some(option) = with_argument(requirement, member, spec) {
-                remedy.steps = vec![Step::update_by_hand(member.service, format!("set {fix}"), option)];
+                remedy.steps = vec![Step::update_by_hand(
+                    member.service,
+                    format!("set {fix}"),
+                    option,
+                )];
             }
             finding.remedy(remedy);
         }
@@ -63,7 +74,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// The option that adds an argument which a shell computes: to the script of the service, else in a new one around its program.
 fn with_argument(requirement: &Requirement, member: &Member<'_>, spec: &Service) -> Option<String> {
-    let Requirement::OwnInterface { setting, argument: Some(argument), .. } = requirement else {
+    let Requirement::OwnInterface {
+        setting,
+        argument: Some(argument),
+        ..
+    } = requirement
+    else {
         return None;
     };
     let written = setting.to_string();
@@ -72,8 +88,14 @@ fn with_argument(requirement: &Requirement, member: &Member<'_>, spec: &Service)
         return edit_command(spec, &[(written.clone(), format!("{written} {argument}"))]);
     }
     let script = shell_quote(&format!("exec {} \"$@\" {argument}", member.program.name));
-    let has_options = spec.command.is_empty() && spec.args.first().is_some_and(|word| word.starts_with('-'));
-    has_options.then(|| format!("--entrypoint {}", shell_quote(&format!("sh -c {script} sh"))))
+    let has_options =
+        spec.command.is_empty() && spec.args.first().is_some_and(|word| word.starts_with('-'));
+    has_options.then(|| {
+        format!(
+            "--entrypoint {}",
+            shell_quote(&format!("sh -c {script} sh"))
+        )
+    })
 }
 
 /// How it chooses the address that it advertises.
@@ -88,9 +110,18 @@ struct Choice<'a> {
 
 fn choice<'a>(requirement: &'a Requirement, spec: &Service) -> Option<Choice<'a>> {
     match requirement {
-        Requirement::OneNetwork { setting, how, fix, variables, certain } => {
+        Requirement::OneNetwork {
+            setting,
+            how,
+            fix,
+            variables,
+            certain,
+        } => {
             let why = match spec.ports.iter().find(|port| port.ingress) {
-                Some(port) => format!("the published port {} adds the ingress network", port.published),
+                Some(port) => format!(
+                    "the published port {} adds the ingress network",
+                    port.published
+                ),
                 None if spec.networks.len() > 1 => {
                     format!("it is attached to {} networks", spec.networks.len())
                 }
@@ -108,7 +139,13 @@ fn choice<'a>(requirement: &'a Requirement, spec: &Service) -> Option<Choice<'a>
             let story = format!(
                 "advertises its docker_gwbridge address, which has the default route ({setting}): other nodes cannot reach it"
             );
-            Some(Choice { setting, story, fix, variables: &[], certain: true })
+            Some(Choice {
+                setting,
+                story,
+                fix,
+                variables: &[],
+                certain: true,
+            })
         }
         _ => None,
     }

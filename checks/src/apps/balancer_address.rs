@@ -28,11 +28,18 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let all = members(ctx, out);
-    let Some(sentinel) = all.iter().find(|member| member.config.is_sentinel) else { return Ok(()) };
+    let Some(sentinel) = all.iter().find(|member| member.config.is_sentinel) else {
+        return Ok(());
+    };
     let mut reported = Vec::new();
-    for member in all.iter().filter(|member| member.service != sentinel.service) {
+    for member in all
+        .iter()
+        .filter(|member| member.service != sentinel.service)
+    {
         for requirement in &member.config.requirements {
-            let Requirement::DirectConnection { setting, host, fix } = requirement else { continue };
+            let Requirement::DirectConnection { setting, host, fix } = requirement else {
+                continue;
+            };
             let Some(spec) = member.spec else { continue };
             if reported.contains(&member.service) {
                 continue;

@@ -33,7 +33,9 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let all = members(ctx, out);
-    for (member, (endpoint, host_setting, reason), rest) in first_per_service(&all, |it| foreign(it, ctx)) {
+    for (member, (endpoint, host_setting, reason), rest) in
+        first_per_service(&all, |it| foreign(it, ctx))
+    {
         let summary = format!(
             "{} in {} binds its {} to {} ({}), which is {reason}",
             member.program.title,
@@ -47,16 +49,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .chain(rest.map(|(_, host_setting, _)| host_setting))
             .chain(advertised_too(member, host_setting))
         {
-            if host_settings.iter().all(|other| other.setting != host_setting.setting) {
+            if host_settings
+                .iter()
+                .all(|other| other.setting != host_setting.setting)
+            {
                 host_settings.push(host_setting);
             }
         }
-        let finding = out.report(member.subject(), summary, member.evidence(&host_setting.setting));
+        let finding = out.report(
+            member.subject(),
+            summary,
+            member.evidence(&host_setting.setting),
+        );
         if let Some(hostname) = member.hostname() {
             finding.with(member.shown(format!("{}: its hostname is {hostname}", member.name())));
         }
         let lines: Vec<_> = unbound(member).take(2).collect();
-        finding.with_all(lines.iter().map(|line| member.shown(format!("its log: {line}"))));
+        finding.with_all(
+            lines
+                .iter()
+                .map(|line| member.shown(format!("its log: {line}"))),
+        );
         if let Some(app) = member.app.filter(|app| !app.running) {
             finding.with(member.shown(format!("{}: exited with {}", app.name, app.exit_code)));
         }
@@ -75,12 +88,18 @@ fn foreign<'m>(
 ) -> Vec<(&'m Endpoint, &'m HostSetting, String)> {
     member
         .bound()
-        .filter_map(|(it, host_setting)| Some((it, host_setting, reason(host_setting, member, ctx)?)))
+        .filter_map(|(it, host_setting)| {
+            Some((it, host_setting, reason(host_setting, member, ctx)?))
+        })
         .collect()
 }
 
 /// Why the host cannot be bound, where it cannot.
-fn reason(host_setting: &HostSetting, member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+fn reason(
+    host_setting: &HostSetting,
+    member: &Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<String> {
     match scope_inside(&host_setting.host, member, ctx) {
         HostScope::Vip { what, .. } | HostScope::Foreign { what, .. } => Some(what),
         // Between two tasks the name does not resolve.
@@ -93,7 +112,10 @@ fn reason(host_setting: &HostSetting, member: &Member<'_>, ctx: &CheckContext<'_
             Some(match line.split_once(&format!("{}/", host_setting.host)) {
                 Some((_, rest)) if rest.starts_with('<') => "a name that does not resolve".into(),
                 Some((_, rest)) => {
-                    format!("{} and cannot be bound", rest.split([':', ' ']).next().unwrap_or_default())
+                    format!(
+                        "{} and cannot be bound",
+                        rest.split([':', ' ']).next().unwrap_or_default()
+                    )
                 }
                 None => "not an address that can be bound".into(),
             })

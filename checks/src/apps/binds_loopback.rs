@@ -36,9 +36,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         first_per_service(&all, |member| loopback_only(member, ctx))
     {
         let sockets = sockets(member, ctx, out);
-        let on_port: Vec<_> = sockets.iter().filter(|(_, it)| Some(it.port) == endpoint.port).collect();
+        let on_port: Vec<_> = sockets
+            .iter()
+            .filter(|(_, it)| Some(it.port) == endpoint.port)
+            .collect();
         let at = match (scope_of_literal(&host_setting.host), on_port.first()) {
-            (Some(HostScope::Loopback), _) | (_, None) => super::at(&host_setting.host, endpoint.port),
+            (Some(HostScope::Loopback), _) | (_, None) => {
+                super::at(&host_setting.host, endpoint.port)
+            }
             // The setting names a host, and the name resolves to loopback in the container.
             (_, Some((_, listener))) => super::at(&listener.addr.to_string(), endpoint.port),
         };
@@ -49,15 +54,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             member.name(),
             host_setting.setting
         );
-        let host_settings: Vec<&HostSetting> =
-            iter::once(host_setting).chain(rest.map(|(_, host_setting)| host_setting)).collect();
-        let finding = out.report(member.subject(), summary, member.evidence(&host_setting.setting));
+        let host_settings: Vec<&HostSetting> = iter::once(host_setting)
+            .chain(rest.map(|(_, host_setting)| host_setting))
+            .collect();
+        let finding = out.report(
+            member.subject(),
+            summary,
+            member.evidence(&host_setting.setting),
+        );
         for (netns, it) in on_port {
-            let shown = format!("a socket listens at {}:{}/{}", it.addr, it.port, it.protocol);
+            let shown = format!(
+                "a socket listens at {}:{}/{}",
+                it.addr, it.port, it.protocol
+            );
             finding.with(Evidence::value(netns, shown));
         }
-        for probe in
-            member.app.iter().flat_map(|app| &app.http_probes).filter(|probe| probe.host.is_none()).take(6)
+        for probe in member
+            .app
+            .iter()
+            .flat_map(|app| &app.http_probes)
+            .filter(|probe| probe.host.is_none())
+            .take(6)
         {
             let what = match &probe.result {
                 Ok(reply) => reply.status.to_string(),
@@ -71,20 +88,32 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// What others need to reach and only the member itself can.
-fn loopback_only<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<(&'m Endpoint, &'m HostSetting)> {
+fn loopback_only<'m>(
+    member: &'m Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> Vec<(&'m Endpoint, &'m HostSetting)> {
     let is_sought = member.config.clustered || member.is_published();
     let bound = is_sought.then(|| member.bound()).into_iter().flatten();
-    let listeners: Vec<&Listener> =
-        namespaces(member, ctx).filter_map(Result::ok).flat_map(|netns| &netns.listeners).collect();
-    bound.filter(|(endpoint, _)| only_loopback(member, endpoint, &listeners)).collect()
+    let listeners: Vec<&Listener> = namespaces(member, ctx)
+        .filter_map(Result::ok)
+        .flat_map(|netns| &netns.listeners)
+        .collect();
+    bound
+        .filter(|(endpoint, _)| only_loopback(member, endpoint, &listeners))
+        .collect()
 }
 
 /// Whether all that is bound for the same purpose is loopback. The sockets decide where the program listens, otherwise the
 /// settings: a name in them may resolve to loopback, and a setting may be overridden.
 fn only_loopback(member: &Member<'_>, endpoint: &Endpoint, listeners: &[&Listener]) -> bool {
-    let mut same = member.bound().filter(|(other, _)| other.what == endpoint.what);
+    let mut same = member
+        .bound()
+        .filter(|(other, _)| other.what == endpoint.what);
     same.all(|(other, host_setting)| {
-        let mut on_port = listeners.iter().filter(|listener| Some(listener.port) == other.port).peekable();
+        let mut on_port = listeners
+            .iter()
+            .filter(|listener| Some(listener.port) == other.port)
+            .peekable();
         if on_port.peek().is_some() {
             on_port.all(|it| it.addr.is_loopback())
         } else {
@@ -104,7 +133,10 @@ fn namespaces<'v>(
             Ok(containers) => containers,
             Err(gap) => return container.map(|_| Err(gap)),
         };
-        let own = containers.value.iter().find(|it: &&Container| Some(&it.id) == container)?;
+        let own = containers
+            .value
+            .iter()
+            .find(|it: &&Container| Some(&it.id) == container)?;
         Some(own.netns.get())
     })
 }

@@ -31,23 +31,33 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in members(ctx, out).iter().filter(|member| member.is_clustered()) {
-        let Some(app) = member.app.filter(|app| app.running && !reported.contains(&member.service)) else {
+    for member in members(ctx, out)
+        .iter()
+        .filter(|member| member.is_clustered())
+    {
+        let Some(app) = member
+            .app
+            .filter(|app| app.running && !reported.contains(&member.service))
+        else {
             continue;
         };
-        let Some(host) = member.host(ctx) else { continue };
+        let Some(host) = member.host(ctx) else {
+            continue;
+        };
         match unshared(member, app, host) {
             Ok(None) => {}
             Ok(Some((summary, socket))) => {
                 reported.push(member.service);
                 let fix = "the address at which it listens to the one in the subnet of the overlay network that its peers share. Do not \
                            choose it by the name of an interface: their order is not fixed";
-                out.report(member.subject(), summary, socket).with(member.addresses(app)).remedy(configure(
-                    member.service,
-                    "listens at",
-                    member.config.addressing.option().unwrap_or(fix),
-                    &[],
-                ));
+                out.report(member.subject(), summary, socket)
+                    .with(member.addresses(app))
+                    .remedy(configure(
+                        member.service,
+                        "listens at",
+                        member.config.addressing.option().unwrap_or(fix),
+                        &[],
+                    ));
             }
             Err(gap) => out.inconclusive(member.subject(), gap),
         }
@@ -56,9 +66,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// The summary and the socket of the first port that no peer reaches.
-fn unshared(member: &Member<'_>, app: &App, host: &Host) -> Result<Option<(String, Evidence)>, Gap> {
+fn unshared(
+    member: &Member<'_>,
+    app: &App,
+    host: &Host,
+) -> Result<Option<(String, Evidence)>, Gap> {
     let containers = host.containers.get()?;
-    let Some(container) = containers.iter().find(|container| container.id == app.container) else {
+    let Some(container) = containers
+        .iter()
+        .find(|container| container.id == app.container)
+    else {
         return Ok(None);
     };
     let netns = container.netns.get()?;
@@ -67,13 +84,16 @@ fn unshared(member: &Member<'_>, app: &App, host: &Host) -> Result<Option<(Strin
             .listeners
             .iter()
             .filter(|listener| Some(listener.port) == *port && !listener.addr.is_loopback());
-        let Some(socket) = sockets.next().filter(|first| !first.addr.is_unspecified()) else { continue };
+        let Some(socket) = sockets.next().filter(|first| !first.addr.is_unspecified()) else {
+            continue;
+        };
         if sockets.any(|other| other.addr != socket.addr) {
             continue;
         }
         // A port that is published with mode: host arrives over docker_gwbridge. A worker does not list the other published ports.
-        let is_unpublished =
-            member.spec.is_some_and(|spec| spec.ports.iter().all(|port| port.target != socket.port));
+        let is_unpublished = member
+            .spec
+            .is_some_and(|spec| spec.ports.iter().all(|port| port.target != socket.port));
         let network = match network_of(socket.addr, container, host)? {
             Some(Unshared::Bridge) if is_unpublished || app.published.is_empty() => {
                 "docker_gwbridge, which is local to each node"
@@ -90,7 +110,10 @@ fn unshared(member: &Member<'_>, app: &App, host: &Host) -> Result<Option<(Strin
         );
         return Ok(Some((
             summary,
-            Evidence::value(netns, format!("a socket listens at {at}/{}", socket.protocol)),
+            Evidence::value(
+                netns,
+                format!("a socket listens at {at}/{}", socket.protocol),
+            ),
         )));
     }
     Ok(None)
@@ -105,12 +128,21 @@ enum Unshared {
 fn network_of(addr: IpAddr, container: &Container, host: &Host) -> Result<Option<Unshared>, Gap> {
     let networks = host.networks.get()?;
     // The engine does not list docker_gwbridge among the networks of a container.
-    if let Some(attachment) = container.attachments.iter().find(|attachment| attachment.addr == Some(addr)) {
-        let is_ingress = networks.iter().any(|network| network.ingress && network.id == attachment.network);
+    if let Some(attachment) = container
+        .attachments
+        .iter()
+        .find(|attachment| attachment.addr == Some(addr))
+    {
+        let is_ingress = networks
+            .iter()
+            .any(|network| network.ingress && network.id == attachment.network);
         return Ok(is_ingress.then_some(Unshared::Ingress));
     }
     // A task on the network host may listen at the bridge on purpose, for the tasks of its node.
-    let is_attached = container.attachments.iter().any(|attachment| attachment.addr.is_some());
+    let is_attached = container
+        .attachments
+        .iter()
+        .any(|attachment| attachment.addr.is_some());
     let is_on_bridge = gateway_subnet_of(addr, networks).is_some();
     Ok((is_attached && is_on_bridge).then_some(Unshared::Bridge))
 }

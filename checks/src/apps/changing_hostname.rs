@@ -27,12 +27,21 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        let folder = member.config.requirements.iter().find_map(|requirement| match requirement {
-            Requirement::StableHostname { data } => Some(*data),
-            _ => None,
-        });
-        let Some((data, spec)) = folder.zip(member.spec) else { continue };
-        let mount = spec.mounts.iter().find(|mount| mount.target.starts_with(data));
+        let folder = member
+            .config
+            .requirements
+            .iter()
+            .find_map(|requirement| match requirement {
+                Requirement::StableHostname { data } => Some(*data),
+                _ => None,
+            });
+        let Some((data, spec)) = folder.zip(member.spec) else {
+            continue;
+        };
+        let mount = spec
+            .mounts
+            .iter()
+            .find(|mount| mount.target.starts_with(data));
         let Some(mount) = mount else {
             continue;
         };
@@ -45,7 +54,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             member.program.title, member.service, mount.target
         );
         let services = ctx.snapshot.services.get()?;
-        let shown = format!("{}: no hostname; {} is mounted at {}", spec.name, mount.source, mount.target);
+        let shown = format!(
+            "{}: no hostname; {} is mounted at {}",
+            spec.name, mount.source, mount.target
+        );
         let hostname = ServiceChange::Hostname(app_naming::name(member));
         out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(
             remedy!("apps/fixed-hostname", Target::AnyManager, service = member.service).then([

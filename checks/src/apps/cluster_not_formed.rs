@@ -31,10 +31,17 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in members(ctx, out).iter().filter(|member| !member.is_nifi()) {
-        let Some(app) = member.app.filter(|app| app.running) else { continue };
-        let Some(Sign::Alone(sign, line)) = last_sign(member.program.name, &app.log) else { continue };
+        let Some(app) = member.app.filter(|app| app.running) else {
+            continue;
+        };
+        let Some(Sign::Alone(sign, line)) = last_sign(member.program.name, &app.log) else {
+            continue;
+        };
         if standing(member, app, ctx) != (Standing::NotJoined { is_late: true }) {
-            member.gap(ctx).into_iter().for_each(|gap| out.inconclusive(member.subject(), gap));
+            member
+                .gap(ctx)
+                .into_iter()
+                .for_each(|gap| out.inconclusive(member.subject(), gap));
             continue;
         }
         if reported.contains(&member.service) {
@@ -42,10 +49,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         reported.push(member.service);
         let summary = format!("{} in {} {}", member.program.title, app.name, sign.cause());
-        out.report(member.subject(), summary, member.shown(format!("its log: {line}")))
-            .confidence(Confidence::Medium)
-            .known_error(&sign)
-            .remedy(configure(member.service, "has in its cluster", &sign.remedy(), &[]));
+        out.report(
+            member.subject(),
+            summary,
+            member.shown(format!("its log: {line}")),
+        )
+        .confidence(Confidence::Medium)
+        .known_error(&sign)
+        .remedy(configure(
+            member.service,
+            "has in its cluster",
+            &sign.remedy(),
+            &[],
+        ));
     }
     Ok(())
 }

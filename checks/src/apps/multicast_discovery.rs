@@ -28,7 +28,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
         for requirement in &member.config.requirements {
-            let Requirement::Multicast { setting, fix, variables } = requirement else { continue };
+            let Requirement::Multicast {
+                setting,
+                fix,
+                variables,
+            } = requirement
+            else {
+                continue;
+            };
             if !member.has_twins() || reported.contains(&member.service) {
                 continue;
             }
@@ -40,7 +47,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let fix = fix.replace("NAME", member.service);
             out.report(member.subject(), summary, member.evidence(setting))
                 .confidence(Confidence::Medium)
-                .remedy(configure(member.service, "uses to find its peers", &fix, variables));
+                .remedy(configure(
+                    member.service,
+                    "uses to find its peers",
+                    &fix,
+                    variables,
+                ));
         }
     }
     Ok(())

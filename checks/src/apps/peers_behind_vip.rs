@@ -30,12 +30,20 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        let behind_vip = member.spec.is_some_and(|spec| !spec.dnsrr && !spec.vips.is_empty());
+        let behind_vip = member
+            .spec
+            .is_some_and(|spec| !spec.dnsrr && !spec.vips.is_empty());
         if !behind_vip || reported.contains(&member.service) {
             continue;
         }
-        let wrong = member.config.requirements.iter().find_map(|it| wrong(member, it));
-        let Some((setting, summary, change)) = wrong else { continue };
+        let wrong = member
+            .config
+            .requirements
+            .iter()
+            .find_map(|it| wrong(member, it));
+        let Some((setting, summary, change)) = wrong else {
+            continue;
+        };
         reported.push(member.service);
         let step = match change {
             Some(ServiceChange::Hostname(name)) if member.has_twins() => step!(
@@ -53,16 +61,25 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 };
                 Step::update(member.service, text, vec![change])
             }
-            None => step!("apps/list-tasks-name", Target::AnyManager, service = member.service),
+            None => step!(
+                "apps/list-tasks-name",
+                Target::AnyManager,
+                service = member.service
+            ),
         };
         let finding = out.report(member.subject(), summary, member.evidence(setting));
         if let Some(spec) = member.spec {
             let vips = joined(spec.vips.iter().map(|(_, vip)| vip));
             finding.with(member.shown(format!("{}: VIP {vips}", member.service)));
         }
-        finding
-            .confidence(Confidence::Medium)
-            .remedy(remedy!("apps/find-peers", Target::AnyManager, service = member.service).then([step]));
+        finding.confidence(Confidence::Medium).remedy(
+            remedy!(
+                "apps/find-peers",
+                Target::AnyManager,
+                service = member.service
+            )
+            .then([step]),
+        );
     }
     Ok(())
 }
@@ -80,12 +97,22 @@ fn wrong<'m>(
                 member.name()
             );
             let value = replace_host(&setting.value, host, &format!("tasks.{host}"));
-            let change = ServiceChange::Environment { name: setting.name.clone(), value };
-            Some((setting, summary, (setting.origin == Origin::Environment).then_some(change)))
+            let change = ServiceChange::Environment {
+                name: setting.name.clone(),
+                value,
+            };
+            Some((
+                setting,
+                summary,
+                (setting.origin == Origin::Environment).then_some(change),
+            ))
         }
         Requirement::OwnEntry { setting, hosts } => {
             let own = hosts.iter().find(|host| member.goes_by(host))?;
-            if member.hostname().is_some_and(|hostname| hosts.iter().any(|host| host == hostname)) {
+            if member
+                .hostname()
+                .is_some_and(|hostname| hosts.iter().any(|host| host == hostname))
+            {
                 return None;
             }
             let summary = format!(

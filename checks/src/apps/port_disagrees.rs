@@ -31,22 +31,36 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        let Some((endpoint, own)) =
-            member.config.endpoints.iter().find_map(|endpoint| Some((endpoint, endpoint.port?)))
+        let Some((endpoint, own)) = member
+            .config
+            .endpoints
+            .iter()
+            .find_map(|endpoint| Some((endpoint, endpoint.port?)))
         else {
             continue;
         };
-        let published =
-            member.spec.iter().flat_map(|spec| &spec.ports).filter(|it| it.protocol == Some(Protocol::Tcp));
-        let Some(netns) = out.known(member.subject(), netns(member, ctx)) else { continue };
+        let published = member
+            .spec
+            .iter()
+            .flat_map(|spec| &spec.ports)
+            .filter(|it| it.protocol == Some(Protocol::Tcp));
+        let Some(netns) = out.known(member.subject(), netns(member, ctx)) else {
+            continue;
+        };
         let closed: Vec<&PublishedPort> = match netns {
             // A program that is still starting listens on no port yet.
-            Some(netns) if listens(netns, own) => published.filter(|it| !listens(netns, it.target)).collect(),
+            Some(netns) if listens(netns, own) => {
+                published.filter(|it| !listens(netns, it.target)).collect()
+            }
             Some(_) => continue,
             None if member.app.is_some() || member.program.name != "nifi" => continue,
             None => {
                 let ports: Vec<_> = published.collect();
-                if ports.iter().any(|port| port.target == own) { continue } else { ports }
+                if ports.iter().any(|port| port.target == own) {
+                    continue;
+                } else {
+                    ports
+                }
             }
         };
         let Some(port) = closed.first() else { continue };
@@ -62,22 +76,38 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             member.program.title,
             member.name()
         );
-        let first = member.shown(format!("{}: its {} has the port {own}", member.name(), endpoint.what));
+        let first = member.shown(format!(
+            "{}: its {} has the port {own}",
+            member.name(),
+            endpoint.what
+        ));
         let finding = out.report(member.subject(), summary, first);
         finding.with_all(netns.iter().flat_map(|netns| sockets(netns)));
         finding.remedy(
-            remedy!("apps/publish-own-port", Target::AnyManager, own, service = member.service)
-                .then([publish(member, port, own)]),
+            remedy!(
+                "apps/publish-own-port",
+                Target::AnyManager,
+                own,
+                service = member.service
+            )
+            .then([publish(member, port, own)]),
         );
     }
     Ok(())
 }
 
 fn publish(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
-    let (published, all) = (port.published, member.spec.map_or(&[][..], |spec| &spec.ports));
+    let (published, all) = (
+        port.published,
+        member.spec.map_or(&[][..], |spec| &spec.ports),
+    );
     let text = format!("publish {published} to port {to}");
     if !member.needs_session_affinity() {
-        return Step::update(member.service, text, vec![ServiceChange::retarget(port, to, all)]);
+        return Step::update(
+            member.service,
+            text,
+            vec![ServiceChange::retarget(port, to, all)],
+        );
     }
     step!("apps/publish-in-host-mode", Target::AnyManager, text).running(publish_in_host_mode(
         member.service,
@@ -89,12 +119,19 @@ fn publish(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
 }
 
 /// The network namespace of its container, where that runs on a node that was examined.
-fn netns<'a>(member: &Member<'_>, ctx: &CheckContext<'a>) -> Result<Option<&'a Sourced<Netns>>, Gap> {
-    let Some(app) = member.app.filter(|app| app.running) else { return Ok(None) };
+fn netns<'a>(
+    member: &Member<'_>,
+    ctx: &CheckContext<'a>,
+) -> Result<Option<&'a Sourced<Netns>>, Gap> {
+    let Some(app) = member.app.filter(|app| app.running) else {
+        return Ok(None);
+    };
     for host in &ctx.snapshot.hosts {
         let containers = host.containers.get()?;
-        if let Some(container) =
-            containers.value.iter().find(|container: &&Container| container.id == app.container)
+        if let Some(container) = containers
+            .value
+            .iter()
+            .find(|container: &&Container| container.id == app.container)
         {
             return container.netns.get().map(Some);
         }
@@ -103,7 +140,10 @@ fn netns<'a>(member: &Member<'_>, ctx: &CheckContext<'a>) -> Result<Option<&'a S
 }
 
 fn listens(netns: &Netns, port: u16) -> bool {
-    netns.listeners.iter().any(|listener| listener.protocol == Protocol::Tcp && listener.port == port)
+    netns
+        .listeners
+        .iter()
+        .any(|listener| listener.protocol == Protocol::Tcp && listener.port == port)
 }
 
 /// The listening sockets, without the engine's DNS server.
@@ -114,5 +154,10 @@ fn sockets(netns: &Sourced<Netns>) -> impl Iterator<Item = Evidence> {
         .iter()
         .filter(move |listener| listener.protocol == Protocol::Tcp && own(listener.addr))
         .take(6);
-    tcp.map(|it| Evidence::value(netns, format!("a socket listens at {}:{}/tcp", it.addr, it.port)))
+    tcp.map(|it| {
+        Evidence::value(
+            netns,
+            format!("a socket listens at {}:{}/tcp", it.addr, it.port),
+        )
+    })
 }

@@ -48,7 +48,12 @@ struct Refusal<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let members = members(ctx, out);
     for (member, refusal, _) in first_per_service(&members, first_refusal) {
-        let Refusal { probe, reply, error, host } = &refusal;
+        let Refusal {
+            probe,
+            reply,
+            error,
+            host,
+        } = &refusal;
         let summary = format!(
             "NiFi in {} answers {} {} to requests for {host}",
             member.name(),
@@ -57,8 +62,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         let body = Vec::from_iter(reply.body.lines().map(str::trim)).join(" ");
         let quote: String = body.chars().take(MAX_QUOTED).collect();
-        let finding =
-            out.report(member.subject(), summary, member.shown(format!("GET {}: {quote}", probe.url)));
+        let finding = out.report(
+            member.subject(),
+            summary,
+            member.shown(format!("GET {}: {quote}", probe.url)),
+        );
 
         let setting = member.app.and_then(|app| app.settings.first(&PROXY_HOST));
         let step = refusal.step(member, setting.map_or("", |setting| &setting.value));
@@ -69,38 +77,60 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 fn first_refusal<'a>(member: &'a Member<'_>) -> Option<Refusal<'a>> {
-    member.app?.http_probes.iter().filter_map(Refusal::find).find(|refusal| refusal.affects_clients(member))
+    member
+        .app?
+        .http_probes
+        .iter()
+        .filter_map(Refusal::find)
+        .find(|refusal| refusal.affects_clients(member))
 }
 
 impl<'a> Refusal<'a> {
     fn find(probe: &'a HttpProbe) -> Option<Self> {
         let reply = probe.result.as_ref().ok()?;
         let (_, error) = first_sign(&[Kind::HostRefused, Kind::NameNotCertified], &reply.body)?;
-        let host = probe.host.as_deref().or(probe.url.split('/').nth(2)).unwrap_or_default();
-        Some(Self { probe, reply, error, host })
+        let host = probe
+            .host
+            .as_deref()
+            .or(probe.url.split('/').nth(2))
+            .unwrap_or_default();
+        Some(Self {
+            probe,
+            reply,
+            error,
+            host,
+        })
     }
 
     fn name(&self) -> &str {
-        self.host.rsplit_once(':').map_or(self.host, |(name, _)| name)
+        self.host
+            .rsplit_once(':')
+            .map_or(self.host, |(name, _)| name)
     }
 
     /// Whether the name is missing in a certificate that the user has supplied.
     fn needs_new_certificate(&self, member: &Member<'_>) -> bool {
         self.error.is(Kind::NameNotCertified)
-            && member.app.is_some_and(|app| app.settings.value(&["KEYSTORE_PATH"]).is_some())
+            && member
+                .app
+                .is_some_and(|app| app.settings.value(&["KEYSTORE_PATH"]).is_some())
     }
 
     /// Whether clients send such requests: peers to the advertised address, or browsers through a published port.
     fn affects_clients(&self, member: &Member<'_>) -> bool {
         if self.probe.host.is_none() {
             return member.config.clustered
-                && member.advertised().any(|(_, setting)| setting.host.eq_ignore_ascii_case(self.name()));
+                && member
+                    .advertised()
+                    .any(|(_, setting)| setting.host.eq_ignore_ascii_case(self.name()));
         }
         // Browsers use a name that the certificate lists, and not the address of a node.
         if self.needs_new_certificate(member) {
             return false;
         }
-        let Some(accepted) = member.app.and_then(|app| app.settings.value(&PROXY_HOST)) else { return true };
+        let Some(accepted) = member.app.and_then(|app| app.settings.value(&PROXY_HOST)) else {
+            return true;
+        };
         let port = self.host.rsplit(':').next().unwrap_or_default();
         self.reply.status == MISDIRECTED && !accepted.value.contains(port)
     }
@@ -111,9 +141,24 @@ impl<'a> Refusal<'a> {
             return step!("apps/certify-name", Target::AnyManager, name = self.name());
         }
         let host = self.host;
-        let value = if accepted.is_empty() { host.to_owned() } else { format!("{accepted},{host}") };
-        let note = if self.error.is(Kind::NameNotCertified) { GENERATED } else { "" };
-        let change = ServiceChange::Environment { name: "NIFI_WEB_PROXY_HOST".into(), value };
-        Step::update(member.service, format!("let NiFi accept requests for {host}{note}"), [change])
+        let value = if accepted.is_empty() {
+            host.to_owned()
+        } else {
+            format!("{accepted},{host}")
+        };
+        let note = if self.error.is(Kind::NameNotCertified) {
+            GENERATED
+        } else {
+            ""
+        };
+        let change = ServiceChange::Environment {
+            name: "NIFI_WEB_PROXY_HOST".into(),
+            value,
+        };
+        Step::update(
+            member.service,
+            format!("let NiFi accept requests for {host}{note}"),
+            [change],
+        )
     }
 }

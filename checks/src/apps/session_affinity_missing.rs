@@ -30,8 +30,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // What is unknown of other programs does not matter here.
     let services = ctx.snapshot.services.get();
     let in_services = services.is_ok_and(|all| all.iter().any(|it| base_name(&it.image) == "nifi"));
-    let runs =
-        |host: &Host| host.apps.get().is_ok_and(|apps| apps.apps.iter().any(|app| app.program == "nifi"));
+    let runs = |host: &Host| {
+        host.apps
+            .get()
+            .is_ok_and(|apps| apps.apps.iter().any(|app| app.program == "nifi"))
+    };
     if !ctx.snapshot.hosts.iter().any(runs) && !in_services {
         return Ok(());
     }
@@ -47,7 +50,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .iter()
             .find(|endpoint| endpoint.what == WEB_SERVER)
             .and_then(|endpoint| endpoint.port);
-        let Some(port) = spec.ports.iter().find(|port| port.ingress && Some(port.target) == web) else {
+        let Some(port) = spec
+            .ports
+            .iter()
+            .find(|port| port.ingress && Some(port.target) == web)
+        else {
             continue;
         };
         if reported.contains(&member.service) {
@@ -63,10 +70,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{}: port {} -> {} in ingress mode, several tasks",
             spec.name, port.published, port.target
         );
-        let publish = publish_in_host_mode(member.service, port, port.published, port.target, &spec.ports);
-        let remedy = remedy!("apps/keep-browser-on-node", Target::AnyManager, service = member.service)
-            .running(publish);
-        out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(remedy);
+        let publish = publish_in_host_mode(
+            member.service,
+            port,
+            port.published,
+            port.target,
+            &spec.ports,
+        );
+        let remedy = remedy!(
+            "apps/keep-browser-on-node",
+            Target::AnyManager,
+            service = member.service
+        )
+        .running(publish);
+        out.report(member.subject(), summary, Evidence::value(services, shown))
+            .remedy(remedy);
     }
     Ok(())
 }

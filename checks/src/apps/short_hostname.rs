@@ -31,12 +31,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
         by_task_name(member, &mut reported, ctx, out);
-        let long = member.config.requirements.iter().find_map(|requirement| match requirement {
-            Requirement::FullHostname { setting } => Some(setting),
-            _ => None,
-        });
+        let long = member
+            .config
+            .requirements
+            .iter()
+            .find_map(|requirement| match requirement {
+                Requirement::FullHostname { setting } => Some(setting),
+                _ => None,
+            });
         let Some(setting) = long else { continue };
-        let full = member.hostname().is_some_and(|hostname| hostname.contains('.'));
+        let full = member
+            .hostname()
+            .is_some_and(|hostname| hostname.contains('.'));
         if full || reported.contains(&member.service) {
             continue;
         }
@@ -45,18 +51,28 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             Some(hostname) => format!("its hostname {hostname} has no domain"),
             None => "its hostname is the container id, without a domain".to_owned(),
         };
-        let summary = format!("RabbitMQ in {} uses long node names ({setting}), but {own}", member.name());
-        let short = ServiceChange::Environment { name: setting.name.clone(), value: "false".into() };
+        let summary = format!(
+            "RabbitMQ in {} uses long node names ({setting}), but {own}",
+            member.name()
+        );
+        let short = ServiceChange::Environment {
+            name: setting.name.clone(),
+            value: "false".into(),
+        };
         let hostname = ServiceChange::Hostname(app_naming::name(member));
-        out.report(member.subject(), summary, member.evidence(setting)).remedy(
-            remedy!("apps/short-node-names", Target::AnyManager, service = member.service).then([
-                Step::update(
+        out.report(member.subject(), summary, member.evidence(setting))
+            .remedy(
+                remedy!(
+                    "apps/short-node-names",
+                    Target::AnyManager,
+                    service = member.service
+                )
+                .then([Step::update(
                     member.service,
                     "use short node names with a unique hostname for each task",
                     vec![hostname, short],
-                ),
-            ]),
-        );
+                )]),
+            );
     }
     Ok(())
 }
@@ -68,18 +84,24 @@ fn by_task_name<'a>(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let found = member.config.requirements.iter().find_map(|requirement| match requirement {
-        Requirement::TaskName { setting } => Some(setting),
-        _ => None,
-    });
+    let found = member
+        .config
+        .requirements
+        .iter()
+        .find_map(|requirement| match requirement {
+            Requirement::TaskName { setting } => Some(setting),
+            _ => None,
+        });
     let Some(setting) = found else {
         return;
     };
     if !member.has_twins() || reported.contains(&member.service) {
         return;
     }
-    let fits =
-        member.spec.and_then(|spec| spec.hostname.as_deref()).is_some_and(|name| name.contains(".Task."));
+    let fits = member
+        .spec
+        .and_then(|spec| spec.hostname.as_deref())
+        .is_some_and(|name| name.contains(".Task."));
     if fits {
         return;
     }
@@ -91,18 +113,24 @@ fn by_task_name<'a>(
     );
     let name = app_naming::name(member);
     let first = name.replace("{{.Task.Slot}}", "1");
-    out.report(member.subject(), summary, member.evidence(setting)).remedy(
-        remedy!("apps/list-nodes-by-hostname", Target::AnyManager, service = member.service).then([
-            step!(
-                "apps/classic-peer-discovery",
-                ctx.manager().map_or(Target::AnyManager, Target::Node),
-                first
-            ),
-            Step::update(
-                member.service,
-                "give each task the hostname that is listed",
-                vec![ServiceChange::Hostname(name)],
-            ),
-        ]),
-    );
+    out.report(member.subject(), summary, member.evidence(setting))
+        .remedy(
+            remedy!(
+                "apps/list-nodes-by-hostname",
+                Target::AnyManager,
+                service = member.service
+            )
+            .then([
+                step!(
+                    "apps/classic-peer-discovery",
+                    ctx.manager().map_or(Target::AnyManager, Target::Node),
+                    first
+                ),
+                Step::update(
+                    member.service,
+                    "give each task the hostname that is listed",
+                    vec![ServiceChange::Hostname(name)],
+                ),
+            ]),
+        );
 }

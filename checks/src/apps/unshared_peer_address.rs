@@ -46,8 +46,12 @@ struct Peer<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported: Vec<Subject> = Vec::new();
     for member in &members(ctx, out) {
-        let Some(app) = member.app.filter(|app| app.running) else { continue };
-        let Some(found) = out.known(member.subject(), peer(member, app, ctx)) else { continue };
+        let Some(app) = member.app.filter(|app| app.running) else {
+            continue;
+        };
+        let Some(found) = out.known(member.subject(), peer(member, app, ctx)) else {
+            continue;
+        };
         let Some((line, peer)) = found else { continue };
         // The service of the peer advertises the address; without a list of tasks it is one like this.
         let service = peer.service.unwrap_or(member.service);
@@ -76,17 +80,26 @@ fn peer<'a>(
     app: &'a App,
     ctx: &CheckContext<'a>,
 ) -> Result<Option<(&'a str, Peer<'a>)>, Gap> {
-    let failed: Vec<&String> = app.log.iter().filter(|line| shows(Kind::PeerUnreached, line)).collect();
+    let failed: Vec<&String> = app
+        .log
+        .iter()
+        .filter(|line| shows(Kind::PeerUnreached, line))
+        .collect();
     if failed.is_empty() || !member.is_clustered() {
         return Ok(None);
     }
-    let Some(host) = member.host(ctx) else { return Ok(None) };
+    let Some(host) = member.host(ctx) else {
+        return Ok(None);
+    };
     let networks = host.networks.get()?;
     let tasks = ctx.snapshot.tasks.get();
     let own = |addr: &IpAddr| app.addresses.iter().any(|address| address.addr == *addr);
     for line in failed.into_iter().rev() {
         for addr in addresses(line).filter(|addr| !own(addr)) {
-            let on_ingress = tasks.as_ref().ok().and_then(|tasks| on_ingress(addr, tasks, ctx));
+            let on_ingress = tasks
+                .as_ref()
+                .ok()
+                .and_then(|tasks| on_ingress(addr, tasks, ctx));
             if let Some(peer) = on_ingress.or_else(|| on_gateway_bridge(addr, networks)) {
                 return Ok(Some((line, peer)));
             }
@@ -101,19 +114,34 @@ fn peer<'a>(
 
 /// The task that has the address on the ingress network. Other addresses there are those of load balancers, from which
 /// requests of clients come.
-fn on_ingress<'a>(addr: IpAddr, tasks: &Sourced<Vec<Task>>, ctx: &CheckContext<'a>) -> Option<Peer<'a>> {
+fn on_ingress<'a>(
+    addr: IpAddr,
+    tasks: &Sourced<Vec<Task>>,
+    ctx: &CheckContext<'a>,
+) -> Option<Peer<'a>> {
     let holds = |task: &&Task| {
-        task.attachments.iter().any(|attachment| attachment.ingress && attachment.addresses.contains(&addr))
+        task.attachments
+            .iter()
+            .any(|attachment| attachment.ingress && attachment.addresses.contains(&addr))
     };
-    let task = tasks.iter().filter(|task| task.desired == TaskState::Running).find(holds)?;
+    let task = tasks
+        .iter()
+        .filter(|task| task.desired == TaskState::Running)
+        .find(holds)?;
     let services = ctx.snapshot.services.get().ok()?;
-    let service = services.value.iter().find(|service| service.id == task.service)?;
+    let service = services
+        .value
+        .iter()
+        .find(|service| service.id == task.service)?;
     Some(Peer {
         addr,
         network: "the ingress network",
         why: "only published ports are open there",
         service: Some(&service.name),
-        evidence: Evidence::value(tasks, format!("task {} of {}: {addr} on ingress", task.id, service.name)),
+        evidence: Evidence::value(
+            tasks,
+            format!("task {} of {}: {addr} on ingress", task.id, service.name),
+        ),
     })
 }
 
@@ -126,7 +154,10 @@ fn on_gateway_bridge<'a>(addr: IpAddr, networks: &Sourced<Vec<Network>>) -> Opti
         network: "docker_gwbridge",
         why: "that bridge is local to each node",
         service: None,
-        evidence: Evidence::value(networks, format!("docker_gwbridge: {}/{}", subnet.addr, subnet.prefix)),
+        evidence: Evidence::value(
+            networks,
+            format!("docker_gwbridge: {}/{}", subnet.addr, subnet.prefix),
+        ),
     })
 }
 
@@ -142,7 +173,8 @@ mod tests {
 
     #[test]
     fn finds_addresses_however_they_are_written() {
-        let line = "[3.8] Wrong bind request from [172.18.0.3]:5701! zoo2/10.0.0.5:3888 at 10.0.0.6.";
+        let line =
+            "[3.8] Wrong bind request from [172.18.0.3]:5701! zoo2/10.0.0.5:3888 at 10.0.0.6.";
         let found: Vec<String> = addresses(line).map(|addr| addr.to_string()).collect();
         assert_eq!(found, ["172.18.0.3", "10.0.0.5", "10.0.0.6"]);
     }

@@ -38,10 +38,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
     let mut reported = BTreeSet::new();
     // Without an overlay all names are forwarded, and silence may be that of the upstream servers.
-    for container in containers.value.iter().filter(|it| super::resolves_services(it, networks)) {
+    for container in containers
+        .value
+        .iter()
+        .filter(|it| super::resolves_services(it, networks))
+    {
         let service = &container.service_name;
-        let Some(netns) = out.known(container, container.netns.get()) else { continue };
-        let silent = !netns.answers.is_empty() && netns.answers.iter().all(DnsAnswer::is_unanswered);
+        let Some(netns) = out.known(container, container.netns.get()) else {
+            continue;
+        };
+        let silent =
+            !netns.answers.is_empty() && netns.answers.iter().all(DnsAnswer::is_unanswered);
         if !silent || reported.contains(service) {
             continue;
         }
@@ -52,18 +59,32 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
         reported.insert(service);
         let name = &container.name;
-        let summary = format!("the embedded DNS server 127.0.0.11 does not answer in container {name}");
+        let summary =
+            format!("the embedded DNS server 127.0.0.11 does not answer in container {name}");
         let questions = netns.answers.iter().filter_map(|answer| {
             let error = answer.result.as_ref().err()?;
-            Some(Evidence::value(netns, format!("DNS {}: {error}", answer.name)))
+            Some(Evidence::value(
+                netns,
+                format!("DNS {}: {error}", answer.name),
+            ))
         });
-        let Some(finding) = out.report_all(container, summary, questions) else { continue };
+        let Some(finding) = out.report_all(container, summary, questions) else {
+            continue;
+        };
         finding.confidence(confidence);
         if let Some(outcome) = &netns.resolver {
-            finding.with(Evidence::value(netns, format!("127.0.0.11:53/tcp in the container: {outcome}")));
+            finding.with(Evidence::value(
+                netns,
+                format!("127.0.0.11:53/tcp in the container: {outcome}"),
+            ));
         }
         finding.on_nodes([host.name.clone()]);
-        finding.remedy(remedy!("dns/restore-resolver-rules", host, service, pid = container.pid));
+        finding.remedy(remedy!(
+            "dns/restore-resolver-rules",
+            host,
+            service,
+            pid = container.pid
+        ));
     }
     Ok(())
 }
@@ -86,18 +107,31 @@ fn cause(netns: &Netns, container: &Container, ctx: &CheckContext<'_>) -> Result
     let tasks = match ctx.snapshot.tasks.get() {
         Ok(tasks) => tasks,
         // A worker does not know whether a task stops: the container runs until the grace period is over.
-        Err(Gap { source, why: GapReason::NotApplicable { .. } }) => {
+        Err(Gap {
+            source,
+            why: GapReason::NotApplicable { .. },
+        }) => {
             let reason = "only a manager knows whether the task is starting or stopping".into();
-            return Err(Gap { source, why: GapReason::NotApplicable { reason } });
+            return Err(Gap {
+                source,
+                why: GapReason::NotApplicable { reason },
+            });
         }
         Err(gap) => return Err(gap),
     };
     let now = ctx.snapshot.taken.as_second();
-    let settled = tasks.iter().find(|task| task.id == container.task).is_some_and(|task| {
-        let since = task.since.map_or(now, |at| at.as_second());
-        task.state == TaskState::Running
-            && task.desired == TaskState::Running
-            && now - since >= MIN_TASK_AGE.as_secs()
-    });
-    Ok(if settled { Silence::KnownName } else { Silence::MaybeUpstream })
+    let settled = tasks
+        .iter()
+        .find(|task| task.id == container.task)
+        .is_some_and(|task| {
+            let since = task.since.map_or(now, |at| at.as_second());
+            task.state == TaskState::Running
+                && task.desired == TaskState::Running
+                && now - since >= MIN_TASK_AGE.as_secs()
+        });
+    Ok(if settled {
+        Silence::KnownName
+    } else {
+        Silence::MaybeUpstream
+    })
 }

@@ -41,15 +41,25 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
-    let all: Vec<Waiting<'_>> =
-        services.value.iter().filter_map(|service| Waiting::find(service, ctx)).collect();
+    let all: Vec<Waiting<'_>> = services
+        .value
+        .iter()
+        .filter_map(|service| Waiting::find(service, ctx))
+        .collect();
     // Rings with a common service are one deadlock.
     let mut deadlocks: Vec<Vec<(&Waiting<'_>, Mention)>> = Vec::new();
     let has = |ring: &[(&Waiting<'_>, Mention)], one: &Waiting<'_>| {
         ring.iter().any(|(it, _)| it.service.id == one.service.id)
     };
-    for mut ring in all.iter().filter_map(|waiting| ring(waiting, &all)).filter(|ring| is_proven(ring)) {
-        match deadlocks.iter_mut().find(|known| ring.iter().any(|(it, _)| has(known, it))) {
+    for mut ring in all
+        .iter()
+        .filter_map(|waiting| ring(waiting, &all))
+        .filter(|ring| is_proven(ring))
+    {
+        match deadlocks
+            .iter_mut()
+            .find(|known| ring.iter().any(|(it, _)| has(known, it)))
+        {
             Some(known) => {
                 ring.retain(|(it, _)| !has(known, it));
                 known.append(&mut ring);
@@ -58,7 +68,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
     }
     for ring in &deadlocks {
-        let names = ring.iter().map(|(it, _)| it.service.name.as_str()).collect::<BTreeSet<_>>();
+        let names = ring
+            .iter()
+            .map(|(it, _)| it.service.name.as_str())
+            .collect::<BTreeSet<_>>();
         report(ring, &names, services, tasks, out);
     }
     // The names may be only in the output of the containers.
@@ -86,7 +99,9 @@ struct Waiting<'a> {
 /// once or keeps asking for the name. A slow first start alone proves nothing.
 fn is_proven(ring: &[(&Waiting<'_>, Mention)]) -> bool {
     ring.iter().any(|(_, mention)| mention.in_health_check)
-        || ring.iter().all(|(waiting, it)| waiting.killed > 1 || waiting.keeps_asking_for(&it.name).is_some())
+        || ring
+            .iter()
+            .all(|(waiting, it)| waiting.killed > 1 || waiting.keeps_asking_for(&it.name).is_some())
 }
 
 /// Where a service has the name of another one.
@@ -101,19 +116,29 @@ struct Mention {
 impl<'a> Waiting<'a> {
     fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
         let own = || ctx.tasks_of(service);
-        if service.replicas == Some(0) || service.job || own().any(|task| task.state == TaskState::Running) {
+        if service.replicas == Some(0)
+            || service.job
+            || own().any(|task| task.state == TaskState::Running)
+        {
             return None;
         }
         let long = |task: &&Task| ctx.age_of(task.since) >= start_time(&service.image);
         let checked = !service.health_test.is_empty() && service.health_test != ["NONE"];
         // A program that exits with 0 on SIGTERM leaves a task without an error.
-        let killed = || own().filter(|task| unhealthy(task) || checked && task.state == TaskState::Complete);
-        let starting = || own().filter(|task| checked && task.state == TaskState::Starting).find(long);
+        let killed =
+            || own().filter(|task| unhealthy(task) || checked && task.state == TaskState::Complete);
+        let starting = || {
+            own()
+                .filter(|task| checked && task.state == TaskState::Starting)
+                .find(long)
+        };
         let task = killed().max_by_key(|task| task.since).or_else(starting)?;
-        let output = exited(ctx, |container| killed().any(|task| task.id == container.task))
-            // A health check that cannot run fails with or without the names.
-            .filter(|(_, container)| !matches!(Cause::of(&container.health), Some(Cause::Missing(_))))
-            .map(|(apps, container)| (apps, container.lines.as_slice()));
+        let output = exited(ctx, |container| {
+            killed().any(|task| task.id == container.task)
+        })
+        // A health check that cannot run fails with or without the names.
+        .filter(|(_, container)| !matches!(Cause::of(&container.health), Some(Cause::Missing(_))))
+        .map(|(apps, container)| (apps, container.lines.as_slice()));
         Some(Self {
             service,
             task,
@@ -128,7 +153,10 @@ impl<'a> Waiting<'a> {
         let before_its_end = || {
             let (apps, lines) = self.output?;
             let line = lines.iter().find(|line| is_unresolved_in(line, name))?;
-            Some(Evidence::value(apps, format!("{}: {line}", self.service.name)))
+            Some(Evidence::value(
+                apps,
+                format!("{}: {line}", self.service.name),
+            ))
         };
         before_its_end().or_else(|| self.keeps_asking_for(name))
     }
@@ -141,13 +169,18 @@ impl<'a> Waiting<'a> {
             .iter()
             .filter(|dependency| dependency.host.eq_ignore_ascii_case(name));
         let mut failures = named.filter_map(|it| it.failure.as_ref());
-        let failure = failures.find(|failure| failure.error == Error::Unresolved && failure.earlier > 0)?;
+        let failure =
+            failures.find(|failure| failure.error == Error::Unresolved && failure.earlier > 0)?;
         Some(client_service.evidence(format!("{}: {}", client_service.name, failure.line)))
     }
 
     /// The first place with a name of the other service, the health check first.
     fn mention(&self, other: &Service) -> Option<Mention> {
-        let shares = self.service.networks.iter().any(|network| other.networks.contains(network));
+        let shares = self
+            .service
+            .networks
+            .iter()
+            .any(|network| other.networks.contains(network));
         if !shares {
             return None;
         }
@@ -160,8 +193,12 @@ impl<'a> Waiting<'a> {
         let is_self = self.service.id == other.id;
         let found = |name: &str| {
             let names = [name.to_owned(), format!("tasks.{name}")];
-            let in_health_check =
-                |name: &&String| self.service.health_test.iter().any(|text| contains_host(text, name));
+            let in_health_check = |name: &&String| {
+                self.service
+                    .health_test
+                    .iter()
+                    .any(|text| contains_host(text, name))
+            };
             if let Some(name) = names.iter().find(in_health_check) {
                 return Some(Mention {
                     name: name.clone(),
@@ -170,27 +207,49 @@ impl<'a> Waiting<'a> {
                     logged: None,
                 });
             }
-            names.into_iter().skip(usize::from(is_self)).find_map(|name| {
-                let is_name = |(_, host): &(&str, &str)| host.eq_ignore_ascii_case(&name);
-                let variable = configured_hosts(self.service).find(is_name);
-                let place = variable.map(|(variable, _)| format!("variable {variable}"));
-                let mut arguments = self.service.command.iter().chain(&self.service.args);
-                let argument =
-                    || arguments.any(|text| contains_host(text, &name)).then(|| "command".to_owned());
-                let (place, logged) = match place.or_else(argument) {
-                    Some(place) => (place, None),
-                    None => ("log".to_owned(), Some(self.failed_lookup(&name)?)),
-                };
-                Some(Mention { place, name: name.clone(), in_health_check: false, logged })
-            })
+            names
+                .into_iter()
+                .skip(usize::from(is_self))
+                .find_map(|name| {
+                    let is_name = |(_, host): &(&str, &str)| host.eq_ignore_ascii_case(&name);
+                    let variable = configured_hosts(self.service).find(is_name);
+                    let place = variable.map(|(variable, _)| format!("variable {variable}"));
+                    let mut arguments = self.service.command.iter().chain(&self.service.args);
+                    let argument = || {
+                        arguments
+                            .any(|text| contains_host(text, &name))
+                            .then(|| "command".to_owned())
+                    };
+                    let (place, logged) = match place.or_else(argument) {
+                        Some(place) => (place, None),
+                        None => ("log".to_owned(), Some(self.failed_lookup(&name)?)),
+                    };
+                    Some(Mention {
+                        place,
+                        name: name.clone(),
+                        in_health_check: false,
+                        logged,
+                    })
+                })
         };
-        let hostname = if is_self { None } else { other.hostname.as_deref() };
-        other.names().chain(hostname).filter(|name| !in_hosts_file(name)).find_map(found)
+        let hostname = if is_self {
+            None
+        } else {
+            other.hostname.as_deref()
+        };
+        other
+            .names()
+            .chain(hostname)
+            .filter(|name| !in_hosts_file(name))
+            .find_map(found)
     }
 }
 
 /// The shortest ring of services, each with the name of the next one, that begins with this one.
-fn ring<'a>(start: &'a Waiting<'a>, all: &'a [Waiting<'a>]) -> Option<Vec<(&'a Waiting<'a>, Mention)>> {
+fn ring<'a>(
+    start: &'a Waiting<'a>,
+    all: &'a [Waiting<'a>],
+) -> Option<Vec<(&'a Waiting<'a>, Mention)>> {
     let mut paths = vec![vec![start]];
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     while !paths.is_empty() {
@@ -205,7 +264,10 @@ fn ring<'a>(start: &'a Waiting<'a>, all: &'a [Waiting<'a>]) -> Option<Vec<(&'a W
                     .map(|(it, next)| Some((*it, it.mention(next.service)?)))
                     .collect();
             }
-            for next in all.iter().filter(|next| last.mention(next.service).is_some()) {
+            for next in all
+                .iter()
+                .filter(|next| last.mention(next.service).is_some())
+            {
                 if seen.insert(&next.service.name) {
                     longer.push([path.as_slice(), &[next]].concat());
                 }
@@ -223,7 +285,9 @@ fn report(
     tasks: &Sourced<Vec<Task>>,
     out: &mut Findings<'_>,
 ) {
-    let Some((first, mention)) = ring.first() else { return };
+    let Some((first, mention)) = ring.first() else {
+        return;
+    };
     let list = join_names(&names.iter().collect::<Vec<_>>());
     let summary = if names.len() == 1 {
         format!(
@@ -236,27 +300,47 @@ fn report(
         )
     };
     let place = |(waiting, mention): &(&Waiting<'_>, Mention)| {
-        let text = format!("{}: its {} contains {}", waiting.service.name, mention.place, mention.name);
-        mention.logged.clone().unwrap_or_else(|| Evidence::value(services, text))
+        let text = format!(
+            "{}: its {} contains {}",
+            waiting.service.name, mention.place, mention.name
+        );
+        mention
+            .logged
+            .clone()
+            .unwrap_or_else(|| Evidence::value(services, text))
     };
     let state = |(waiting, _): &(&Waiting<'_>, Mention)| {
         let task = waiting.task;
-        let error = if task.error.is_empty() { "health check not successful yet" } else { &task.error };
+        let error = if task.error.is_empty() {
+            "health check not successful yet"
+        } else {
+            &task.error
+        };
         Evidence::value(
             tasks,
-            format!("{}: task {} is {}: {error}", waiting.service.name, task.id, task.state),
+            format!(
+                "{}: task {} is {}: {error}",
+                waiting.service.name, task.id, task.state
+            ),
         )
     };
     let subject = Subject::Service(first.service.name.clone());
     let evidence = ring.iter().map(place).chain(ring.iter().map(state));
-    let Some(finding) = out.report_all(subject, summary, evidence) else { return };
+    let Some(finding) = out.report_all(subject, summary, evidence) else {
+        return;
+    };
     for (waiting, _) in ring.iter().skip(1) {
         finding.also_affects(Subject::Service(waiting.service.name.clone()));
     }
     if !ring.iter().any(|(_, mention)| mention.in_health_check) {
         finding.confidence(Confidence::Medium);
     }
-    let off =
-        names.iter().map(|name| format!("docker service update -d --no-healthcheck {}", shell_quote(name)));
-    finding.remedy(remedy!("dns/start-without-health-checks", Target::AnyManager, list).running(off));
+    let off = names.iter().map(|name| {
+        format!(
+            "docker service update -d --no-healthcheck {}",
+            shell_quote(name)
+        )
+    });
+    finding
+        .remedy(remedy!("dns/start-without-health-checks", Target::AnyManager, list).running(off));
 }

@@ -20,9 +20,14 @@ use swarm_model::BuiltIn;
 /// Whether the embedded DNS server knows services for this container: it is on an overlay other than ingress.
 fn resolves_services(container: &Container, networks: &[Network]) -> bool {
     let overlay = |id: &NetworkId| {
-        networks.iter().any(|network| network.id == *id && network.scope == "swarm" && !network.ingress)
+        networks
+            .iter()
+            .any(|network| network.id == *id && network.scope == "swarm" && !network.ingress)
     };
-    container.attachments.iter().any(|attachment| overlay(&attachment.network))
+    container
+        .attachments
+        .iter()
+        .any(|attachment| overlay(&attachment.network))
 }
 
 /// The checks of this folder.

@@ -40,31 +40,52 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let is_active = |service: &&Service| service.replicas != Some(0) && !service.job;
     let active = || services.iter().filter(is_active);
-    let aliases = active().flat_map(|it| &it.network_aliases).filter(|(_, alias)| !alias.contains('{'));
-    let candidates: BTreeSet<_> =
-        aliases.map(|(network, alias)| (network.as_str(), alias.as_str())).collect();
+    let aliases = active()
+        .flat_map(|it| &it.network_aliases)
+        .filter(|(_, alias)| !alias.contains('{'));
+    let candidates: BTreeSet<_> = aliases
+        .map(|(network, alias)| (network.as_str(), alias.as_str()))
+        .collect();
     for (network, name) in candidates {
-        let owners: Vec<_> =
-            ctx.services_called(name).filter(is_active).filter(|it| it.goes_by(name, network)).collect();
-        let Some((first, other)) = unrelated(&owners) else { continue };
+        let owners: Vec<_> = ctx
+            .services_called(name)
+            .filter(is_active)
+            .filter(|it| it.goes_by(name, network))
+            .collect();
+        let Some((first, other)) = unrelated(&owners) else {
+            continue;
+        };
         // The answer holds both services, even for a task of the same stack as one of them.
         let variable_of = |service: &'_ Service| {
             let attached =
                 service.networks.iter().any(|own| own == network) && !has_host_entry(service, name);
-            let (variable, _) =
-                configured_hosts(service).find(|(_, host)| attached && host.eq_ignore_ascii_case(name))?;
+            let (variable, _) = configured_hosts(service)
+                .find(|(_, host)| attached && host.eq_ignore_ascii_case(name))?;
             Some(variable.to_owned())
         };
-        let clients: Vec<_> = active().filter_map(|it| Some((it, variable_of(it)?))).collect();
+        let clients: Vec<_> = active()
+            .filter_map(|it| Some((it, variable_of(it)?)))
+            .collect();
         let on_network = active().filter(|it| it.networks.iter().any(|own| own == network));
-        let others = on_network
-            .filter(|it| clients.iter().all(|(client, _)| client.id != it.id) && !has_host_entry(it, name));
-        let called = others.filter(|it| report_client(it, name, &owners, ctx, out)).count();
+        let others = on_network.filter(|it| {
+            clients.iter().all(|(client, _)| client.id != it.id) && !has_host_entry(it, name)
+        });
+        let called = others
+            .filter(|it| report_client(it, name, &owners, ctx, out))
+            .count();
         if clients.is_empty() && called == 0 {
             report(name, network, (first, other), None, services, ctx, out);
         }
         for client in clients {
-            report(name, network, (first, other), Some(client), services, ctx, out);
+            report(
+                name,
+                network,
+                (first, other),
+                Some(client),
+                services,
+                ctx,
+                out,
+            );
         }
     }
     Ok(())
@@ -78,9 +99,12 @@ fn report_client<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let Some(client_service) = ClientService::of_service(client, ctx) else { return false };
-    let is_set =
-        |dependency: &&Dependency| matches!(dependency.origin, Origin::File { .. } | Origin::Argument);
+    let Some(client_service) = ClientService::of_service(client, ctx) else {
+        return false;
+    };
+    let is_set = |dependency: &&Dependency| {
+        matches!(dependency.origin, Origin::File { .. } | Origin::Argument)
+    };
     let Some(dependency) = client_service
         .dependencies
         .iter()
@@ -90,7 +114,10 @@ fn report_client<'a>(
         return false;
     };
     let is_own = |service: &&&Service| service.stack() == client.stack();
-    let Some((own, other)) = owners.iter().find(is_own).zip(owners.iter().find(|owner| !is_own(owner)))
+    let Some((own, other)) = owners
+        .iter()
+        .find(is_own)
+        .zip(owners.iter().find(|owner| !is_own(owner)))
     else {
         return false;
     };
@@ -99,7 +126,12 @@ fn report_client<'a>(
         client.name, own.name, other.name
     );
     let evidence = client_service.evidence(format!("{} names {dependency}", client.name));
-    let remedy = readdress(&Trace::of(&client_service, dependency, ctx), &own.name, dependency.port, ctx);
+    let remedy = readdress(
+        &Trace::of(&client_service, dependency, ctx),
+        &own.name,
+        dependency.port,
+        ctx,
+    );
     out.report(Subject::Service(client.name.clone()), summary, evidence)
         .severity(Severity::Error)
         .remedy(remedy);
@@ -109,8 +141,9 @@ fn report_client<'a>(
 /// Two services of different stacks or different images.
 fn unrelated<'a>(owners: &[&'a Service]) -> Option<(&'a Service, &'a Service)> {
     let first = owners.first()?;
-    let differs =
-        |other: &&&Service| first.stack() != other.stack() || repository(first) != repository(other);
+    let differs = |other: &&&Service| {
+        first.stack() != other.stack() || repository(first) != repository(other)
+    };
     Some((*first, *owners.iter().find(differs)?))
 }
 
@@ -138,10 +171,23 @@ fn report(
         None => format!("both {both} have the name {name} on {network}"),
     };
     let owner = |service: &Service| {
-        let stack = service.stack().map(|stack| format!(" of the stack {stack}")).unwrap_or_default();
-        format!("{}{stack}, image {}: has the name {name} on {network}", service.name, repository(service))
+        let stack = service
+            .stack()
+            .map(|stack| format!(" of the stack {stack}"))
+            .unwrap_or_default();
+        format!(
+            "{}{stack}, image {}: has the name {name} on {network}",
+            service.name,
+            repository(service)
+        )
     };
-    let subject = Subject::Service(client.as_ref().map_or(first, |(client, _)| client).name.clone());
+    let subject = Subject::Service(
+        client
+            .as_ref()
+            .map_or(first, |(client, _)| client)
+            .name
+            .clone(),
+    );
     let finding = out.report(subject, summary, Evidence::value(services, owner(first)));
     finding.with(Evidence::value(services, owner(other)));
     match client {
@@ -151,10 +197,17 @@ fn report(
     finding.remedy(match &client {
         Some((client, variable)) => {
             // The service of the client's own stack is the intended one.
-            let own = [first, other].into_iter().find(|it| it.stack() == client.stack());
-            let intended =
-                own.map_or_else(|| format!("{} or {}", first.name, other.name), |own| own.name.clone());
-            let whole_value = client.env.get(variable).is_some_and(|value| value.eq_ignore_ascii_case(name));
+            let own = [first, other]
+                .into_iter()
+                .find(|it| it.stack() == client.stack());
+            let intended = own.map_or_else(
+                || format!("{} or {}", first.name, other.name),
+                |own| own.name.clone(),
+            );
+            let whole_value = client
+                .env
+                .get(variable)
+                .is_some_and(|value| value.eq_ignore_ascii_case(name));
             let change = |own: &Service| ServiceChange::Environment {
                 name: variable.clone(),
                 value: own.name.clone(),
@@ -162,11 +215,23 @@ fn report(
             let text = format!("use {intended} instead of {name} in {variable}");
             let replaced = if whole_value { own.map(change) } else { None };
             let step = Step::update(&client.name, text, Vec::from_iter(replaced));
-            remedy!("dns/use-full-name", Target::AnyManager, variable, client = client.name, intended)
-                .then([step])
+            remedy!(
+                "dns/use-full-name",
+                Target::AnyManager,
+                variable,
+                client = client.name,
+                intended
+            )
+            .then([step])
         }
         None => {
-            remedy!("dns/use-full-names", Target::AnyManager, first = first.name, other = other.name, name)
+            remedy!(
+                "dns/use-full-names",
+                Target::AnyManager,
+                first = first.name,
+                other = other.name,
+                name
+            )
         }
     });
 }

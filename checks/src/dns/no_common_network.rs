@@ -30,15 +30,27 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for service in services.iter().filter(|service| service.replicas != Some(0) && !service.job) {
+    for service in services
+        .iter()
+        .filter(|service| service.replicas != Some(0) && !service.job)
+    {
         // A task with the host's network uses the node's DNS servers.
-        let host_network = service.networks.iter().any(|id| network_name(id, ctx) == "host");
+        let host_network = service
+            .networks
+            .iter()
+            .any(|id| network_name(id, ctx) == "host");
         if host_network {
             continue;
         }
-        let Some((variable, host, other)) = unreachable_service(service, ctx) else { continue };
+        let Some((variable, host, other)) = unreachable_service(service, ctx) else {
+            continue;
+        };
         let names = |service: &Service| {
-            if service.networks.is_empty() { "no overlay".to_owned() } else { network_names(service, ctx) }
+            if service.networks.is_empty() {
+                "no overlay".to_owned()
+            } else {
+                network_names(service, ctx)
+            }
         };
         let (own, theirs) = (names(service), names(other));
         let summary = format!(
@@ -50,7 +62,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .report(
                 service,
                 summary,
-                Evidence::value(services, format!("{}: {variable} contains the host {host}", service.name)),
+                Evidence::value(
+                    services,
+                    format!("{}: {variable} contains the host {host}", service.name),
+                ),
             )
             .confidence(Confidence::Medium);
         finding
@@ -73,7 +88,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "attach one service to a network of the other",
             [ServiceChange::Network(add.clone())],
         );
-        finding.remedy(remedy!("dns/attach-to-network", Target::AnyManager, to = to.name, add).then([step]));
+        finding.remedy(
+            remedy!(
+                "dns/attach-to-network",
+                Target::AnyManager,
+                to = to.name,
+                add
+            )
+            .then([step]),
+        );
     }
     Ok(())
 }
@@ -81,11 +104,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// For two services without any network. The ingress network resolves no names.
 fn new_network(both: [&Service; 2]) -> Remedy {
     let network = shell_quote(&format!("{}-net", both[1].name));
-    let attach =
-        both.map(|it| format!("docker service update -d --network-add {network} {}", shell_quote(&it.name)));
+    let attach = both.map(|it| {
+        format!(
+            "docker service update -d --network-add {network} {}",
+            shell_quote(&it.name)
+        )
+    });
     let names = both.map(|it| it.name.as_str()).join(" and ");
-    remedy!("dns/create-common-network", Target::AnyManager, names)
-        .running(std::iter::once(format!("docker network create --driver overlay {network}")).chain(attach))
+    remedy!("dns/create-common-network", Target::AnyManager, names).running(
+        std::iter::once(format!("docker network create --driver overlay {network}")).chain(attach),
+    )
 }
 
 /// The first configured host that is a service on none of this service's networks.
@@ -94,15 +122,27 @@ fn unreachable_service<'a>(
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'a str, &'a Service)> {
     // In arguments only `tasks.NAME` is known to be a host.
-    let words =
-        service.command.iter().chain(&service.args).flat_map(|word| word.split([',', ' ', '=', ':', '/']));
-    let in_arguments = words.filter(|word| word.starts_with("tasks.")).map(|host| ("its command", host));
-    configured_hosts(service).chain(in_arguments).find_map(|(variable, host)| {
-        let name = host.strip_prefix("tasks.").unwrap_or(host);
-        let anywhere = |other: &&Service| other.id != service.id && other.replicas != Some(0);
-        let shares = |other: &Service| service.networks.iter().any(|network| other.goes_by(name, network));
-        let other = ctx.services_called(name).find(anywhere)?;
-        let resolvable = has_host_entry(service, host) || ctx.services_called(name).any(shares);
-        (!resolvable).then_some((variable, host, other))
-    })
+    let words = service
+        .command
+        .iter()
+        .chain(&service.args)
+        .flat_map(|word| word.split([',', ' ', '=', ':', '/']));
+    let in_arguments = words
+        .filter(|word| word.starts_with("tasks."))
+        .map(|host| ("its command", host));
+    configured_hosts(service)
+        .chain(in_arguments)
+        .find_map(|(variable, host)| {
+            let name = host.strip_prefix("tasks.").unwrap_or(host);
+            let anywhere = |other: &&Service| other.id != service.id && other.replicas != Some(0);
+            let shares = |other: &Service| {
+                service
+                    .networks
+                    .iter()
+                    .any(|network| other.goes_by(name, network))
+            };
+            let other = ctx.services_called(name).find(anywhere)?;
+            let resolvable = has_host_entry(service, host) || ctx.services_called(name).any(shares);
+            (!resolvable).then_some((variable, host, other))
+        })
 }

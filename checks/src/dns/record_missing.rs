@@ -31,27 +31,47 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut reported = BTreeSet::new();
     for (host, container, netns) in examined_containers(ctx, out) {
-        let Some(service) = expected.services.value.iter().find(|it| it.id == container.service) else {
+        let Some(service) = expected
+            .services
+            .value
+            .iter()
+            .find(|it| it.id == container.service)
+        else {
             continue;
         };
         let name = format!("tasks.{}", service.name);
         let answer = netns.answers.iter().find(|answer| answer.name == name);
-        let Some(answer) = answer.filter(|answer| answer.is_answered()) else { continue };
+        let Some(answer) = answer.filter(|answer| answer.is_answered()) else {
+            continue;
+        };
         if !expected.covers(host) || !expected.is_settled(service, host) {
             continue;
         }
         let tasks = resolvable(service, container, host, &expected);
-        let absent: Vec<&(&Task, Vec<IpAddr>)> =
-            tasks.iter().filter(|(_, addrs)| !addrs.iter().any(|addr| returns(answer, addr))).collect();
+        let absent: Vec<&(&Task, Vec<IpAddr>)> = tasks
+            .iter()
+            .filter(|(_, addrs)| !addrs.iter().any(|addr| returns(answer, addr)))
+            .collect();
         if !absent.is_empty() && reported.insert((&host.name, &service.name)) {
-            report(host, (container, netns), service, answer, &absent, tasks.len(), out);
+            report(
+                host,
+                (container, netns),
+                service,
+                answer,
+                &absent,
+                tasks.len(),
+                out,
+            );
         }
     }
     Ok(())
 }
 
 fn returns(answer: &DnsAnswer, addr: &IpAddr) -> bool {
-    answer.result.as_ref().is_ok_and(|addrs| addrs.contains(addr))
+    answer
+        .result
+        .as_ref()
+        .is_ok_and(|addrs| addrs.contains(addr))
 }
 
 /// The running tasks of a service that share a network with the container, with their addresses there.
@@ -61,17 +81,24 @@ fn resolvable<'a>(
     host: &Host,
     expected: &Expected<'a>,
 ) -> Vec<(&'a Task, Vec<IpAddr>)> {
-    let own: BTreeSet<&NetworkId> =
-        container.attachments.iter().map(|attachment| &attachment.network).collect();
-    let of_service = expected.settled(host).filter(|task| task.service == service.id);
+    let own: BTreeSet<&NetworkId> = container
+        .attachments
+        .iter()
+        .map(|attachment| &attachment.network)
+        .collect();
+    let of_service = expected
+        .settled(host)
+        .filter(|task| task.service == service.id);
     let on_own = |task: &'a Task| {
         // Names do not resolve to addresses on the ingress network.
         let named = task
             .attachments
             .iter()
             .filter(|attachment| own.contains(&attachment.network) && !attachment.ingress);
-        let addrs: Vec<IpAddr> =
-            named.flat_map(|it| it.addresses.iter().copied()).filter(IpAddr::is_ipv4).collect();
+        let addrs: Vec<IpAddr> = named
+            .flat_map(|it| it.addresses.iter().copied())
+            .filter(IpAddr::is_ipv4)
+            .collect();
         (!addrs.is_empty()).then_some((task, addrs))
     };
     of_service.filter_map(on_own).collect()
@@ -86,9 +113,17 @@ fn report(
     all: usize,
     out: &mut Findings<'_>,
 ) {
-    let addrs: Vec<String> = absent.iter().flat_map(|(_, addrs)| addrs).map(ToString::to_string).collect();
+    let addrs: Vec<String> = absent
+        .iter()
+        .flat_map(|(_, addrs)| addrs)
+        .map(ToString::to_string)
+        .collect();
     let got = match &answer.result {
-        Ok(addrs) => addrs.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
+        Ok(addrs) => addrs
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(", "),
         Err(error) => error.clone(),
     };
     let summary = format!(
@@ -97,9 +132,17 @@ fn report(
         absent.len(),
         answer.name
     );
-    let text =
-        format!("DNS {} in container {}: {got}; missing: {}", answer.name, container.name, addrs.join(", "));
+    let text = format!(
+        "DNS {} in container {}: {got}; missing: {}",
+        answer.name,
+        container.name,
+        addrs.join(", ")
+    );
     let finding = out.report(service, summary, Evidence::value(netns, text));
     finding.on_nodes([host.name.clone()]);
-    finding.remedy(remedy!("dns/announce-tasks-again", Target::AnyManager, service = service.name));
+    finding.remedy(remedy!(
+        "dns/announce-tasks-again",
+        Target::AnyManager,
+        service = service.name
+    ));
 }

@@ -35,12 +35,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     let mut reported = BTreeSet::new();
-    for container in containers.value.iter().filter(|it| super::resolves_services(it, networks)) {
+    for container in containers
+        .value
+        .iter()
+        .filter(|it| super::resolves_services(it, networks))
+    {
         let service = &container.service_name;
         let subject = Subject::Service(service.clone());
-        let Some(conf) = out.known(container, container.resolv_conf.get()) else { continue };
+        let Some(conf) = out.known(container, container.resolv_conf.get()) else {
+            continue;
+        };
         // A server on loopback runs in the container, and may forward to the embedded one.
-        let only_others = conf.servers.iter().all(|server| !server.starts_with("127."));
+        let only_others = conf
+            .servers
+            .iter()
+            .all(|server| !server.starts_with("127."));
         if conf.servers.is_empty() || !only_others || !reported.insert(service) {
             continue;
         }
@@ -53,9 +62,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if ndots.is_some() {
             summary.push_str("; ndots is not a valid number");
         }
-        let finding = out.report(subject, summary, Evidence::value(conf, format!("nameserver {servers}")));
+        let finding = out.report(
+            subject,
+            summary,
+            Evidence::value(conf, format!("nameserver {servers}")),
+        );
         if ndots.is_some() {
-            finding.with(Evidence::value(conf, format!("options {}", conf.options.join(" "))));
+            finding.with(Evidence::value(
+                conf,
+                format!("options {}", conf.options.join(" ")),
+            ));
         }
         finding.on_nodes([host.name.clone()]).remedy(match ndots {
             Some(option) => correct_ndots(host, container, option),
@@ -67,7 +83,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// The option `ndots` without a number from 0, which the engine refuses.
 fn refused_ndots(conf: &ResolvConf) -> Option<&str> {
-    let number = |option: &str| option.split_once(':').and_then(|(_, number)| number.parse::<u32>().ok());
+    let number = |option: &str| {
+        option
+            .split_once(':')
+            .and_then(|(_, number)| number.parse::<u32>().ok())
+    };
     conf.options
         .iter()
         .map(String::as_str)
@@ -84,14 +104,18 @@ fn remove_file(container: &Container, conf: &ResolvConf, ctx: &CheckContext<'_>)
     let services = ctx.snapshot.services.get().ok();
     let spec = services.and_then(|all| all.iter().find(|it| it.id == container.service));
     let mounted = spec.is_some_and(|spec| spec.mounts.iter().any(|mount| mount.target == FILE));
-    let remove = match spec.and_then(|spec| spec.configs.iter().find(|config| config.path == FILE)) {
+    let remove = match spec.and_then(|spec| spec.configs.iter().find(|config| config.path == FILE))
+    {
         Some(config) => format!(" --config-rm {}", shell_quote(&config.name)),
         // A worker has no specification, and the option ignores a path that is not mounted.
         None if mounted || spec.is_none() => format!(" --mount-rm {FILE}"),
         None => String::new(),
     };
-    let add: String =
-        conf.servers.iter().map(|server| format!(" --dns-add {}", shell_quote(server))).collect();
+    let add: String = conf
+        .servers
+        .iter()
+        .map(|server| format!(" --dns-add {}", shell_quote(server)))
+        .collect();
     remedy!(
         "dns/remove-custom-resolv-conf",
         Target::AnyManager,
@@ -112,7 +136,10 @@ mod tests {
             options: text.split_whitespace().map(str::to_owned).collect(),
             ..ResolvConf::default()
         };
-        assert_eq!(refused_ndots(&options("timeout:2 ndots: 2")), Some("ndots:"));
+        assert_eq!(
+            refused_ndots(&options("timeout:2 ndots: 2")),
+            Some("ndots:")
+        );
         for valid in ["ndots:0", "edns0 trust-ad", "ndots:2 timeout:1", ""] {
             assert_eq!(refused_ndots(&options(valid)), None, "{valid}");
         }

@@ -30,15 +30,27 @@ const EMBEDDED: &str = "127.0.0.11";
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
-    for container in containers.value.iter().filter(|it| super::resolves_services(it, networks)) {
-        let Some(conf) = out.known(container, container.resolv_conf.get()) else { continue };
-        let Some((domain, option)) = searched_first(conf) else { continue };
+    for container in containers
+        .value
+        .iter()
+        .filter(|it| super::resolves_services(it, networks))
+    {
+        let Some(conf) = out.known(container, container.resolv_conf.get()) else {
+            continue;
+        };
+        let Some((domain, option)) = searched_first(conf) else {
+            continue;
+        };
         let service = &container.service_name;
         let summary = format!(
             "containers on {} look up {service}.{domain} before {service} ({option}), so a host or wildcard record in {domain} hides the service",
             host.name
         );
-        let shown = format!("search {}; options {}", conf.search.join(" "), conf.options.join(" "));
+        let shown = format!(
+            "search {}; options {}",
+            conf.search.join(" "),
+            conf.options.join(" ")
+        );
         out.report(host, summary, Evidence::value(conf, shown))
             .confidence(Confidence::Medium)
             .remedy(remedy!("dns/remove-ndots", host, service));
@@ -51,7 +63,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 /// The first search domain and the option, if names without a dot are looked up in it first.
 fn searched_first(conf: &ResolvConf) -> Option<(&str, &str)> {
     let domain = conf.search.iter().find(|domain| *domain != ".")?;
-    let dots = |option: &&String| option.strip_prefix("ndots:").and_then(|dots| dots.parse::<u32>().ok());
+    let dots = |option: &&String| {
+        option
+            .strip_prefix("ndots:")
+            .and_then(|dots| dots.parse::<u32>().ok())
+    };
     let option = conf.options.iter().rfind(|option| dots(option).is_some())?;
     let embedded = conf.servers.iter().any(|server| server == EMBEDDED);
     (embedded && dots(&option) > Some(0)).then_some((domain, option))

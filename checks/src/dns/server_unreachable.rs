@@ -31,32 +31,46 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let mut reported = BTreeSet::new();
     for container in &containers.value {
         let service = &container.service_name;
-        let Some(netns) = out.known(container, container.netns.get()) else { continue };
+        let Some(netns) = out.known(container, container.netns.get()) else {
+            continue;
+        };
         let failed: Vec<_> = netns
             .servers
             .iter()
             .filter_map(|server| Some((server.addr, server.result.as_ref().err()?)))
             .collect();
-        let Some((addr, error)) = failed.first() else { continue };
+        let Some((addr, error)) = failed.first() else {
+            continue;
+        };
         if !reported.insert(service) {
             continue;
         }
         let addrs: Vec<String> = failed.iter().map(|(addr, _)| addr.to_string()).collect();
         let all = failed.len() == netns.servers.len();
-        let rest = if all { "" } else { "; another configured server answers" };
+        let rest = if all {
+            ""
+        } else {
+            "; another configured server answers"
+        };
         let summary = format!(
             "DNS server {} configured for {service} does not answer from inside container {}{rest}",
             addrs.join(", "),
             container.name,
         );
         let question = format!("DNS question to {addr}:53/udp from inside the container: {error}");
-        let finding =
-            out.report(Subject::Service(service.clone()), summary, Evidence::value(netns, question));
+        let finding = out.report(
+            Subject::Service(service.clone()),
+            summary,
+            Evidence::value(netns, question),
+        );
         if !all {
             finding.severity(Severity::Warning);
         }
         finding.on_nodes([host.name.clone()]);
-        let remove: String = addrs.iter().map(|addr| format!(" --dns-rm {}", shell_quote(addr))).collect();
+        let remove: String = addrs
+            .iter()
+            .map(|addr| format!(" --dns-rm {}", shell_quote(addr)))
+            .collect();
         finding.remedy(remedy!(
             "dns/replace-server",
             Target::AnyManager,

@@ -33,7 +33,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut reported = BTreeSet::new();
     for (host, container, netns) in examined_containers(ctx, out) {
-        let Some((service, stale)) = stale_addresses(host, container, netns, &expected) else { continue };
+        let Some((service, stale)) = stale_addresses(host, container, netns, &expected) else {
+            continue;
+        };
         if !stale.is_empty() && reported.insert((&host.name, &service.name)) {
             report(host, container, netns, service, &stale, out);
         }
@@ -49,21 +51,42 @@ fn stale_addresses<'a>(
     netns: &Netns,
     expected: &Expected<'a>,
 ) -> Option<(&'a Service, Vec<IpAddr>)> {
-    let service = expected.services.value.iter().find(|service| service.id == container.service)?;
+    let service = expected
+        .services
+        .value
+        .iter()
+        .find(|service| service.id == container.service)?;
     if !expected.covers(host) || !expected.is_settled(service, host) {
         return None;
     }
-    let live = || expected.tasks.iter().filter(|task| task.service == service.id && is_live(task));
+    let live = || {
+        expected
+            .tasks
+            .iter()
+            .filter(|task| task.service == service.id && is_live(task))
+    };
     let is_unknown = |task: &Task| {
         task.state == TaskState::Running
-            && task.attachments.iter().any(|attachment| attachment.addresses.is_empty())
+            && task
+                .attachments
+                .iter()
+                .any(|attachment| attachment.addresses.is_empty())
     };
     if live().any(is_unknown) {
         return None;
     }
-    let live: BTreeSet<IpAddr> = live().flat_map(|task| task.addresses.iter().copied()).collect();
+    let live: BTreeSet<IpAddr> = live()
+        .flat_map(|task| task.addresses.iter().copied())
+        .collect();
     let answer = netns.addresses_of(&format!("tasks.{}", service.name));
-    Some((service, answer.iter().copied().filter(|addr| !live.contains(addr)).collect()))
+    Some((
+        service,
+        answer
+            .iter()
+            .copied()
+            .filter(|addr| !live.contains(addr))
+            .collect(),
+    ))
 }
 
 fn report(
@@ -82,8 +105,16 @@ fn report(
         joined(stale),
         service.name
     );
-    let answer = format!("DNS {name} in container {}: {}", container.name, joined(netns.addresses_of(&name)));
+    let answer = format!(
+        "DNS {name} in container {}: {}",
+        container.name,
+        joined(netns.addresses_of(&name))
+    );
     let finding = out.report(service, summary, Evidence::value(netns, answer));
     finding.on_nodes([host.name.clone()]);
-    finding.remedy(remedy!("dns/clear-stale-record", host, service = service.name));
+    finding.remedy(remedy!(
+        "dns/clear-stale-record",
+        host,
+        service = service.name
+    ));
 }

@@ -47,7 +47,12 @@ const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_mins(3);
 /// How many failures count as a fault of the server.
 const FAILURES: u32 = 3;
 /// The servers that the engine asks where the node has none that containers can reach (`resolvconf`).
-const DEFAULT_SERVERS: [&str; 4] = ["8.8.8.8", "8.8.4.4", "2001:4860:4860::8888", "2001:4860:4860::8844"];
+const DEFAULT_SERVERS: [&str; 4] = [
+    "8.8.8.8",
+    "8.8.4.4",
+    "2001:4860:4860::8888",
+    "2001:4860:4860::8844",
+];
 /// The embedded DNS server. As an upstream server it asks itself.
 const EMBEDDED: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 /// The error of a container whose networks have no way out.
@@ -68,24 +73,40 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let lasts = |failures: &Failures<'_>| {
         failures.count >= FAILURES && failures.last.age(now) <= MAX_FAILURE_AGE.as_secs()
     };
-    let silent: Vec<_> = failures(log, now).into_iter().filter(|(_, it)| lasts(it)).collect();
+    let silent: Vec<_> = failures(log, now)
+        .into_iter()
+        .filter(|(_, it)| lasts(it))
+        .collect();
     let Some((_, example)) = silent.first() else {
         drops_questions(host, log, now, out)?;
         return unanswered_probes(host, out);
     };
-    if let Some(network) = silent.iter().find_map(|(_, failures)| internal_network(host, failures)) {
+    if let Some(network) = silent
+        .iter()
+        .find_map(|(_, failures)| internal_network(host, failures))
+    {
         return without_egress(host, log, example, network, out);
     }
     if let Some((_, failures)) = silent.iter().find(|(server, _)| *server == EMBEDDED) {
         return asks_itself(host, log, failures, out);
     }
-    let names: Vec<String> = silent.iter().map(|(server, _)| server.to_string()).collect();
+    let names: Vec<String> = silent
+        .iter()
+        .map(|(server, _)| server.to_string())
+        .collect();
     let count: u32 = silent.iter().map(|(_, failures)| failures.count).sum();
-    let configured = resolv_conf.as_ref().map(|found| found.servers.as_slice()).unwrap_or_default();
+    let configured = resolv_conf
+        .as_ref()
+        .map(|found| found.servers.as_slice())
+        .unwrap_or_default();
     // Without a server that containers can reach, the engine asks those of Google.
     let fallback = !configured.is_empty()
-        && configured.iter().all(|server| server.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()))
-        && silent.iter().all(|(server, _)| DEFAULT_SERVERS.contains(&server.to_string().as_str()));
+        && configured
+            .iter()
+            .all(|server| server.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()))
+        && silent
+            .iter()
+            .all(|(server, _)| DEFAULT_SERVERS.contains(&server.to_string().as_str()));
     let summary = format!(
         "DNS server{} {} did not answer {count} queries on {} in 10 min, such as {}: {}{}",
         if names.len() > 1 { "s" } else { "" },
@@ -93,15 +114,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         host.name,
         example.name,
         example.error,
-        if fallback { "; /etc/resolv.conf has no usable server" } else { "" }
+        if fallback {
+            "; /etc/resolv.conf has no usable server"
+        } else {
+            ""
+        }
     );
     let finding = out.report(host, summary, Evidence::log(log, example.last));
-    finding.with_all(silent.iter().skip(1).map(|(_, failures)| Evidence::log(log, failures.last)));
+    finding.with_all(
+        silent
+            .iter()
+            .skip(1)
+            .map(|(_, failures)| Evidence::log(log, failures.last)),
+    );
     if let Ok(resolv_conf) = &resolv_conf {
-        finding.with(Evidence::value(resolv_conf, format!("nameserver {}", configured.join(", "))));
+        finding.with(Evidence::value(
+            resolv_conf,
+            format!("nameserver {}", configured.join(", ")),
+        ));
     }
     let servers: Vec<IpAddr> = silent.iter().map(|(server, _)| *server).collect();
-    finding.confidence(Confidence::Medium).remedy(remedy(host, &servers, fallback));
+    finding
+        .confidence(Confidence::Medium)
+        .remedy(remedy(host, &servers, fallback));
     name_detour(finding, &servers, host);
     Ok(())
 }
@@ -110,12 +145,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// engine does not log it.
 fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     let mut seen = Vec::new();
-    for container in host.containers.get()?.iter().filter(|container| container.pid != 0) {
-        seen.extend(out.known(container, container.netns.get()).map(|netns| (container, netns)));
+    for container in host
+        .containers
+        .get()?
+        .iter()
+        .filter(|container| container.pid != 0)
+    {
+        seen.extend(
+            out.known(container, container.netns.get())
+                .map(|netns| (container, netns)),
+        );
     }
     // Containers on internal networks alone reach no server.
     let leads_out = |netns: &Netns| netns.default_route == Some(true) && !netns.upstream.is_empty();
-    let asked: Vec<_> = seen.into_iter().filter(|(_, netns)| leads_out(netns)).collect();
+    let asked: Vec<_> = seen
+        .into_iter()
+        .filter(|(_, netns)| leads_out(netns))
+        .collect();
     let silent = |netns: &Netns| netns.upstream.iter().all(|server| server.result.is_err());
     let Some((container, first)) = asked.first() else {
         return Ok(());
@@ -131,7 +177,10 @@ fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     );
     let asks = |server: &NameServer| {
         let error = server.result.as_ref().err()?;
-        Some(format!("DNS question to {}:53/udp from inside {}: {error}", server.addr, container.name))
+        Some(format!(
+            "DNS question to {}:53/udp from inside {}: {error}",
+            server.addr, container.name
+        ))
     };
     let shown: Vec<String> = first.upstream.iter().filter_map(asks).collect();
     let finding = out
@@ -149,24 +198,38 @@ fn name_detour(finding: &mut Finding, servers: &[IpAddr], host: &Host) {
 }
 
 /// The embedded DNS server drops questions of a container while too many of them wait for the upstream servers.
-fn drops_questions(host: &Host, log: &Sourced<Log>, now: Timestamp, out: &mut Findings<'_>) -> CheckResult {
-    let engine = log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine);
+fn drops_questions(
+    host: &Host,
+    log: &Sourced<Log>,
+    now: Timestamp,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let engine = log
+        .within(now, freshness::RECENT.as_secs())
+        .filter(|line| line.program == Program::Engine);
     let dropped: Vec<(&Line, ErrorMatch)> = engine
         .filter_map(|line| Some((line, match_signature(Kind::QueriesDropped, &line.message)?)))
         .collect();
-    let Some((last, waiting)) = dropped.last().filter(|(last, _)| last.age(now) <= MAX_FAILURE_AGE.as_secs())
+    let Some((last, waiting)) = dropped
+        .last()
+        .filter(|(last, _)| last.age(now) <= MAX_FAILURE_AGE.as_secs())
     else {
         return Ok(());
     };
-    if log.shows_less(dropped.iter().map(|(line, _)| line.repeated).sum(), FAILURES) {
+    if log.shows_less(
+        dropped.iter().map(|(line, _)| line.repeated).sum(),
+        FAILURES,
+    ) {
         return Ok(());
     }
     let containers = host.containers.items();
     let holds = |container: &&Container, addr: IpAddr| {
-        container
-            .netns
-            .get()
-            .is_ok_and(|netns| netns.interfaces.iter().any(|interface| interface.holds(addr)))
+        container.netns.get().is_ok_and(|netns| {
+            netns
+                .interfaces
+                .iter()
+                .any(|interface| interface.holds(addr))
+        })
     };
     let asking = match client_of(waiting) {
         Some(addr) => match containers.iter().find(|container| holds(container, addr)) {
@@ -181,28 +244,51 @@ fn drops_questions(host: &Host, log: &Sourced<Log>, now: Timestamp, out: &mut Fi
         waiting.filled("{limit}")
     );
     let finding = out.report(host, summary, Evidence::log(log, last));
-    let servers = host.resolv_conf.get().map(|conf| conf.servers.clone()).unwrap_or_default();
+    let servers = host
+        .resolv_conf
+        .get()
+        .map(|conf| conf.servers.clone())
+        .unwrap_or_default();
     if let Ok(resolv_conf) = host.resolv_conf.get() {
-        finding.with(Evidence::value(resolv_conf, format!("nameserver {}", servers.join(", "))));
+        finding.with(Evidence::value(
+            resolv_conf,
+            format!("nameserver {}", servers.join(", ")),
+        ));
     }
-    finding.confidence(Confidence::Medium).remedy(remedy!("dns/use-faster-server", host, asking));
+    finding
+        .confidence(Confidence::Medium)
+        .remedy(remedy!("dns/use-faster-server", host, asking));
     Ok(())
 }
 
 /// The address of the container whose queries are dropped.
 fn client_of(dropped: &ErrorMatch) -> Option<IpAddr> {
-    Some(dropped.value("client")?.parse::<std::net::SocketAddr>().ok()?.ip())
+    Some(
+        dropped
+            .value("client")?
+            .parse::<std::net::SocketAddr>()
+            .ok()?
+            .ip(),
+    )
 }
 
 /// The internal network of the container that asked, where the kernel knew no way to the server.
 fn internal_network<'a>(host: &'a Host, failures: &Failures<'_>) -> Option<&'a Network> {
-    let client =
-        failures.last.fields.get("client-addr")?.split_once(':')?.1.parse::<std::net::SocketAddr>().ok()?;
+    let client = failures
+        .last
+        .fields
+        .get("client-addr")?
+        .split_once(':')?
+        .1
+        .parse::<std::net::SocketAddr>()
+        .ok()?;
     let networks = &host.networks.get().ok()?.value;
     if failures.error != NO_ROUTE {
         return None;
     }
-    networks.iter().find(|network| network.internal && network.subnet_of(client.ip()).is_some())
+    networks
+        .iter()
+        .find(|network| network.internal && network.subnet_of(client.ip()).is_some())
 }
 
 /// Names outside the swarm do not resolve in containers that have no way out, and that is intended.
@@ -220,7 +306,11 @@ fn without_egress(
     out.report(network, summary, Evidence::log(log, failures.last))
         .severity(Severity::Info)
         .on_nodes([host.name.clone()])
-        .remedy(remedy!("dns/attach-external-network", Target::AnyManager, network = network.name));
+        .remedy(remedy!(
+            "dns/attach-external-network",
+            Target::AnyManager,
+            network = network.name
+        ));
     Ok(())
 }
 
@@ -232,24 +322,40 @@ fn asks_itself(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let containers = host.containers.get()?;
-    let configured = containers.iter().filter(|container| container.dns.contains(&EMBEDDED));
-    let services: BTreeSet<&str> = configured.map(|container| container.service_name.as_str()).collect();
+    let configured = containers
+        .iter()
+        .filter(|container| container.dns.contains(&EMBEDDED));
+    let services: BTreeSet<&str> = configured
+        .map(|container| container.service_name.as_str())
+        .collect();
     let place = if services.is_empty() {
         "\"dns\" of daemon.json".to_owned()
     } else {
-        format!("the DNS servers of {}", services.iter().copied().collect::<Vec<_>>().join(", "))
+        format!(
+            "the DNS servers of {}",
+            services.iter().copied().collect::<Vec<_>>().join(", ")
+        )
     };
     let summary = format!(
         "the embedded DNS server on {} forwards queries to itself (such as {}) because {EMBEDDED} is in {place}",
         host.name, failures.name
     );
-    let commands = services
-        .iter()
-        .map(|service| format!("docker service update --dns-rm {EMBEDDED} {}", shell_quote(service)));
-    out.report(host, summary, Evidence::log(log, failures.last)).remedy(
-        remedy!("dns/remove-embedded-server", Target::AnyManager, embedded = EMBEDDED, place)
+    let commands = services.iter().map(|service| {
+        format!(
+            "docker service update --dns-rm {EMBEDDED} {}",
+            shell_quote(service)
+        )
+    });
+    out.report(host, summary, Evidence::log(log, failures.last))
+        .remedy(
+            remedy!(
+                "dns/remove-embedded-server",
+                Target::AnyManager,
+                embedded = EMBEDDED,
+                place
+            )
             .running(commands),
-    );
+        );
     Ok(())
 }
 
@@ -271,12 +377,32 @@ fn remedy(host: &Host, servers: &[IpAddr], fallback: bool) -> Remedy {
 /// The failed questions for external names, by server.
 fn failures(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>> {
     let mut servers: BTreeMap<IpAddr, Failures<'_>> = BTreeMap::new();
-    for line in log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine) {
+    for line in log
+        .within(now, freshness::RECENT.as_secs())
+        .filter(|line| line.program == Program::Engine)
+    {
         let counts = |(server, name): &(IpAddr, String)| *server == EMBEDDED || is_external(name);
-        let Some((server, name)) = question(line).filter(counts) else { continue };
-        let error = line.fields.get("error").map_or("no answer", |error| reason(error)).to_owned();
-        let count = servers.get(&server).map_or(0, |failures| failures.count).saturating_add(line.repeated);
-        servers.insert(server, Failures { count, last: line, name, error });
+        let Some((server, name)) = question(line).filter(counts) else {
+            continue;
+        };
+        let error = line
+            .fields
+            .get("error")
+            .map_or("no answer", |error| reason(error))
+            .to_owned();
+        let count = servers
+            .get(&server)
+            .map_or(0, |failures| failures.count)
+            .saturating_add(line.repeated);
+        servers.insert(
+            server,
+            Failures {
+                count,
+                last: line,
+                name,
+                error,
+            },
+        );
     }
     servers
 }
@@ -287,10 +413,21 @@ fn question(line: &Line) -> Option<(IpAddr, String)> {
     let older = match_signature(Kind::UpstreamFailed, &line.message);
     let (server, name) = if line.message == "[resolver] failed to query external DNS server" {
         let server = line.fields.get("dns-server")?;
-        let server = server.split_once(':').map_or(server.as_str(), |(_, addr)| addr);
-        (server, line.fields.get("question")?.trim_start_matches(';').split_whitespace().next()?)
+        let server = server
+            .split_once(':')
+            .map_or(server.as_str(), |(_, addr)| addr);
+        (
+            server,
+            line.fields
+                .get("question")?
+                .trim_start_matches(';')
+                .split_whitespace()
+                .next()?,
+        )
     } else {
-        older.as_ref().and_then(|it| it.value("server").zip(it.value("name")))?
+        older
+            .as_ref()
+            .and_then(|it| it.value("server").zip(it.value("name")))?
     };
     let server: std::net::SocketAddr = server.parse().ok()?;
     Some((server.ip(), name.trim_end_matches('.').to_owned()))
@@ -299,7 +436,9 @@ fn question(line: &Line) -> Option<(IpAddr, String)> {
 /// Whether a name belongs to an external zone. A name without a dot, `tasks.NAME` and a task such as `web.1.ID` may be
 /// names of the swarm that are not published.
 fn is_external(name: &str) -> bool {
-    let Some((rest, zone)) = name.rsplit_once('.') else { return false };
+    let Some((rest, zone)) = name.rsplit_once('.') else {
+        return false;
+    };
     let is_zone = zone.len() >= 2 && zone.chars().all(|char| char.is_ascii_alphabetic());
     is_zone && rest != "tasks" && !rest.starts_with("tasks.") && zone != "arpa"
 }
@@ -316,7 +455,12 @@ mod tests {
     #[test]
     fn names_that_may_be_services_are_not_external() {
         assert!(is_external("registry.example.com"));
-        for name in ["web", "tasks.web", "web.1.962n2fbn4rnemq2fini6lh4dt", "4.1.0.10.in-addr.arpa"] {
+        for name in [
+            "web",
+            "tasks.web",
+            "web.1.962n2fbn4rnemq2fini6lh4dt",
+            "4.1.0.10.in-addr.arpa",
+        ] {
             assert!(!is_external(name), "{name}");
         }
     }
@@ -324,7 +468,11 @@ mod tests {
     #[test]
     fn reads_dropped_questions_of_every_version() {
         for (message, limit, client) in [
-            ("More than 100 concurrent queries from 172.17.0.4:59235", "100", Some("172.17.0.4")),
+            (
+                "More than 100 concurrent queries from 172.17.0.4:59235",
+                "100",
+                Some("172.17.0.4"),
+            ),
             (
                 "[resolver] more than 1024 concurrent queries from 172.21.0.10:35758",
                 "1024",
@@ -334,7 +482,10 @@ mod tests {
         ] {
             let waiting = match_signature(Kind::QueriesDropped, message).unwrap();
             assert_eq!(
-                (waiting.value("limit").unwrap(), client_of(&waiting).map(|client| client.to_string())),
+                (
+                    waiting.value("limit").unwrap(),
+                    client_of(&waiting).map(|client| client.to_string())
+                ),
                 (limit, client.map(str::to_owned))
             );
         }
@@ -342,6 +493,9 @@ mod tests {
 
     #[test]
     fn the_reason_is_the_last_part_of_an_error() {
-        assert_eq!(reason("read udp 172.18.0.3:48273->203.0.113.53:53: i/o timeout"), "i/o timeout");
+        assert_eq!(
+            reason("read udp 172.18.0.3:48273->203.0.113.53:53: i/o timeout"),
+            "i/o timeout"
+        );
     }
 }

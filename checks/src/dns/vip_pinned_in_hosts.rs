@@ -6,8 +6,8 @@ use swarm_model::apps::configured_hosts::contains_host;
 use swarm_model::phrase::joined;
 use swarm_model::remedies::host_entry::remove_entry;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity, Step,
-    Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
+    Step, Subject, Target,
 };
 
 check! {
@@ -37,11 +37,17 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     // A container with the host's network has the node's hosts file and does not resolve service names.
-    let host_network =
-        |container: &&Container| container.attachments.iter().any(|attachment| attachment.name == "host");
+    let host_network = |container: &&Container| {
+        container
+            .attachments
+            .iter()
+            .any(|attachment| attachment.name == "host")
+    };
     for container in containers.value.iter().filter(|it| !host_network(it)) {
         let subject = Subject::Service(container.service_name.clone());
-        let Some(hosts) = out.known(container, container.hosts.get()) else { continue };
+        let Some(hosts) = out.known(container, container.hosts.get()) else {
+            continue;
+        };
         other_services(container, hosts, ctx, out);
         if let Err(gap) = own_names(container, hosts, ctx, out) {
             out.inconclusive(subject, gap);
@@ -60,10 +66,15 @@ fn other_services(
 ) {
     let services = match ctx.snapshot.services.get() {
         Ok(services) => services,
-        Err(gap) if !gap.why.is_inconclusive() => return other_services_by_dns(container, hosts, ctx, out),
+        Err(gap) if !gap.why.is_inconclusive() => {
+            return other_services_by_dns(container, hosts, ctx, out);
+        }
         Err(gap) => return out.inconclusive(container, gap),
     };
-    for service in services.iter().filter(|s| s.name != container.service_name && !s.vips.is_empty()) {
+    for service in services
+        .iter()
+        .filter(|s| s.name != container.service_name && !s.vips.is_empty())
+    {
         let own = |name: &&str| {
             container
                 .attachments
@@ -72,13 +83,15 @@ fn other_services(
                 || *name == container.hostname
         };
         let names = service.names().filter(|name| !own(name));
-        let Some((name, line)) = names.filter_map(|name| Some((name, hosts.lines_for(name).next()?))).next()
+        let Some((name, line)) = names
+            .filter_map(|name| Some((name, hosts.lines_for(name).next()?)))
+            .next()
         else {
             continue;
         };
-        let vip_of_other = services
-            .iter()
-            .any(|other| other.id != service.id && other.vips.iter().any(|(_, vip)| *vip == line.addr));
+        let vip_of_other = services.iter().any(|other| {
+            other.id != service.id && other.vips.iter().any(|(_, vip)| *vip == line.addr)
+        });
         if vip_of_other && name != service.name {
             continue;
         }
@@ -88,12 +101,8 @@ fn other_services(
         let vips: Vec<_> = service.vips.iter().map(|(_, vip)| *vip).collect();
         let summary = disagreement(container, name, line, &vips);
         let evidence = Evidence::line(hosts, line.number, &line.text);
-        out.report(container, summary, evidence).remedy(remove_entry(
-            &container.service_name,
-            name,
-            line.addr,
-            ctx,
-        ));
+        out.report(container, summary, evidence)
+            .remedy(remove_entry(&container.service_name, name, line.addr, ctx));
     }
 }
 
@@ -104,7 +113,9 @@ fn other_services_by_dns(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let Ok(netns) = container.netns.get() else { return };
+    let Ok(netns) = container.netns.get() else {
+        return;
+    };
     let own = |name: &str| {
         name.eq_ignore_ascii_case(&container.service_name)
             || name.eq_ignore_ascii_case(&container.hostname)
@@ -113,8 +124,10 @@ fn other_services_by_dns(
                 .iter()
                 .any(|attachment| attachment.aliases.iter().any(|alias| alias == name))
     };
-    for answer in
-        netns.answers.iter().filter(|answer| !answer.name.starts_with("tasks.") && !own(&answer.name))
+    for answer in netns
+        .answers
+        .iter()
+        .filter(|answer| !answer.name.starts_with("tasks.") && !own(&answer.name))
     {
         let name = &answer.name;
         let addrs = netns.addresses_of(name);
@@ -130,13 +143,14 @@ fn other_services_by_dns(
         }
         let summary = disagreement(container, name, line, addrs);
         let subject = Subject::Service(container.service_name.clone());
-        let finding = out.report(subject, summary, Evidence::line(hosts, line.number, &line.text));
-        finding.with(Evidence::value(netns, dns_answer(answer))).remedy(remove_entry(
-            &container.service_name,
-            name,
-            line.addr,
-            ctx,
-        ));
+        let finding = out.report(
+            subject,
+            summary,
+            Evidence::line(hosts, line.number, &line.text),
+        );
+        finding
+            .with(Evidence::value(netns, dns_answer(answer)))
+            .remedy(remove_entry(&container.service_name, name, line.addr, ctx));
     }
 }
 
@@ -147,7 +161,12 @@ fn own_names(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let service = ctx.snapshot.services.get().ok().and_then(|s| s.iter().find(|s| s.id == container.service));
+    let service = ctx
+        .snapshot
+        .services
+        .get()
+        .ok()
+        .and_then(|s| s.iter().find(|s| s.id == container.service));
     let netns = container.netns.get();
     let mut names = vec![&container.service_name];
     // The hostname may be an alias of the service, and then resolves to the VIP as well. One that the engine made of the
@@ -158,7 +177,9 @@ fn own_names(
     };
     names.extend(Some(&container.hostname).filter(chosen));
     for name in names {
-        let Some(line) = hosts.lines_for(name).next() else { continue };
+        let Some(line) = hosts.lines_for(name).next() else {
+            continue;
+        };
         // DNS answers come first; the manager's list is used where DNS could not be asked.
         let vips = match (&netns, service) {
             (_, Some(service)) if service.dnsrr => continue,
@@ -171,17 +192,30 @@ fn own_names(
         }
         let evidence = Evidence::line(hosts, line.number, &line.text);
         let subject = Subject::Service(container.service_name.clone());
-        let finding = out.report(subject, disagreement(container, name, line, &vips), evidence);
+        let finding = out.report(
+            subject,
+            disagreement(container, name, line, &vips),
+            evidence,
+        );
         let mut tasks = None;
         if let Ok(netns) = &netns {
             let all = format!("tasks.{}", container.service_name);
             tasks = Some(netns.addresses_of(&all).len() as u64);
-            for answer in netns.answers.iter().filter(|a| a.name == *name || a.name == all) {
+            for answer in netns
+                .answers
+                .iter()
+                .filter(|a| a.name == *name || a.name == all)
+            {
                 finding.with(Evidence::value(netns, dns_answer(answer)));
             }
         }
-        let own_address = container.attachments.iter().any(|attachment| attachment.addr == Some(line.addr));
-        let replicas = service.map_or(tasks, |service| service.replicas).unwrap_or(2);
+        let own_address = container
+            .attachments
+            .iter()
+            .any(|attachment| attachment.addr == Some(line.addr));
+        let replicas = service
+            .map_or(tasks, |service| service.replicas)
+            .unwrap_or(2);
         let is_hostname = container.hostname.eq_ignore_ascii_case(name);
         let deliberate = own_address && is_hostname && replicas <= 1;
         if deliberate {
@@ -197,18 +231,38 @@ fn own_names(
 }
 
 /// Services without a task on this node. The manager knows their hostname, and so the content of their hosts files.
-fn tasks_elsewhere(host: &Host, containers: &[Container], ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    let Ok(services) = ctx.snapshot.services.get() else { return };
+fn tasks_elsewhere(
+    host: &Host,
+    containers: &[Container],
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let Ok(services) = ctx.snapshot.services.get() else {
+        return;
+    };
     let networks = host.networks.get();
-    let networks = networks.as_ref().map(|networks| networks.as_slice()).unwrap_or_default();
+    let networks = networks
+        .as_ref()
+        .map(|networks| networks.as_slice())
+        .unwrap_or_default();
     // No name resolves to an address on the ingress network.
-    let ingress: Vec<_> =
-        networks.iter().filter(|network| network.ingress).map(|network| &network.id).collect();
+    let ingress: Vec<_> = networks
+        .iter()
+        .filter(|network| network.ingress)
+        .map(|network| &network.id)
+        .collect();
     for service in &services.value {
-        let Some(hostname) = &service.hostname else { continue };
+        let Some(hostname) = &service.hostname else {
+            continue;
+        };
         let overrides = service.is_called(hostname);
-        let here = containers.iter().any(|container| container.service == service.id);
-        let resolvable = service.vips.iter().filter(|(network, _)| !ingress.contains(&network));
+        let here = containers
+            .iter()
+            .any(|container| container.service == service.id);
+        let resolvable = service
+            .vips
+            .iter()
+            .filter(|(network, _)| !ingress.contains(&network));
         let vips: Vec<_> = resolvable.map(|(_, vip)| *vip).collect();
         if !overrides || here || service.dnsrr || vips.is_empty() {
             continue;
@@ -232,7 +286,11 @@ fn tasks_elsewhere(host: &Host, containers: &[Container], ctx: &CheckContext<'_>
 /// A hostname that is unique to each task and no service name. A setup that may be deliberate gets a manual choice.
 fn unique_hostname(service: &str, spec: Option<&Service>, deliberate: bool) -> Remedy {
     let is_global = spec.is_some_and(|spec| spec.replicas.is_none());
-    let suffix = if is_global { "{{.Node.Hostname}}" } else { "{{.Task.Slot}}" };
+    let suffix = if is_global {
+        "{{.Node.Hostname}}"
+    } else {
+        "{{.Task.Slot}}"
+    };
     let hostname = ServiceChange::Hostname(format!("{{{{.Service.Name}}}}-{suffix}"));
     let text = "give each task a unique hostname, and let peers use tasks.NAME";
     let steps = if deliberate {
@@ -241,7 +299,10 @@ fn unique_hostname(service: &str, spec: Option<&Service>, deliberate: bool) -> R
             "let the name resolve to the tasks",
             "--endpoint-mode dnsrr".to_owned(),
         );
-        vec![Step::update_by_hand(service, text, hostname.flag()), dnsrr.instead()]
+        vec![
+            Step::update_by_hand(service, text, hostname.flag()),
+            dnsrr.instead(),
+        ]
     } else if spec.is_some_and(uses_hostname) {
         let text = format!("{text}; replace the old hostname in its command in the same update");
         vec![Step::update_by_hand(service, text, hostname.flag())]
@@ -253,8 +314,15 @@ fn unique_hostname(service: &str, spec: Option<&Service>, deliberate: bool) -> R
 
 /// Whether its command has a URL with its hostname, which would lead to the VIP after the hostname changed.
 fn uses_hostname(service: &Service) -> bool {
-    let mut urls = service.command.iter().chain(&service.args).filter(|word| word.contains("://"));
-    service.hostname.as_ref().is_some_and(|name| urls.any(|url| contains_host(url, name)))
+    let mut urls = service
+        .command
+        .iter()
+        .chain(&service.args)
+        .filter(|word| word.contains("://"));
+    service
+        .hostname
+        .as_ref()
+        .is_some_and(|name| urls.any(|url| contains_host(url, name)))
 }
 
 fn disagreement(container: &Container, name: &str, line: &HostsLine, vips: &[IpAddr]) -> String {

@@ -27,11 +27,15 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
-    let Some(process) = engine.running() else { return Ok(()) };
+    let Some(process) = engine.running() else {
+        return Ok(());
+    };
     if process.args.is_empty() {
         return Err(Gap {
             source: engine.source.clone(),
-            why: GapReason::Denied { what: "dockerd's arguments".into() },
+            why: GapReason::Denied {
+                what: "dockerd's arguments".into(),
+            },
         });
     }
     let listeners = host.listeners.get()?;
@@ -40,15 +44,25 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .filter(|one| is_api(one, process))
         .map(|one| SocketAddr::new(one.addr, one.port))
         .collect();
-    let Some(first) = open.first() else { return Ok(()) };
+    let Some(first) = open.first() else {
+        return Ok(());
+    };
     if verifies_clients(host, process)? {
         return Ok(());
     }
-    let summary =
-        format!("dockerd (pid {}) exposes the Docker API at {first} without authentication", process.pid);
-    let finding =
-        out.report(host, summary, Evidence::value(listeners, format!("dockerd listens at {first}/tcp")));
-    finding.with(Evidence::value(engine, "neither its flags nor daemon.json turn on tlsverify"));
+    let summary = format!(
+        "dockerd (pid {}) exposes the Docker API at {first} without authentication",
+        process.pid
+    );
+    let finding = out.report(
+        host,
+        summary,
+        Evidence::value(listeners, format!("dockerd listens at {first}/tcp")),
+    );
+    finding.with(Evidence::value(
+        engine,
+        "neither its flags nor daemon.json turn on tlsverify",
+    ));
     finding.remedy(remedy!("engine/require-client-certificates", host));
     Ok(())
 }
@@ -57,8 +71,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 /// sockets belong to services.
 fn is_api(one: &Listener, process: &Process) -> bool {
     let own = matches!(one.owner, Owner::Process { pid, .. } if pid == process.pid);
-    let named =
-        || process.args.iter().any(|arg| arg.contains("tcp://") && arg.ends_with(&format!(":{}", one.port)));
+    let named = || {
+        process
+            .args
+            .iter()
+            .any(|arg| arg.contains("tcp://") && arg.ends_with(&format!(":{}", one.port)))
+    };
     own && one.protocol == Protocol::Tcp
         && !one.addr.is_loopback()
         && (matches!(one.port, 2375 | 2376) || named())
@@ -70,6 +88,9 @@ fn verifies_clients(host: &Host, process: &Process) -> Result<bool, Gap> {
         return Ok(on);
     }
     let file = host.daemon_json.get()?;
-    let verifies = file.value.as_ref().and_then(|file| file.key("tlsverify")?.as_bool());
+    let verifies = file
+        .value
+        .as_ref()
+        .and_then(|file| file.key("tlsverify")?.as_bool());
     Ok(verifies.unwrap_or(false))
 }

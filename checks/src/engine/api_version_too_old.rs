@@ -7,8 +7,8 @@ use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::remedy::shell_quote;
 use swarm_model::tasks::exit_output::explained;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step, Subject,
-    Target,
+    CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step,
+    Subject, Target,
 };
 
 check! {
@@ -42,7 +42,9 @@ type Api = (u16, u16);
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let version = host.version.get()?;
     report_containers(host, &version.engine, ctx, out);
-    let Some(minimum) = api(&version.min_api) else { return Ok(()) };
+    let Some(minimum) = api(&version.min_api) else {
+        return Ok(());
+    };
     let services = match ctx.snapshot.services.get() {
         Ok(services) => services,
         Err(gap) if matches!(gap.why, GapReason::NotApplicable { .. }) => return Ok(()),
@@ -51,14 +53,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for service in services.iter().filter(|service| uses_engine(service)) {
         if let Some((client, requests)) = rejected(service, minimum) {
             report(host, services, service, client, requests, out);
-        } else if let Some((major, minor)) = pinned(service).filter(|requests| *requests < minimum) {
+        } else if let Some((major, minor)) = pinned(service).filter(|requests| *requests < minimum)
+        {
             let setting = format!("{} sets DOCKER_API_VERSION={major}.{minor}", service.name);
             let summary = format!(
                 "{setting}, but engine {} accepts only {} and later",
                 version.engine, version.min_api
             );
             out.report(service, summary, Evidence::value(services, setting))
-                .with(Evidence::value(version, format!("MinAPIVersion {}", version.min_api)))
+                .with(Evidence::value(
+                    version,
+                    format!("MinAPIVersion {}", version.min_api),
+                ))
                 .confidence(Confidence::Medium)
                 .remedy(raise_version(host, service, minimum));
         }
@@ -68,11 +74,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Plain containers have no specification in the swarm, so their output has to show it.
 fn report_containers(host: &Host, engine: &str, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    let Ok(clients) = host.clients.get() else { return };
+    let Ok(clients) = host.clients.get() else {
+        return;
+    };
     for client in clients.iter().filter(|client| client.service.is_empty()) {
-        let mut known =
-            client.repeated.chunks(1).filter_map(|line| explained(line, Writer::Running, ctx.errors));
-        let Some(cause) = known.find(|cause| cause.error.is(Kind::ApiTooOld)) else { continue };
+        let mut known = client
+            .repeated
+            .chunks(1)
+            .filter_map(|line| explained(line, Writer::Running, ctx.errors));
+        let Some(cause) = known.find(|cause| cause.error.is(Kind::ApiTooOld)) else {
+            continue;
+        };
         let name = &client.name;
         let summary = format!(
             "the container {name} uses a version of the Docker API that is too old for engine {engine}"
@@ -95,7 +107,13 @@ fn pinned(service: &Service) -> Option<Api> {
 }
 
 fn raise_version(host: &Host, service: &Service, (major, minor): Api) -> Remedy {
-    remedy!("engine/raise-api-version", host, service = service.name, major, minor)
+    remedy!(
+        "engine/raise-api-version",
+        host,
+        service = service.name,
+        major,
+        minor
+    )
 }
 
 fn report(
@@ -106,7 +124,9 @@ fn report(
     requests: Api,
     out: &mut Findings<'_>,
 ) {
-    let Ok(version) = host.version.get() else { return };
+    let Ok(version) = host.version.get() else {
+        return;
+    };
     let image = short(&service.image);
     let summary = format!(
         "{} ({image}) requests API {}.{}, but engine {} accepts only {} and later",
@@ -117,24 +137,37 @@ fn report(
     finding
         .with(Evidence::value(
             version,
-            format!("MinAPIVersion {} of engine {}", version.min_api, version.engine),
+            format!(
+                "MinAPIVersion {} of engine {}",
+                version.min_api, version.engine
+            ),
         ))
         .confidence(Confidence::Medium);
     let config = host.daemon_json_path();
-    let file = host.daemon_json.get().ok().and_then(|file| file.value.as_ref());
+    let file = host
+        .daemon_json
+        .get()
+        .ok()
+        .and_then(|file| file.value.as_ref());
     let set = file.and_then(|file| Some(file.key("min-api-version")?.to_string()));
     let lower = match &set {
         Some(value) => format!(
             "change \"min-api-version\" in {config} from {value} to \"{}.{}\"",
             requests.0, requests.1
         ),
-        None => format!("add \"min-api-version\": \"{}.{}\" to {config}", requests.0, requests.1),
+        None => format!(
+            "add \"min-api-version\": \"{}.{}\" to {config}",
+            requests.0, requests.1
+        ),
     };
     let update = match client.negotiates.as_slice() {
         [] => format!("use {}", client.instead),
         versions => {
             let list: Vec<_> = versions.iter().map(|version| version.to_string()).collect();
-            format!("update the image to {} or later, which negotiates the API version", list.join(" or "))
+            format!(
+                "update the image to {} or later, which negotiates the API version",
+                list.join(" or ")
+            )
         }
     };
     let repository = service.image.split([':', '@']).next().unwrap_or_default();
@@ -149,10 +182,17 @@ fn report(
             shell_quote(&service.name)
         )],
     };
-    finding.remedy(remedy!("engine/update-client-image", Target::AnyManager, service = service.name).then([
-        Step::manual(&host.name, Effect::RestartsTasks, update, commands),
-        step!("engine/lower-minimum-api", host, lower).instead(),
-    ]));
+    finding.remedy(
+        remedy!(
+            "engine/update-client-image",
+            Target::AnyManager,
+            service = service.name
+        )
+        .then([
+            Step::manual(&host.name, Effect::RestartsTasks, update, commands),
+            step!("engine/lower-minimum-api", host, lower).instead(),
+        ]),
+    );
 }
 
 /// Whether a service reaches the engine through its socket.
@@ -163,36 +203,60 @@ fn uses_engine(service: &Service) -> bool {
 /// The client that a service runs and the API version that it requests, if that is below the minimum.
 fn rejected(service: &Service, minimum: Api) -> Option<(&'static ApiClient, Api)> {
     let (repository, tag) = parts(&service.image)?;
-    let client = PROGRAMS.api_clients.iter().find(|client| client.repository == repository)?;
+    let client = PROGRAMS
+        .api_clients
+        .iter()
+        .find(|client| client.repository == repository)?;
     let (version, precise) = tag_version(tag)?;
     // `v3.6` may be any release of 3.6: only a release line that ended before the fix is certain.
-    let line = client.negotiates.iter().rev().find(|fixed| fixed.0 == version.0);
-    let fixed = line
-        .is_some_and(|fixed| version >= *fixed || (!precise && (fixed.0, fixed.1) == (version.0, version.1)))
-        || client.negotiates.last().is_some_and(|newest| version >= *newest)
+    let line = client
+        .negotiates
+        .iter()
+        .rev()
+        .find(|fixed| fixed.0 == version.0);
+    let fixed = line.is_some_and(|fixed| {
+        version >= *fixed || (!precise && (fixed.0, fixed.1) == (version.0, version.1))
+    }) || client
+        .negotiates
+        .last()
+        .is_some_and(|newest| version >= *newest)
         || patched(client, version);
     if fixed {
         return None;
     }
-    let requests = client.requests.iter().rev().find(|(since, _)| version >= *since).map(|(_, api)| *api)?;
+    let requests = client
+        .requests
+        .iter()
+        .rev()
+        .find(|(since, _)| version >= *since)
+        .map(|(_, api)| *api)?;
     (requests < minimum).then_some((client, requests))
 }
 
 /// Whether a version is a patch of a release line whose fix came as a patch: 2.33.5, while 2.34.0 lacks it.
 fn patched(client: &ApiClient, version: EngineVersion) -> bool {
-    client.negotiates.iter().any(|fixed| (fixed.0, fixed.1) == (version.0, version.1) && version >= *fixed)
+    client
+        .negotiates
+        .iter()
+        .any(|fixed| (fixed.0, fixed.1) == (version.0, version.1) && version >= *fixed)
 }
 
 /// The repository of an image without its registry, and its tag.
 fn parts(image: &str) -> Option<(&str, &str)> {
     let image = image.split('@').next()?;
-    let (path, tag) = image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'))?;
+    let (path, tag) = image
+        .rsplit_once(':')
+        .filter(|(_, tag)| !tag.contains('/'))?;
     let path = match path.split_once('/') {
         Some((registry, rest)) if registry.contains(['.', ':']) || registry == "localhost" => rest,
         _ => path,
     };
     let path = path.strip_prefix("library/").unwrap_or(path);
-    let path = if path == "traefik/traefik" { "traefik" } else { path };
+    let path = if path == "traefik/traefik" {
+        "traefik"
+    } else {
+        path
+    };
     Some((path, tag))
 }
 
@@ -200,7 +264,10 @@ fn parts(image: &str) -> Option<(&str, &str)> {
 fn tag_version(tag: &str) -> Option<(EngineVersion, bool)> {
     let digits = tag.strip_prefix('v').unwrap_or(tag);
     let digits = digits.split('-').next()?;
-    let numbers: Vec<u16> = digits.split('.').map(|part| part.parse().ok()).collect::<Option<_>>()?;
+    let numbers: Vec<u16> = digits
+        .split('.')
+        .map(|part| part.parse().ok())
+        .collect::<Option<_>>()?;
     match numbers.as_slice() {
         [major, minor, patch] => Some((EngineVersion(*major, *minor, *patch), true)),
         [major, minor] => Some((EngineVersion(*major, *minor, 0), false)),
@@ -231,7 +298,10 @@ mod tests {
     use super::*;
 
     fn judged(image: &str, minimum: Api) -> Option<Api> {
-        let service = Service { image: image.into(), ..Service::default() };
+        let service = Service {
+            image: image.into(),
+            ..Service::default()
+        };
         rejected(&service, minimum).map(|(_, requests)| requests)
     }
 
@@ -243,7 +313,10 @@ mod tests {
             ("docker.io/library/traefik:v3.6.0@sha256:00", (1, 24)),
             ("portainer/portainer-ce:2.33.4", (1, 41)),
             ("portainer/portainer-ce:2.34.0-alpine", (1, 41)),
-            ("registry.example.com:5000/portainer/portainer-ee:2.19.4", (1, 41)),
+            (
+                "registry.example.com:5000/portainer/portainer-ee:2.19.4",
+                (1, 41),
+            ),
             ("containrrr/watchtower:1.7.1", (1, 25)),
             ("docker:24-cli", (1, 43)),
             ("docker:20.10.24", (1, 41)),

@@ -35,12 +35,17 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
-    let Some(dockerd) = engine.running() else { return Ok(()) };
+    let Some(dockerd) = engine.running() else {
+        return Ok(());
+    };
     let Some(found) = &engine.containerd else {
         return Err(engine.not_asked("the bundle has no data about containerd"));
     };
     let subject = Subject::Node(host.name.clone());
-    if let Some(stopped) = found.iter().find(|process| matches!(process.state, 'T' | 't')) {
+    if let Some(stopped) = found
+        .iter()
+        .find(|process| matches!(process.state, 'T' | 't'))
+    {
         let pid = stopped.pid;
         let summary = format!(
             "dockerd (pid {}) cannot start, stop or inspect containers because containerd (pid {pid}) is stopped (SIGSTOP)",
@@ -63,8 +68,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The containerd may be invisible from here; then only the log shows whether the engine reaches it.
     let log = host.log.get()?;
     let unreachable = |message: &str| shows(Kind::ContainerdUnreached, message);
-    let recent =
-        |line: &&Line| line.at.is_some_and(|at| ctx.snapshot.taken.duration_since(at) < MAX_LINE_AGE);
+    let recent = |line: &&Line| {
+        line.at
+            .is_some_and(|at| ctx.snapshot.taken.duration_since(at) < MAX_LINE_AGE)
+    };
     let line = swarm_facts::join_progress::since_start(log)
         .iter()
         .rev()
@@ -73,38 +80,73 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if let Some(exit) = containerd_exit(log).filter(|exit| line.is_some() || recent(exit))
         && let Some(cause) = containerd_cause(&log.lines, exit, host, ctx)
     {
-        let summary =
-            format!("dockerd (pid {}) cannot start containers because {}", dockerd.pid, cause.cause());
-        out.report(subject, summary, Evidence::absent(engine, "no process containerd"))
-            .with(Evidence::log(log, exit))
-            .known_error(&cause)
-            .remedy(
-                remedy!("shared/with-engine-restart", host, title = cause.filled(&cause.row.title))
-                    .then([cause.step_on(&host.name), Step::restart_engine(&host.name)]),
-            );
+        let summary = format!(
+            "dockerd (pid {}) cannot start containers because {}",
+            dockerd.pid,
+            cause.cause()
+        );
+        out.report(
+            subject,
+            summary,
+            Evidence::absent(engine, "no process containerd"),
+        )
+        .with(Evidence::log(log, exit))
+        .known_error(&cause)
+        .remedy(
+            remedy!(
+                "shared/with-engine-restart",
+                host,
+                title = cause.filled(&cause.row.title)
+            )
+            .then([cause.step_on(&host.name), Step::restart_engine(&host.name)]),
+        );
         return Ok(());
     }
     // dockerd logs no error while it waits for a containerd that was stopped in order.
-    let logged = line.or_else(|| stop_by_systemd(log)).map(|line| Evidence::log(log, line));
-    let hangs = host.info.get().err().filter(|gap| matches!(gap.why, GapReason::TimedOut { .. }));
+    let logged = line
+        .or_else(|| stop_by_systemd(log))
+        .map(|line| Evidence::log(log, line));
+    let hangs = host
+        .info
+        .get()
+        .err()
+        .filter(|gap| matches!(gap.why, GapReason::TimedOut { .. }));
     let is_confirmed = hangs.is_some() && logged.is_some();
     if logged.is_none() && (hangs.is_none() || dockerd.flag("containerd").is_none()) {
         return Ok(());
     }
-    let summary =
-        format!("dockerd (pid {}) cannot start containers because containerd is not running", dockerd.pid);
-    let start = Step::StartUnit { node: host.into(), unit: "containerd".to_owned() };
-    out.report(subject, summary, Evidence::absent(engine, "no process containerd"))
-        .with_all(logged)
-        .with_all(hangs.as_ref().map(Evidence::gap))
-        .confidence(if is_confirmed { Confidence::High } else { Confidence::Medium })
-        .remedy(remedy!("engine/start-containerd", host).then([start]));
+    let summary = format!(
+        "dockerd (pid {}) cannot start containers because containerd is not running",
+        dockerd.pid
+    );
+    let start = Step::StartUnit {
+        node: host.into(),
+        unit: "containerd".to_owned(),
+    };
+    out.report(
+        subject,
+        summary,
+        Evidence::absent(engine, "no process containerd"),
+    )
+    .with_all(logged)
+    .with_all(hangs.as_ref().map(Evidence::gap))
+    .confidence(if is_confirmed {
+        Confidence::High
+    } else {
+        Confidence::Medium
+    })
+    .remedy(remedy!("engine/start-containerd", host).then([start]));
     Ok(())
 }
 
 /// The line with which systemd stopped containerd, if dockerd has gone on since.
 fn stop_by_systemd(log: &Log) -> Option<&Line> {
-    let mut since_ready =
-        log.lines.iter().rev().take_while(|line| !line.is_engine_ready() && !line.is_engine_start());
-    since_ready.find(|line| line.program == Program::Systemd && shows(Kind::ContainerdStops, &line.message))
+    let mut since_ready = log
+        .lines
+        .iter()
+        .rev()
+        .take_while(|line| !line.is_engine_ready() && !line.is_engine_start());
+    since_ready.find(|line| {
+        line.program == Program::Systemd && shows(Kind::ContainerdStops, &line.message)
+    })
 }

@@ -50,12 +50,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         _ => {}
     }
     let now = log.now(ctx.snapshot.taken);
-    let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE);
+    let recent = |line: &&Line| {
+        line.at
+            .is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE)
+    };
     // Only what the service manager saw to end unexpectedly counts: whoever stops and starts an engine by hand knows it.
-    let is_unexpected =
-        |line: &&Line| line.program == Program::Systemd && shows(Kind::UnexpectedExit, &line.message);
-    let exits: Vec<&Line> = log.lines.iter().filter(recent).filter(is_unexpected).collect();
-    let Some(last) = exits.last() else { return Ok(()) };
+    let is_unexpected = |line: &&Line| {
+        line.program == Program::Systemd && shows(Kind::UnexpectedExit, &line.message)
+    };
+    let exits: Vec<&Line> = log
+        .lines
+        .iter()
+        .filter(recent)
+        .filter(is_unexpected)
+        .collect();
+    let Some(last) = exits.last() else {
+        return Ok(());
+    };
     let beside = |line: &&Line| {
         line.at
             .zip(last.at)
@@ -65,8 +76,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let reason = log.lines.iter().rev().filter(beside).find(is_reason);
     let Some(reason) = reason else { return Ok(()) };
     let oom = is_oom_kill(reason);
-    let exhausted =
-        if is_exhaustion(reason) { exit_cause(reason.program, &reason.message, host, ctx) } else { None };
+    let exhausted = if is_exhaustion(reason) {
+        exit_cause(reason.program, &reason.message, host, ctx)
+    } else {
+        None
+    };
     let at = log
         .date_of(last)
         .map(|at| at.strftime(", last at %Y-%m-%d %H:%M:%S UTC").to_string())
@@ -74,19 +88,35 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let times = swarm_model::phrase::times(exits.len());
     let version = EngineVersion::of_log(log);
     let package = package(&log.lines, reason);
-    let at_limit = log.lines.iter().filter(beside).find_map(|line| raise_unit_limit(line, host));
+    let at_limit = log
+        .lines
+        .iter()
+        .filter(beside)
+        .find_map(|line| raise_unit_limit(line, host));
     let summary = if at_limit.is_some() {
-        format!("dockerd was restarted after the kernel killed it at its memory limit ({times}{at})")
+        format!(
+            "dockerd was restarted after the kernel killed it at its memory limit ({times}{at})"
+        )
     } else if oom {
-        format!("dockerd was restarted after the kernel killed it because memory was exhausted ({times}{at})")
+        format!(
+            "dockerd was restarted after the kernel killed it because memory was exhausted ({times}{at})"
+        )
     } else if let Some(cause) = &exhausted {
-        format!("dockerd exited and was restarted ({times}{at}) because {}", cause.cause())
+        format!(
+            "dockerd exited and was restarted ({times}{at}) because {}",
+            cause.cause()
+        )
     } else {
-        let place = package.map(|package| format!(" in {package}")).unwrap_or_default();
+        let place = package
+            .map(|package| format!(" in {package}"))
+            .unwrap_or_default();
         format!("dockerd was restarted after it crashed{place} ({times}{at})")
     };
     let finding = out.report(host, summary, Evidence::log(log, reason));
-    finding.with(Evidence::log(log, last)).confidence(Confidence::Medium).known_error(&exhausted);
+    finding
+        .with(Evidence::log(log, last))
+        .confidence(Confidence::Medium)
+        .known_error(&exhausted);
     if oom {
         finding.rests_on(Condition::Resources);
     }
@@ -97,7 +127,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     } else if let Some(cause) = &exhausted {
         let step = cause.step_on(&host.name);
         remedy!("engine/find-exhaustion", host).then([step])
-    } else if let Some((row, fixed_in)) = fixed_panic(&frames(&log.lines, reason), version.as_ref()) {
+    } else if let Some((row, fixed_in)) = fixed_panic(&frames(&log.lines, reason), version.as_ref())
+    {
         remedy!("engine/upgrade-to-fix", host, fixed_in, source = row.source)
     } else {
         remedy!("engine/upgrade-to-newest", host)

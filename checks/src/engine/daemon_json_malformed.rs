@@ -36,8 +36,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
         Err(gap) => return Err(gap),
     };
-    let Some(file) = &seen.value else { return Ok(()) };
-    let Err(fault) = &file.parsed else { return Ok(()) };
+    let Some(file) = &seen.value else {
+        return Ok(());
+    };
+    let Err(fault) = &file.parsed else {
+        return Ok(());
+    };
     // Engines before 23.0 ignore text after the object, and this one is running.
     if host.engine.get().is_ok_and(|engine| engine.accepted(file)) {
         return Ok(());
@@ -49,7 +53,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let summary = format!("{} is not valid JSON at {place}: {}", file.path, fault.what);
     let line = file.text.line(fault.line).unwrap_or_default();
     let mut steps = vec![repair(host, file, &place)];
-    if host.engine.get().is_ok_and(|engine| engine.running().is_none()) {
+    if host
+        .engine
+        .get()
+        .is_ok_and(|engine| engine.running().is_none())
+    {
         steps.push(Step::start_engine(&host.name));
     }
     out.report(host, summary, Evidence::line(seen, fault.line, line))
@@ -60,9 +68,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 /// The repair, if only one is possible; otherwise a person has to decide.
 fn repair(host: &Host, file: &DaemonJson, place: &str) -> Step {
     match swarm_facts::repair_json(&file.text.0) {
-        Some((_, repairs)) => {
-            Step::RepairJson { node: host.name.clone().into(), file: file.path.clone(), repairs }
-        }
+        Some((_, repairs)) => Step::RepairJson {
+            node: host.name.clone().into(),
+            file: file.path.clone(),
+            repairs,
+        },
         None => step!("engine/correct-json-by-hand", host, path = file.path, place),
     }
 }

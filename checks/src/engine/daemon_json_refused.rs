@@ -72,15 +72,27 @@ impl Refusal {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let seen = host.daemon_json.get()?;
-    let Some(file) = &seen.value else { return Ok(()) };
-    let Ok(config) = &file.parsed else { return Ok(()) };
+    let Some(file) = &seen.value else {
+        return Ok(());
+    };
+    let Ok(config) = &file.parsed else {
+        return Ok(());
+    };
     let engine = host.engine.get();
     if engine.as_ref().is_ok_and(|engine| engine.accepted(file)) {
         return Ok(());
     }
     let process = engine.as_ref().ok().and_then(|engine| engine.running());
-    let exited = if process.is_none() { refusal_in_log(host) } else { None };
-    let version = host.version.get().ok().and_then(|version| EngineVersion::parse(&version.engine));
+    let exited = if process.is_none() {
+        refusal_in_log(host)
+    } else {
+        None
+    };
+    let version = host
+        .version
+        .get()
+        .ok()
+        .and_then(|version| EngineVersion::parse(&version.engine));
     let mut refusals = Vec::new();
     for (key, value) in flattened(config) {
         refusals.extend(refusal(key, value, config, version, process));
@@ -88,7 +100,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let newest = DIRECTIVES.newest;
     if let Some(newer) = EngineVersion::of_host(host).filter(|version| *version > newest) {
         let is_named = |key: &str| exited.is_some_and(|(_, line)| line.message.contains(key));
-        for open in refusals.extract_if(.., |it| it.reason == Reason::Unlisted && !is_named(&it.key)) {
+        for open in
+            refusals.extract_if(.., |it| it.reason == Reason::Unlisted && !is_named(&it.key))
+        {
             let what = format!(
                 "\"{}\" is not an option up to engine {newest}, and this engine is {newer}; run dockerd --validate",
                 open.key
@@ -99,19 +113,35 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     if !refusals.is_empty() {
         let all = with_lines(&refusals, file);
-        let effect = if process.is_some() { "the engine will fail at its next start: " } else { "" };
+        let effect = if process.is_some() {
+            "the engine will fail at its next start: "
+        } else {
+            ""
+        };
         let summary = format!("{effect}{}, {all}", file.path);
-        let quotes = refusals
-            .iter()
-            .map(|refusal| quote(seen, file, &refusal.key, file.text.line_of_key(&refusal.key)));
-        let Some(finding) = out.report_all(host, summary, quotes) else { return Ok(()) };
+        let quotes = refusals.iter().map(|refusal| {
+            quote(
+                seen,
+                file,
+                &refusal.key,
+                file.text.line_of_key(&refusal.key),
+            )
+        });
+        let Some(finding) = out.report_all(host, summary, quotes) else {
+            return Ok(());
+        };
         finding.confidence(Confidence::Medium);
         if let (Some(process), Ok(engine)) = (process, &engine) {
-            let shown = format!("dockerd pid {} was started before the file was written", process.pid);
+            let shown = format!(
+                "dockerd pid {} was started before the file was written",
+                process.pid
+            );
             finding.with(Evidence::value(engine, shown));
         }
         if let Some((log, line)) = exited {
-            finding.confidence(Confidence::High).with(Evidence::log(log, line));
+            finding
+                .confidence(Confidence::High)
+                .with(Evidence::log(log, line));
         }
         finding.remedy(correct_all(&refusals, file, host, process.is_some()));
         return Ok(());
@@ -146,32 +176,54 @@ fn with_lines(refusals: &[Refusal], file: &DaemonJson) -> String {
         Some(line) => format!("line {line}: {}", refusal.what),
         None => refusal.what.clone(),
     };
-    refusals.iter().map(with_line).collect::<Vec<_>>().join("; ")
+    refusals
+        .iter()
+        .map(with_line)
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 /// The remedy edits the file only if that settles every refusal.
 fn correct_all(refusals: &[Refusal], file: &DaemonJson, host: &Host, is_running: bool) -> Remedy {
-    let advice: Vec<&str> = refusals.iter().map(|refusal| refusal.advice.as_str()).collect();
+    let advice: Vec<&str> = refusals
+        .iter()
+        .map(|refusal| refusal.advice.as_str())
+        .collect();
     let mut edits = Vec::new();
     // dockerd counts a key inside a group as one of the file; a pointer to it would differ.
     if let Ok(config) = &file.parsed
-        && refusals.iter().all(|refusal| !refusal.edits.is_empty() && config.contains_key(&refusal.key))
+        && refusals
+            .iter()
+            .all(|refusal| !refusal.edits.is_empty() && config.contains_key(&refusal.key))
     {
-        edits.extend(refusals.iter().flat_map(|refusal| refusal.steps(host, file)));
+        edits.extend(
+            refusals
+                .iter()
+                .flat_map(|refusal| refusal.steps(host, file)),
+        );
     }
     remedy(host, file, &advice.join("; "), edits, is_running)
 }
 
-fn report_exit(host: &Host, file: &DaemonJson, log: &Sourced<Log>, line: &Line, out: &mut Findings<'_>) {
+fn report_exit(
+    host: &Host,
+    file: &DaemonJson,
+    log: &Sourced<Log>,
+    line: &Line,
+    out: &mut Findings<'_>,
+) {
     let message = line
         .message
         .split_once(&format!("{}: ", file.path))
         .map_or(line.message.as_str(), |(_, message)| message)
         .trim_start_matches("failed to start daemon: ");
     let advice = match_signature(Kind::AlsoFlag, message)
-        .map_or("correct what the message of dockerd names", |it| &it.row.remedy);
+        .map_or("correct what the message of dockerd names", |it| {
+            &it.row.remedy
+        });
     let summary = format!("dockerd exited because of {}: {message}", file.path);
-    out.report(host, summary, Evidence::log(log, line)).remedy(remedy(host, file, advice, Vec::new(), false));
+    out.report(host, summary, Evidence::log(log, line))
+        .remedy(remedy(host, file, advice, Vec::new(), false));
 }
 
 /// Why dockerd rejects a key with its value, if it does.
@@ -183,7 +235,13 @@ fn refusal(
     process: Option<&Process>,
 ) -> Option<Refusal> {
     let refused = |what: String, advice: String, reason, edits| {
-        Some(Refusal { key: key.to_owned(), what, advice, reason, edits })
+        Some(Refusal {
+            key: key.to_owned(),
+            what,
+            advice,
+            reason,
+            edits,
+        })
     };
     let remove = || vec![(pointer(key), None)];
     let unknown = || format!("\"{key}\" is not a dockerd option");
@@ -201,8 +259,8 @@ fn refusal(
         };
         return refused(what, advice, Reason::Unlisted, edits);
     };
-    if let Some(version) =
-        version.filter(|version| Some(*version) < directive.since || directive.is_removed(*version, value))
+    if let Some(version) = version
+        .filter(|version| Some(*version) < directive.since || directive.is_removed(*version, value))
     {
         let when = match directive.since.filter(|since| version < *since) {
             Some(since) => format!("it was added in {since}"),
@@ -214,10 +272,16 @@ fn refusal(
     if let Some(wanted) = directive.kind.rejects(value) {
         let what = format!("\"{key}\" must be {wanted}, and is {value}");
         let edits = directive.kind.corrected(value).into_iter();
-        let edits = edits.map(|(suffix, to)| (pointer(key) + &suffix, Some(to.to_string()))).collect();
+        let edits = edits
+            .map(|(suffix, to)| (pointer(key) + &suffix, Some(to.to_string())))
+            .collect();
         return refused(what, format!("make it {wanted}"), Reason::Invalid, edits);
     }
-    let mut entries = value.as_array().into_iter().flatten().filter_map(serde_json::Value::as_str);
+    let mut entries = value
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(serde_json::Value::as_str);
     // A withheld label may have had its equals sign.
     if key == "labels"
         && let Some(label) = entries.find(|label| !label.contains(['=', '*']))
@@ -232,7 +296,11 @@ fn refusal(
     }
     // dockerd merges the runtimes of both places.
     let name = directive.flag.as_deref().unwrap_or(key);
-    let flag = if key != "runtimes" { process.and_then(|process| flag_of(process, name)) } else { None };
+    let flag = if key != "runtimes" {
+        process.and_then(|process| flag_of(process, name))
+    } else {
+        None
+    };
     let flag = flag?;
     // With the same value in both places the key in the file is redundant.
     let same = process.and_then(|process| process.flag(name)) == Some(flag_value(value).as_str());
@@ -243,7 +311,11 @@ fn refusal(
         what,
         format!("remove \"{key}\" from the file, or {flag} from the unit that starts dockerd"),
         Reason::AlsoFlag,
-        if same && !value.is_array() { remove() } else { Vec::new() },
+        if same && !value.is_array() {
+            remove()
+        } else {
+            Vec::new()
+        },
     )
 }
 
@@ -259,7 +331,8 @@ fn renamed(
         directive.kind.rejects(value).is_none()
             && match version {
                 Some(version) => {
-                    Some(version) >= directive.since && directive.until.is_none_or(|it| version.0 < it)
+                    Some(version) >= directive.since
+                        && directive.until.is_none_or(|it| version.0 < it)
                 }
                 // The version of an engine that does not run is unknown.
                 None => directive.is_in_every_version(),
@@ -270,7 +343,10 @@ fn renamed(
     if !fits || worse || config.contains_key(closest) || equally_close(key) != 1 {
         return Vec::new();
     }
-    vec![(pointer(key), None), (pointer(closest), Some(value.to_string()))]
+    vec![
+        (pointer(key), None),
+        (pointer(closest), Some(value.to_string())),
+    ]
 }
 
 fn pointer(key: &str) -> String {
@@ -278,7 +354,9 @@ fn pointer(key: &str) -> String {
 }
 
 fn flag_value(value: &serde_json::Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// The flag as it is in the arguments of dockerd.
@@ -296,7 +374,9 @@ fn flag_of(process: &Process, flag: &str) -> Option<String> {
     let mut args = process.args.iter().skip(1);
     while let Some(arg) = args.next() {
         let is_short = !short.is_empty() && arg.starts_with(short) && !arg.starts_with("--");
-        let is_long = arg.strip_prefix(&long).is_some_and(|rest| rest.is_empty() || rest.starts_with('='));
+        let is_long = arg
+            .strip_prefix(&long)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('='));
         if is_long || is_short {
             let alone = *arg == long || arg == short;
             let value = args.next().filter(|value| alone && !value.starts_with('-'));
@@ -306,7 +386,12 @@ fn flag_of(process: &Process, flag: &str) -> Option<String> {
     None
 }
 
-fn quote(seen: &Sourced<Option<DaemonJson>>, file: &DaemonJson, key: &str, line: Option<u32>) -> Evidence {
+fn quote(
+    seen: &Sourced<Option<DaemonJson>>,
+    file: &DaemonJson,
+    key: &str,
+    line: Option<u32>,
+) -> Evidence {
     match line {
         Some(line) => Evidence::line(seen, line, file.text.line(line).unwrap_or_default().trim()),
         None => Evidence::value(seen, format!("\"{key}\"")),
@@ -314,10 +399,27 @@ fn quote(seen: &Sourced<Option<DaemonJson>>, file: &DaemonJson, key: &str, line:
 }
 
 /// The edits, or the advice for a person where not every key can be edited.
-fn remedy(host: &Host, file: &DaemonJson, advice: &str, mut edits: Vec<Step>, alive: bool) -> Remedy {
-    let start =
-        if alive { step!("engine/validate-daemon-json", host) } else { Step::start_engine(&host.name) };
-    let by_hand = vec![step!("engine/correct-option-by-hand", host, path = file.path, advice), start];
+fn remedy(
+    host: &Host,
+    file: &DaemonJson,
+    advice: &str,
+    mut edits: Vec<Step>,
+    alive: bool,
+) -> Remedy {
+    let start = if alive {
+        step!("engine/validate-daemon-json", host)
+    } else {
+        Step::start_engine(&host.name)
+    };
+    let by_hand = vec![
+        step!(
+            "engine/correct-option-by-hand",
+            host,
+            path = file.path,
+            advice
+        ),
+        start,
+    ];
     if !edits.is_empty() && !alive {
         edits.push(Step::start_engine(&host.name));
     }
@@ -332,13 +434,29 @@ mod tests {
     #[test]
     fn finds_a_flag_in_each_of_its_forms() {
         let process = |args: &[&str]| Process {
-            args: ["dockerd"].iter().chain(args).map(|arg| (*arg).to_owned()).collect(),
+            args: ["dockerd"]
+                .iter()
+                .chain(args)
+                .map(|arg| (*arg).to_owned())
+                .collect(),
             ..Process::default()
         };
-        assert_eq!(flag_of(&process(&["-H", "fd://"]), "host").as_deref(), Some("-H fd://"));
-        assert_eq!(flag_of(&process(&["-Hfd://"]), "host").as_deref(), Some("-Hfd://"));
-        assert_eq!(flag_of(&process(&["--host=fd://"]), "host").as_deref(), Some("--host=fd://"));
-        assert_eq!(flag_of(&process(&["--debug", "--log-level=info"]), "debug").as_deref(), Some("--debug"));
+        assert_eq!(
+            flag_of(&process(&["-H", "fd://"]), "host").as_deref(),
+            Some("-H fd://")
+        );
+        assert_eq!(
+            flag_of(&process(&["-Hfd://"]), "host").as_deref(),
+            Some("-Hfd://")
+        );
+        assert_eq!(
+            flag_of(&process(&["--host=fd://"]), "host").as_deref(),
+            Some("--host=fd://")
+        );
+        assert_eq!(
+            flag_of(&process(&["--debug", "--log-level=info"]), "debug").as_deref(),
+            Some("--debug")
+        );
         assert_eq!(flag_of(&process(&["--hosting"]), "host"), None);
     }
 }

@@ -41,7 +41,8 @@ impl Directive {
     /// option still accepts its empty value.
     pub(super) fn is_removed(&self, version: EngineVersion, value: &Value) -> bool {
         let is_empty = value.is_null() || *value == "" || *value == 0;
-        self.until.is_some_and(|until| version.0 > until || (version.0 == until && !is_empty))
+        self.until
+            .is_some_and(|until| version.0 > until || (version.0 == until && !is_empty))
     }
 }
 
@@ -71,8 +72,12 @@ pub(super) enum ValueType {
 
 /// Whether the value of a key is an object; any other object is a group of keys.
 fn is_whole(key: &str) -> bool {
-    directive(key)
-        .is_some_and(|it| matches!(it.kind, ValueType::Object | ValueType::TextMap | ValueType::Switches))
+    directive(key).is_some_and(|it| {
+        matches!(
+            it.kind,
+            ValueType::Object | ValueType::TextMap | ValueType::Switches
+        )
+    })
 }
 
 /// The option with this key.
@@ -82,7 +87,11 @@ pub(super) fn directive(key: &str) -> Option<&'static Directive> {
 
 /// Whether dockerd accepts a key: an option, or the name of a flag, which it then ignores.
 pub fn known(key: &str) -> bool {
-    directive(key).is_some() || DIRECTIVES.keys.values().any(|value| value.flag.as_deref() == Some(key))
+    directive(key).is_some()
+        || DIRECTIVES
+            .keys
+            .values()
+            .any(|value| value.flag.as_deref() == Some(key))
 }
 
 /// The closest option, if it differs by at most two letters.
@@ -95,7 +104,11 @@ pub(super) fn closest(key: &str) -> Option<&'static str> {
 /// How many options are equally close to a key.
 pub(super) fn equally_close(key: &str) -> usize {
     let key = key.replace('_', "-").to_ascii_lowercase();
-    let far: Vec<_> = DIRECTIVES.keys.keys().map(|option| distance(&key, option)).collect();
+    let far: Vec<_> = DIRECTIVES
+        .keys
+        .keys()
+        .map(|option| distance(&key, option))
+        .collect();
     let least = far.iter().min().copied();
     far.into_iter().filter(|far| Some(*far) == least).count()
 }
@@ -125,11 +138,19 @@ impl ValueType {
         let below = |map: &serde_json::Map<String, Value>,
                      fits: fn(&Value) -> bool,
                      correct: fn(&Value) -> Option<Value>| {
-            let wrong = map.iter().filter(|(_, value)| !fits(value) && !value.is_null());
+            let wrong = map
+                .iter()
+                .filter(|(_, value)| !fits(value) && !value.is_null());
             let one = |(key, value): (&String, &Value)| {
-                Some((format!("/{}", key.replace('~', "~0").replace('/', "~1")), correct(value)?))
+                Some((
+                    format!("/{}", key.replace('~', "~0").replace('/', "~1")),
+                    correct(value)?,
+                ))
             };
-            wrong.map(one).collect::<Option<Vec<_>>>().unwrap_or_default()
+            wrong
+                .map(one)
+                .collect::<Option<Vec<_>>>()
+                .unwrap_or_default()
         };
         let switch: fn(&Value) -> Option<Value> = |value| match value.as_str()? {
             "true" => Some(true.into()),
@@ -138,10 +159,17 @@ impl ValueType {
         };
         let text: fn(&Value) -> Option<Value> =
             |value| (value.is_number() || value.is_boolean()).then(|| value.to_string().into());
-        let whole = |value: Option<Value>| value.map(|value| (String::new(), value)).into_iter().collect();
+        let whole = |value: Option<Value>| {
+            value
+                .map(|value| (String::new(), value))
+                .into_iter()
+                .collect()
+        };
         match (self, value) {
             (Self::Switch, value) => whole(switch(value)),
-            (Self::Number, Value::String(digits)) => whole(digits.parse::<i64>().ok().map(Value::from)),
+            (Self::Number, Value::String(digits)) => {
+                whole(digits.parse::<i64>().ok().map(Value::from))
+            }
             (Self::Texts, Value::String(one)) => whole(Some(vec![one.as_str()].into())),
             (Self::TextMap, Value::Object(map)) => below(map, Value::is_string, text),
             (Self::Switches, Value::Object(map)) => below(map, Value::is_boolean, switch),
@@ -152,19 +180,32 @@ impl ValueType {
     /// The expected type, if the value has another one.
     pub(super) fn rejects(self, value: &Value) -> Option<&'static str> {
         let texts = |value: &Value| {
-            value.as_array().is_some_and(|list| list.iter().all(|v| v.is_string() || v.is_null()))
+            value
+                .as_array()
+                .is_some_and(|list| list.iter().all(|v| v.is_string() || v.is_null()))
         };
         let map = |value: &Value, fits: fn(&Value) -> bool| {
-            value.as_object().is_some_and(|map| map.values().all(|value| fits(value) || value.is_null()))
+            value
+                .as_object()
+                .is_some_and(|map| map.values().all(|value| fits(value) || value.is_null()))
         };
         let (fits, wanted) = match self {
             _ if value.is_null() => (true, ""),
             Self::Switch => (value.is_boolean(), "true or false without quotes"),
-            Self::Number => (value.is_i64() || value.is_u64(), "a whole number without quotes"),
+            Self::Number => (
+                value.is_i64() || value.is_u64(),
+                "a whole number without quotes",
+            ),
             Self::Text => (value.is_string(), "a string"),
             Self::Texts => (texts(value), "a list of strings"),
-            Self::TextMap => (map(value, Value::is_string), "an object whose values are strings"),
-            Self::Switches => (map(value, Value::is_boolean), "an object whose values are true or false"),
+            Self::TextMap => (
+                map(value, Value::is_string),
+                "an object whose values are strings",
+            ),
+            Self::Switches => (
+                map(value, Value::is_boolean),
+                "an object whose values are true or false",
+            ),
             Self::Object => (value.is_object(), "an object"),
             Self::Objects => (value.is_array(), "a list of objects"),
             Self::Any => (true, ""),
@@ -185,7 +226,14 @@ mod tests {
 
     #[test]
     fn measures_the_edit_distance() {
-        assert_eq!((distance("", "abc"), distance("abc", "abc"), distance("abc", "axc")), (3, 0, 1));
+        assert_eq!(
+            (
+                distance("", "abc"),
+                distance("abc", "abc"),
+                distance("abc", "axc")
+            ),
+            (3, 0, 1)
+        );
         assert_eq!(distance("live-restore", "liverestore"), 1);
         assert_eq!(closest("insecure-registrys"), Some("insecure-registries"));
         assert_eq!(closest("live_restore"), Some("live-restore"));
@@ -194,20 +242,33 @@ mod tests {
 
     #[test]
     fn flattens_groups_as_dockerd_does() {
-        let map = json!({"log-opts": {"max-size": "1m"}, "proxies": {"http-proxy": "x"}, "debug": true});
-        let keys: Vec<_> = flattened(map.as_object().unwrap()).into_iter().map(|(key, _)| key).collect();
+        let map =
+            json!({"log-opts": {"max-size": "1m"}, "proxies": {"http-proxy": "x"}, "debug": true});
+        let keys: Vec<_> = flattened(map.as_object().unwrap())
+            .into_iter()
+            .map(|(key, _)| key)
+            .collect();
         assert_eq!(keys, ["debug", "log-opts", "http-proxy"]);
     }
 
     #[test]
     fn rejects_a_value_of_the_wrong_type() {
-        let rejects = |key: &str, value: Value| directive(key).unwrap().kind.rejects(&value).is_some();
+        let rejects =
+            |key: &str, value: Value| directive(key).unwrap().kind.rejects(&value).is_some();
         assert!(
-            rejects("debug", json!("true")) && rejects("mtu", json!("1450")) && rejects("mtu", json!(1.5))
+            rejects("debug", json!("true"))
+                && rejects("mtu", json!("1450"))
+                && rejects("mtu", json!(1.5))
         );
         assert!(rejects("log-opts", json!({"max-file": 3})) && rejects("hosts", json!("fd://")));
-        assert!(rejects("default-shm-size", json!(64)) && rejects("features", json!({"buildkit": "true"})));
+        assert!(
+            rejects("default-shm-size", json!(64))
+                && rejects("features", json!({"buildkit": "true"}))
+        );
         assert!(!rejects("debug", Value::Null) && !rejects("log-opts", json!({"max-file": "3"})));
-        assert!(!rejects("dns", json!(["192.0.2.53"])) && !rejects("runtimes", json!({"a": {"path": "b"}})));
+        assert!(
+            !rejects("dns", json!(["192.0.2.53"]))
+                && !rejects("runtimes", json!({"a": {"path": "b"}}))
+        );
     }
 }

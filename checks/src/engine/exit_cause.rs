@@ -13,9 +13,14 @@ pub(super) fn exit_cause(
     host: &Host,
     ctx: &CheckContext<'_>,
 ) -> Option<ErrorMatch> {
-    let place =
-        if program == Program::Containerd { ErrorSource::ContainerdExit } else { ErrorSource::EngineExit };
-    ctx.errors.find(place, messages).map(|found| on_host(found, host))
+    let place = if program == Program::Containerd {
+        ErrorSource::ContainerdExit
+    } else {
+        ErrorSource::EngineExit
+    };
+    ctx.errors
+        .find(place, messages)
+        .map(|found| on_host(found, host))
 }
 
 /// The cause for which containerd exited with this line, by its message or by the stack trace after it.
@@ -26,14 +31,19 @@ pub(super) fn containerd_cause(
     ctx: &CheckContext<'_>,
 ) -> Option<ErrorMatch> {
     exit_cause(Program::Containerd, &exit.message, host, ctx).or_else(|| {
-        let of_database = exit.message.starts_with("panic: ") && is_of_database(exit, package(lines, exit));
-        let row =
-            ErrorSource::ContainerdExit.rows().iter().find(|row| row.kind == Some(Kind::DamagedDatabase))?;
+        let of_database =
+            exit.message.starts_with("panic: ") && is_of_database(exit, package(lines, exit));
+        let row = ErrorSource::ContainerdExit
+            .rows()
+            .iter()
+            .find(|row| row.kind == Some(Kind::DamagedDatabase))?;
         of_database.then(|| on_host(ErrorMatch::of(row, &exit.message), host))
     })
 }
 
 fn on_host(found: ErrorMatch, host: &Host) -> ErrorMatch {
     let unit = Some(host.engine_service().name).filter(|name| !name.is_empty());
-    found.with("unit", unit.as_deref().unwrap_or("docker")).with("config", host.daemon_json_path())
+    found
+        .with("unit", unit.as_deref().unwrap_or("docker"))
+        .with("config", host.daemon_json_path())
 }

@@ -29,11 +29,24 @@ pub(super) fn member(host: &Host) -> Result<bool, Gap> {
 /// Removes the flag of an option, or sets its key to a value in JSON.
 pub(super) fn change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step {
     if by_flag {
-        let shell_flag = format!("--{key}{}", if json == "false" { "(=[a-z]+)?" } else { "[= ][a-z]+" });
+        let shell_flag = format!(
+            "--{key}{}",
+            if json == "false" {
+                "(=[a-z]+)?"
+            } else {
+                "[= ][a-z]+"
+            }
+        );
         return step!("engine/remove-flag", host, key, shell_flag);
     }
     let (node, file) = ((&host.name).into(), host.daemon_json_path());
-    Step::EditJson { node, file, pointer: format!("/{key}"), to: Some(json.into()), rejected: false }
+    Step::EditJson {
+        node,
+        file,
+        pointer: format!("/{key}"),
+        to: Some(json.into()),
+        rejected: false,
+    }
 }
 
 /// Adds the change and the step that loads it. The impact of the table is that of a start or a restart.

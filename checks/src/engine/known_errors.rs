@@ -20,7 +20,11 @@ pub enum Known {
 
 /// What is known about a line of dockerd, whatever else is known about its node.
 pub fn known_line(line: &Line, errors: KnownErrors) -> Option<Known> {
-    let shown = || errors.find(ErrorSource::Output, &line.text()).filter(|found| !found.row.ambiguous);
+    let shown = || {
+        errors
+            .find(ErrorSource::Output, &line.text())
+            .filter(|found| !found.row.ambiguous)
+    };
     known(line, errors)
         .filter(|known| *known != Known::Refusal)
         .or_else(|| shown()?.row.check.as_deref().map(Known::JudgedBy))
@@ -34,7 +38,9 @@ pub(super) fn known(line: &Line, errors: KnownErrors) -> Option<Known> {
 }
 
 fn by_row(line: &Line, errors: KnownErrors) -> Option<Known> {
-    let row = errors.matching(ErrorSource::EngineLog, &line.text()).next()?;
+    let row = errors
+        .matching(ErrorSource::EngineLog, &line.text())
+        .next()?;
     match row.kind {
         Some(Kind::Routine) => Some(Known::Routine),
         Some(Kind::RoutineUnlessRepeated) => Some(Known::RoutineUnlessRepeated),

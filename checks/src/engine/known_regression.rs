@@ -30,30 +30,45 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// The checks for known regressions, if one can explain the findings of this check: naming it needs their facts.
 pub fn regressions_behind(check: &str) -> Vec<&'static str> {
-    let explains = REGRESSIONS.iter().any(|row| row.seen_by.iter().any(|id| id == check));
-    if explains { vec![CHECK.meta.id.as_ref(), "posture/known-regression"] } else { Vec::new() }
+    let explains = REGRESSIONS
+        .iter()
+        .any(|row| row.seen_by.iter().any(|id| id == check));
+    if explains {
+        vec![CHECK.meta.id.as_ref(), "posture/known-regression"]
+    } else {
+        Vec::new()
+    }
 }
 
 /// Names the known regressions in the findings that show their effect, and drops the findings that only announce them.
 pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
-    for row in REGRESSIONS.iter().filter(|row| row.condition != Condition::Panic) {
+    for row in REGRESSIONS
+        .iter()
+        .filter(|row| row.condition != Condition::Panic)
+    {
         let is_effect = |finding: &Finding| row.seen_by.iter().any(|id| *id == finding.check);
         if !found.iter().any(is_effect) {
             continue;
         }
         for host in &snapshot.hosts {
             // Without its facts, a regression explains nothing, and the finding stands as it is.
-            let Ok(Some(concern)) = Concern::of(row, host, snapshot) else { continue };
+            let Ok(Some(concern)) = Concern::of(row, host, snapshot) else {
+                continue;
+            };
             let node = Subject::Node(host.name.clone());
             let mut named = false;
-            for effect in found.iter_mut().filter(|finding| is_effect(finding) && finding.affected_by(&node))
+            for effect in found
+                .iter_mut()
+                .filter(|finding| is_effect(finding) && finding.affected_by(&node))
             {
                 name(effect, &concern, host);
                 named = true;
             }
             if named {
                 found.retain(|one| {
-                    one.check != CHECK.meta.id || one.subject != node || one.known_error != Some(&row.id)
+                    one.check != CHECK.meta.id
+                        || one.subject != node
+                        || one.known_error != Some(&row.id)
                 });
             }
         }
@@ -70,7 +85,13 @@ fn name(effect: &mut Finding, concern: &Concern, host: &Host) {
     if concern.row.condition.is_narrow() {
         effect.suspect(format!("known regression: {}", concern.row.effect));
         let mut remedy = concern.remedy(host);
-        remedy.steps.extend(effect.remedy.take().into_iter().flat_map(|other| other.steps));
+        remedy.steps.extend(
+            effect
+                .remedy
+                .take()
+                .into_iter()
+                .flat_map(|other| other.steps),
+        );
         effect.remedy(remedy);
     }
 }

@@ -26,7 +26,11 @@ pub(super) enum Phase<'a> {
 }
 
 /// The phase of a dockerd at a time.
-pub(super) fn phase<'a>(process: &Process, log: Option<&'a Sourced<Log>>, now: Timestamp) -> Phase<'a> {
+pub(super) fn phase<'a>(
+    process: &Process,
+    log: Option<&'a Sourced<Log>>,
+    now: Timestamp,
+) -> Phase<'a> {
     // A stopped process neither starts nor stops.
     if matches!(process.state, 'T' | 't') {
         return Phase::Running;
@@ -41,7 +45,10 @@ pub(super) fn phase<'a>(process: &Process, log: Option<&'a Sourced<Log>>, now: T
             .is_none_or(|(at, started)| at.duration_since(started) > SignedDuration::from_secs(-2));
         line.program == Program::Engine && same && during
     };
-    let lines = log.into_iter().flat_map(|log| log.lines.iter().rev()).filter(of_process);
+    let lines = log
+        .into_iter()
+        .flat_map(|log| log.lines.iter().rev())
+        .filter(of_process);
     for line in lines {
         let since = line.at.map(|at| now.duration_since(at));
         if line.is_stop_signal() {
@@ -67,10 +74,15 @@ pub(super) fn phase<'a>(process: &Process, log: Option<&'a Sourced<Log>>, now: T
 }
 
 /// The uptime of a host that has just booted, if systemd is going to start the engine.
-pub(super) fn waits_for_boot(engine: &EngineProcess, log: &Log, now: Timestamp) -> Option<SignedDuration> {
+pub(super) fn waits_for_boot(
+    engine: &EngineProcess,
+    log: &Log,
+    now: Timestamp,
+) -> Option<SignedDuration> {
     let service = engine.service.as_ref()?;
-    let is_enabled =
-        service.manager == ServiceManager::Systemd && !service.disabled && service.masked.is_empty();
+    let is_enabled = service.manager == ServiceManager::Systemd
+        && !service.disabled
+        && service.masked.is_empty();
     let can_start = engine.program.is_some() && engine.unit_mistake.is_none();
     let uptime = now.duration_since(idle_since_boot(engine, log)?);
     (is_enabled && can_start && uptime < BOOT_GRACE).then_some(uptime)
@@ -85,13 +97,19 @@ pub(super) fn unfinished_start<'a>(
     if matches!(process.state, 'T' | 't' | 'D') {
         return None;
     }
-    let of_process =
-        |line: &&Line| line.program == Program::Engine && line.pid.is_none_or(|pid| pid == process.pid);
-    let begun = log.lines.iter().rposition(|line| of_process(&line) && line.is_engine_start())?;
+    let of_process = |line: &&Line| {
+        line.program == Program::Engine && line.pid.is_none_or(|pid| pid == process.pid)
+    };
+    let begun = log
+        .lines
+        .iter()
+        .rposition(|line| of_process(&line) && line.is_engine_start())?;
     let (_, start) = log.lines.split_at(begun);
     let since = now.duration_since(start.first()?.at?);
-    let finished =
-        start.iter().filter(of_process).any(|line| line.is_engine_ready() || line.is_stop_signal());
+    let finished = start
+        .iter()
+        .filter(of_process)
+        .any(|line| line.is_engine_ready() || line.is_stop_signal());
     (!finished && since >= START_GRACE).then_some((since, start.iter().rfind(of_process)?))
 }
 
@@ -115,12 +133,27 @@ mod tests {
             repeated: 1,
             truncated: false,
         };
-        let source = Source { need: FactGroup::EngineLog, artifact: "log".into(), origin: "messages".into() };
-        Sourced { value: Log { lines: lines.iter().map(line).collect(), ..Log::default() }, source }
+        let source = Source {
+            need: FactGroup::EngineLog,
+            artifact: "log".into(),
+            origin: "messages".into(),
+        };
+        Sourced {
+            value: Log {
+                lines: lines.iter().map(line).collect(),
+                ..Log::default()
+            },
+            source,
+        }
     }
 
     fn dockerd(started: &str) -> Process {
-        Process { pid: 18, state: 'S', started: started.parse().ok(), ..Process::default() }
+        Process {
+            pid: 18,
+            state: 'S',
+            started: started.parse().ok(),
+            ..Process::default()
+        }
     }
 
     #[test]
@@ -130,7 +163,10 @@ mod tests {
         let of = |process: &Process, log| phase(process, log, now);
         let young = dockerd("2026-12-01T10:00:22Z");
         let old = dockerd("2026-12-01T08:00:00Z");
-        assert!(matches!(of(&young, Some(&starting)), Phase::Starting(_, Some(_))));
+        assert!(matches!(
+            of(&young, Some(&starting)),
+            Phase::Starting(_, Some(_))
+        ));
         assert!(matches!(of(&young, None), Phase::Starting(_, None)));
         assert_eq!(of(&old, None), Phase::Running);
         let ready = log(&[
@@ -144,8 +180,14 @@ mod tests {
         assert_eq!(of(&old, Some(&hung)), Phase::Running);
         // The signal was for the process before this one.
         let before = log(&[("2026-12-01T10:00:10Z", "Processing signal 'terminated'")]);
-        assert!(matches!(of(&young, Some(&before)), Phase::Starting(_, None)));
-        let frozen = Process { state: 'T', ..young };
+        assert!(matches!(
+            of(&young, Some(&before)),
+            Phase::Starting(_, None)
+        ));
+        let frozen = Process {
+            state: 'T',
+            ..young
+        };
         assert_eq!(of(&frozen, Some(&starting)), Phase::Running);
     }
 }

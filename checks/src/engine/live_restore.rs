@@ -40,7 +40,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         && let Some(process) = &engine.process
         && process.switched_on("live-restore") == Some(true)
     {
-        let shown = format!("dockerd (pid {}) was started with --live-restore", process.pid);
+        let shown = format!(
+            "dockerd (pid {}) was started with --live-restore",
+            process.pid
+        );
         set.push(Evidence::value(engine, shown));
         by_flag = true;
     }
@@ -50,12 +53,16 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     {
         set.push(Evidence::value(info, "LiveRestoreEnabled: true"));
     }
-    let running = process.as_ref().is_ok_and(|engine| engine.running().is_some());
+    let running = process
+        .as_ref()
+        .is_ok_and(|engine| engine.running().is_some());
     if set.is_empty() && !running && info.is_err() {
         // The flags of an engine that does not run are unknown; its log has the error.
         let log = host.log.get()?;
         set.extend(
-            refused_start(log).filter(|line| !is_outdated(line, host)).map(|line| Evidence::log(log, line)),
+            refused_start(log)
+                .filter(|line| !is_outdated(line, host))
+                .map(|line| Evidence::log(log, line)),
         );
         by_flag = true;
     }
@@ -64,12 +71,17 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         // does not run has no running configuration.
         file?;
         let memory = if running { info.as_ref().err() } else { None };
-        let gap = process.as_ref().err().or(memory).filter(|gap| gap.why.is_inconclusive());
+        let gap = process
+            .as_ref()
+            .err()
+            .or(memory)
+            .filter(|gap| gap.why.is_inconclusive());
         return gap.map_or(Ok(()), |gap| Err(gap.clone()));
     }
     // Only root reads the state of the swarm, and only a member fails to start with this error.
     let refused = host.log.get().ok().and_then(|log| refused_start(log));
-    let is_refused = !running && refused.is_some_and(|line| line.message.contains("cluster component"));
+    let is_refused =
+        !running && refused.is_some_and(|line| line.message.contains("cluster component"));
     let member = member(host).or_else(|gap| if is_refused { Ok(true) } else { Err(gap) })?;
     let running = info.is_ok() || running;
     let summary = match (member, running) {
@@ -82,7 +94,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         (true, false) => "live restore is on and the node is in a swarm: the engine cannot start",
         (false, _) => "live restore is on: docker swarm init and join will fail",
     };
-    let Some(finding) = out.report_all(host, summary, set) else { return Ok(()) };
+    let Some(finding) = out.report_all(host, summary, set) else {
+        return Ok(());
+    };
     if (!member && host.join.get().is_err()) || (member && running && !persistent) {
         finding.severity(Severity::Warning);
     }
@@ -92,19 +106,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
 /// The line with which the last start of dockerd failed because of live restore.
 fn refused_start(log: &Log) -> Option<&Line> {
-    let last = log
-        .lines
-        .iter()
-        .rev()
-        .find(|line| line.message.contains("incompatible with swarm mode") || line.is_engine_ready());
+    let last = log.lines.iter().rev().find(|line| {
+        line.message.contains("incompatible with swarm mode") || line.is_engine_ready()
+    });
     last.filter(|line| line.message.contains("live-restore"))
 }
 
 /// The line of daemon.json that turns on live restore.
 fn in_file(host: &Host) -> Result<Option<Evidence>, Gap> {
     let seen = host.daemon_json.get()?;
-    let Some((file, config)) = seen.value.as_ref().zip(host.daemon_options()?) else { return Ok(None) };
-    let on = config.get("live-restore").is_some_and(|value| value.as_bool() == Some(true));
+    let Some((file, config)) = seen.value.as_ref().zip(host.daemon_options()?) else {
+        return Ok(None);
+    };
+    let on = config
+        .get("live-restore")
+        .is_some_and(|value| value.as_bool() == Some(true));
     Ok(on.then(|| quote(seen, file, "live-restore", "true")))
 }
 
@@ -113,13 +129,19 @@ fn reload_erases_addresses(host: &Host) -> bool {
     let affected = EngineVersion(29, 0, 0)..EngineVersion(29, 3, 0);
     let is_set = |option: &&str| match (host.daemon_json.get(), host.engine.get()) {
         (Ok(file), Ok(engine)) => {
-            file.value.as_ref().is_some_and(|file| file.key(option).is_some())
-                || engine.running().is_some_and(|process| process.flag(option).is_some())
+            file.value
+                .as_ref()
+                .is_some_and(|file| file.key(option).is_some())
+                || engine
+                    .running()
+                    .is_some_and(|process| process.flag(option).is_some())
         }
         _ => true,
     };
     EngineVersion::of_host(host).is_some_and(|version| affected.contains(&version))
-        && ["dns", "host-gateway-ip", "host-gateway-ips"].iter().any(is_set)
+        && ["dns", "host-gateway-ip", "host-gateway-ips"]
+            .iter()
+            .any(is_set)
 }
 
 fn remedy(host: &Host, by_flag: bool, running: bool) -> Remedy {
@@ -128,7 +150,9 @@ fn remedy(host: &Host, by_flag: bool, running: bool) -> Remedy {
     let load = match (running, by_flag) {
         (_, true) => Some(Step::restart_engine(node)),
         (false, false) => Some(Step::start_engine(node)),
-        (true, false) if reload_erases_addresses(host) => is_on_in_engine.then(|| Step::restart_engine(node)),
+        (true, false) if reload_erases_addresses(host) => {
+            is_on_in_engine.then(|| Step::restart_engine(node))
+        }
         (true, false) => Some(Step::reload_engine(node)),
     };
     loaded(

@@ -40,15 +40,28 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     let mib = |bytes: u64| bytes >> 20;
     let (pid, total) = (process.pid, mib(memory.total_bytes));
-    let summary =
-        format!("dockerd (pid {pid}) on {} uses {} MiB of {total} MiB memory", host.name, mib(used));
-    let finding =
-        out.report(host, summary, Evidence::value(engine, format!("pid {pid}: VmRSS {} MiB", mib(used))));
+    let summary = format!(
+        "dockerd (pid {pid}) on {} uses {} MiB of {total} MiB memory",
+        host.name,
+        mib(used)
+    );
+    let finding = out.report(
+        host,
+        summary,
+        Evidence::value(engine, format!("pid {pid}: VmRSS {} MiB", mib(used))),
+    );
     finding
-        .with_all(process.started.map(|at| Evidence::value(engine, format!("started at {}", minute(at)))))
+        .with_all(
+            process
+                .started
+                .map(|at| Evidence::value(engine, format!("started at {}", minute(at)))),
+        )
         .with(Evidence::value(
             memory,
-            format!("{} MiB of {total} MiB available", mib(memory.available_bytes)),
+            format!(
+                "{} MiB of {total} MiB available",
+                mib(memory.available_bytes)
+            ),
         ))
         .confidence(Confidence::Medium)
         .remedy(remedy!("engine/restart-for-memory", host));

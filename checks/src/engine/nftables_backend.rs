@@ -38,21 +38,31 @@ const FEATURE: &str = "swarm-nftables";
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get();
     let engine = host.engine.get();
-    let process = engine.as_ref().ok().and_then(|engine| engine.process.as_ref());
+    let process = engine
+        .as_ref()
+        .ok()
+        .and_then(|engine| engine.process.as_ref());
     let exempt = is_exempt(host, process);
     if exempt == Ok(true) {
         return Ok(());
     }
     let mut evidence: Vec<Evidence> = in_file(host).into_iter().collect();
-    let by_flag = process.is_some_and(|process| process.flag("firewall-backend") == Some("nftables"));
+    let by_flag =
+        process.is_some_and(|process| process.flag("firewall-backend") == Some("nftables"));
     if let (Ok(engine), Some(process)) = (&engine, process)
         && by_flag
         && exempt.is_ok()
     {
-        let shown = format!("dockerd (pid {}) was started with --firewall-backend=nftables", process.pid);
+        let shown = format!(
+            "dockerd (pid {}) was started with --firewall-backend=nftables",
+            process.pid
+        );
         evidence.push(Evidence::value(engine, shown));
     }
-    let running = info.is_ok() || engine.as_ref().is_ok_and(|engine| engine.running().is_some());
+    let running = info.is_ok()
+        || engine
+            .as_ref()
+            .is_ok_and(|engine| engine.running().is_some());
     if !running
         && let Ok(log) = host.log.get()
         && let Some(line) = exit_message(log).filter(|line| line.message.contains(MESSAGE))
@@ -60,14 +70,20 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         evidence.push(Evidence::log(log, line));
     }
     // With firewalld, the driver is `nftables+firewalld`.
-    let driver = info.as_ref().ok().and_then(|info| info.firewall_backend.as_deref());
+    let driver = info
+        .as_ref()
+        .ok()
+        .and_then(|info| info.firewall_backend.as_deref());
     let driver = driver.filter(|driver| driver.starts_with("nftables"));
     let in_use = driver.is_some();
     // A member that runs with it has started without a conflict, so the driver alone says nothing against it.
     if let (Ok(info), Some(driver)) = (&info, driver)
         && (!evidence.is_empty() || (exempt.is_ok() && info.swarm.state == LocalState::Inactive))
     {
-        evidence.push(Evidence::value(info, format!("FirewallBackend.Driver: {driver}")));
+        evidence.push(Evidence::value(
+            info,
+            format!("FirewallBackend.Driver: {driver}"),
+        ));
     }
     if evidence.is_empty() {
         return exempt.map(drop);
@@ -82,7 +98,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
         (false, _) => "the firewall backend is nftables: docker swarm init and join will fail",
     };
-    let Some(finding) = out.report_all(host, summary, evidence) else { return Ok(()) };
+    let Some(finding) = out.report_all(host, summary, evidence) else {
+        return Ok(());
+    };
     if !member && host.join.get().is_err() {
         finding.severity(Severity::Warning);
     }
@@ -94,8 +112,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 fn is_exempt(host: &Host, process: Option<&Process>) -> Result<bool, Gap> {
     let options = host.daemon_options()?;
     let option = |key: &str| options?.get(key);
-    let rules =
-        option("iptables").and_then(serde_json::Value::as_bool).or_else(|| process?.switched_on("iptables"));
+    let rules = option("iptables")
+        .and_then(serde_json::Value::as_bool)
+        .or_else(|| process?.switched_on("iptables"));
     let is_feature = |arg: &String| {
         let value = arg.strip_prefix("--feature=").unwrap_or(arg);
         value.strip_suffix("=true").unwrap_or(value) == FEATURE
@@ -114,13 +133,22 @@ fn is_exempt(host: &Host, process: Option<&Process>) -> Result<bool, Gap> {
 fn in_file(host: &Host) -> Option<Evidence> {
     let seen = host.daemon_json.get().ok()?;
     let file = seen.value.as_ref()?;
-    (*file.key("firewall-backend")? == "nftables").then(|| quote(seen, file, "firewall-backend", "nftables"))
+    (*file.key("firewall-backend")? == "nftables")
+        .then(|| quote(seen, file, "firewall-backend", "nftables"))
 }
 
 /// `latent`: the running engine still uses iptables, so it need not be restarted.
 fn remedy(host: &Host, by_flag: bool, running: bool, latent: bool) -> Remedy {
     let node = &host.name;
-    let load = if running { Step::restart_engine(node) } else { Step::start_engine(node) };
+    let load = if running {
+        Step::restart_engine(node)
+    } else {
+        Step::start_engine(node)
+    };
     let change = change(host, by_flag, "firewall-backend", "\"iptables\"");
-    loaded(remedy!("engine/iptables-backend", host), change, (by_flag || !latent).then_some(load))
+    loaded(
+        remedy!("engine/iptables-backend", host),
+        change,
+        (by_flag || !latent).then_some(load),
+    )
 }

@@ -1,7 +1,9 @@
 use swarm_facts::Host;
 use swarm_model::engine_history::idle_since_boot;
 use swarm_model::phrase::minute;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Role, Severity, Step};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Role, Severity, Step,
+};
 
 check! {
     /// The systemd unit of the engine is not enabled on a member of a swarm.
@@ -27,23 +29,39 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
-    let Some(service) = engine.service.as_ref().filter(|service| service.disabled) else { return Ok(()) };
+    let Some(service) = engine.service.as_ref().filter(|service| service.disabled) else {
+        return Ok(());
+    };
     if host.swarm_state.get()?.value.is_none() {
         return Ok(());
     }
     let (unit, node) = (&service.name, &host.name);
-    let evidence = Evidence::absent(engine, format!("no link to {unit} in a .wants directory of systemd"));
-    let enable = Step::EnableUnit { node: host.into(), unit: unit.clone() };
-    let idle_since = host.log.get().ok().and_then(|log| idle_since_boot(engine, log));
+    let evidence = Evidence::absent(
+        engine,
+        format!("no link to {unit} in a .wants directory of systemd"),
+    );
+    let enable = Step::EnableUnit {
+        node: host.into(),
+        unit: unit.clone(),
+    };
+    let idle_since = host
+        .log
+        .get()
+        .ok()
+        .and_then(|log| idle_since_boot(engine, log));
     if let (Some(booted), []) = (idle_since, service.masked.as_slice()) {
-        let summary = format!("dockerd did not start when {node} booted, because {unit} is not enabled");
+        let summary =
+            format!("dockerd did not start when {node} booted, because {unit} is not enabled");
         out.report(host, summary, evidence)
             .with(Evidence::absent(
                 engine,
                 format!("dockerd has not run since the boot at {}", minute(booted)),
             ))
             .severity(Severity::Error)
-            .remedy(remedy!("engine/enable-and-start", host, unit).then([enable, Step::start_engine(host)]));
+            .remedy(
+                remedy!("engine/enable-and-start", host, unit)
+                    .then([enable, Step::start_engine(host)]),
+            );
         return Ok(());
     }
     let summary = format!(
@@ -52,6 +70,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let finding = out.report(host, summary, evidence);
     // It breaks nothing before the next boot.
     finding.role = Role::NONE;
-    finding.confidence(Confidence::Medium).remedy(remedy!("engine/enable-unit", host, unit).then([enable]));
+    finding
+        .confidence(Confidence::Medium)
+        .remedy(remedy!("engine/enable-unit", host, unit).then([enable]));
     Ok(())
 }

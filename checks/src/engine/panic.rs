@@ -8,10 +8,20 @@ const MAX_TRACE_LINES: usize = 40;
 
 /// The lines of the goroutine that panicked, the innermost call first.
 pub(super) fn frames<'a>(lines: &'a [Line], panic: &Line) -> Vec<&'a str> {
-    let from = lines.iter().skip_while(|line| line.number != panic.number || line.file != panic.file);
-    let after = from.skip(1).take(MAX_TRACE_LINES).filter(|line| line.program == panic.program);
+    let from = lines
+        .iter()
+        .skip_while(|line| line.number != panic.number || line.file != panic.file);
+    let after = from
+        .skip(1)
+        .take(MAX_TRACE_LINES)
+        .filter(|line| line.program == panic.program);
     let is_frame = |line: &&str| !line.starts_with("goroutine ");
-    after.map(|line| line.message.as_str()).skip_while(is_frame).skip(1).take_while(is_frame).collect()
+    after
+        .map(|line| line.message.as_str())
+        .skip_while(is_frame)
+        .skip(1)
+        .take_while(is_frame)
+        .collect()
 }
 
 /// The package in which a panic happened, by the first frame of its goroutine that is not of the Go runtime.
@@ -29,7 +39,9 @@ pub(super) fn is_of_database(panic: &Line, package: Option<&str>) -> bool {
 
 /// The package of a frame such as `github.com/docker/docker/vendor/github.com/docker/swarmkit/agent.(*worker).Init(0xc0)`.
 fn package_of_frame(frame: &str) -> Option<&str> {
-    let path = frame.rsplit_once("/vendor/").map_or(frame, |(_, path)| path);
+    let path = frame
+        .rsplit_once("/vendor/")
+        .map_or(frame, |(_, path)| path);
     if shows(Kind::RuntimeFrame, frame) {
         return None;
     }

@@ -41,7 +41,9 @@ struct SecondEngine {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
-    let Some(running) = engine.running() else { return Ok(()) };
+    let Some(running) = engine.running() else {
+        return Ok(());
+    };
     let now = ctx.snapshot.taken;
     let mut second = find_running(host, engine, running, now);
     if second.is_none() {
@@ -50,7 +52,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(second) = second else { return Ok(()) };
 
     let finding = out.report(host, second.summary, second.evidence);
-    finding.with(command_line(engine, running)).remedy(remedy!("engine/keep-one-engine", host));
+    finding
+        .with(command_line(engine, running))
+        .remedy(remedy!("engine/keep-one-engine", host));
     if !second.is_serving && host.ping.get().is_ok() {
         finding.severity(Severity::Warning);
     }
@@ -65,30 +69,50 @@ fn find_running(
     now: Timestamp,
 ) -> Option<SecondEngine> {
     let info = host.info.get().ok();
-    let rival = engine.others.iter().find(|other| serves_default_socket(other, now));
+    let rival = engine
+        .others
+        .iter()
+        .find(|other| serves_default_socket(other, now));
     let is_plain_package =
         !running.args.is_empty() && !is_snap(running) && running.flag("data-root").is_none();
 
     let (second, evidence) = if let Some(rival) = rival
         && serves_default_socket(running, now)
     {
-        let whose = if is_snap(rival) { "the snap's" } else { "a second" };
-        (format!("{whose} dockerd (pid {})", rival.pid), command_line(engine, rival))
+        let whose = if is_snap(rival) {
+            "the snap's"
+        } else {
+            "a second"
+        };
+        (
+            format!("{whose} dockerd (pid {})", rival.pid),
+            command_line(engine, rival),
+        )
     } else if let Some(info) = info
         && info.is_snap()
         && is_plain_package
         && engine.others.is_empty()
     {
-        ("the snap's dockerd".to_owned(), Evidence::value(info, format!("DockerRootDir: {}", info.data_root)))
+        (
+            "the snap's dockerd".to_owned(),
+            Evidence::value(info, format!("DockerRootDir: {}", info.data_root)),
+        )
     } else {
         return None;
     };
 
-    let mut summary = format!("two engines run on this host: dockerd (pid {}) and {second}", running.pid);
+    let mut summary = format!(
+        "two engines run on this host: dockerd (pid {}) and {second}",
+        running.pid
+    );
     if let Some(info) = info {
         summary += &format!("; docker talks to the one in {}", info.data_root);
     }
-    Some(SecondEngine { summary, evidence, is_serving: true })
+    Some(SecondEngine {
+        summary,
+        evidence,
+        is_serving: true,
+    })
 }
 
 fn is_snap(process: &Process) -> bool {
@@ -96,12 +120,20 @@ fn is_snap(process: &Process) -> bool {
 }
 
 fn serves_default_socket(process: &Process, now: Timestamp) -> bool {
-    if process.started.is_none_or(|at| now.duration_since(at) < START_GRACE) {
+    if process
+        .started
+        .is_none_or(|at| now.duration_since(at) < START_GRACE)
+    {
         return false;
     }
-    let names_sockets = process.args.iter().any(|word| word.starts_with("-H") || word.starts_with("--host"));
-    let names_default =
-        process.args.iter().any(|word| word.contains("fd://") || word.ends_with("run/docker.sock"));
+    let names_sockets = process
+        .args
+        .iter()
+        .any(|word| word.starts_with("-H") || word.starts_with("--host"));
+    let names_default = process
+        .args
+        .iter()
+        .any(|word| word.contains("fd://") || word.ends_with("run/docker.sock"));
     !names_sockets || names_default
 }
 
@@ -110,32 +142,57 @@ fn find_in_log(log: &Sourced<Log>, running: &Process, now: Timestamp) -> Option<
     let mut lines = Vec::new();
     for line in &log.lines {
         if line.program == Program::Engine
-            && line.at.is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE)
+            && line
+                .at
+                .is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE)
         {
             lines.push(line);
         }
     }
     let other = line_of_other_engine(&lines, running)?;
-    let pid = other.pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
-    let is_serving = lines.iter().any(|line| line.pid == other.pid && line.is_engine_ready());
+    let pid = other
+        .pid
+        .map(|pid| format!(" (pid {pid})"))
+        .unwrap_or_default();
+    let is_serving = lines
+        .iter()
+        .any(|line| line.pid == other.pid && line.is_engine_ready());
     let summary = if is_serving {
-        format!("two engines run on this host: dockerd (pid {}) and a second dockerd{pid}", running.pid)
+        format!(
+            "two engines run on this host: dockerd (pid {}) and a second dockerd{pid}",
+            running.pid
+        )
     } else {
-        format!("a second dockerd{pid} is trying to start while dockerd (pid {}) is running", running.pid)
+        format!(
+            "a second dockerd{pid} is trying to start while dockerd (pid {}) is running",
+            running.pid
+        )
     };
-    Some(SecondEngine { summary, evidence: Evidence::log(log, other), is_serving })
+    Some(SecondEngine {
+        summary,
+        evidence: Evidence::log(log, other),
+        is_serving,
+    })
 }
 
 /// Returns the line in which a later dockerd starts, or else one in which an earlier dockerd that is still alive opens its API.
 fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a Line> {
     let (own, others): (Vec<&Line>, Vec<&Line>) =
         lines.iter().partition(|line| line.pid == Some(running.pid));
-    let logged_start = own.iter().rfind(|line| line.is_engine_start()).and_then(|line| line.at);
+    let logged_start = own
+        .iter()
+        .rfind(|line| line.is_engine_start())
+        .and_then(|line| line.at);
     let started = running.started.or(logged_start)?;
-    let is_after_handover =
-        |line: &Line| line.at.is_some_and(|at| at.duration_since(started) > HANDOVER_GRACE);
+    let is_after_handover = |line: &Line| {
+        line.at
+            .is_some_and(|at| at.duration_since(started) > HANDOVER_GRACE)
+    };
 
-    if let Some(start) = others.iter().rfind(|line| line.is_engine_start() && is_after_handover(line)) {
+    if let Some(start) = others
+        .iter()
+        .rfind(|line| line.is_engine_start() && is_after_handover(line))
+    {
         return Some(start);
     }
     // Without a line of the running engine, the pids in the log may be those of another namespace.
@@ -144,12 +201,16 @@ fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a
     }
     // The kernel gives the start of a process up to a second too early.
     let exact_start = logged_start.max(Some(started));
-    for ready in others.iter().filter(|line| line.pid.is_some() && line.is_engine_ready()) {
+    for ready in others
+        .iter()
+        .filter(|line| line.pid.is_some() && line.is_engine_ready())
+    {
         let mut overlaps = false;
         let mut was_stopped = false;
         for line in others.iter().filter(|line| line.pid == ready.pid) {
             // At boot both start at once. An engine that is being replaced would not open its API any more.
-            overlaps |= is_after_handover(line) || (line.is_engine_ready() && line.at > exact_start);
+            overlaps |=
+                is_after_handover(line) || (line.is_engine_ready() && line.at > exact_start);
             was_stopped |= line.is_stop_signal();
         }
         if overlaps && !was_stopped {
@@ -160,5 +221,8 @@ fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a
 }
 
 fn command_line(engine: &Sourced<EngineProcess>, process: &Process) -> Evidence {
-    Evidence::value(engine, format!("dockerd pid {}: {}", process.pid, process.args.join(" ")))
+    Evidence::value(
+        engine,
+        format!("dockerd pid {}: {}", process.pid, process.args.join(" ")),
+    )
 }

@@ -31,18 +31,39 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at) <= freshness::EVENT);
-    let of = |program| log.lines.iter().filter(move |line| line.program == program).filter(recent);
-    let denials: Vec<&Line> =
-        of(Program::Kernel).filter(|line| shows(Kind::SignalDenied, &line.message)).collect();
-    let is_refused =
-        |line: &&Line| line.error().contains("permission denied") && shows(Kind::StopFailed, &line.message);
+    let recent = |line: &&Line| {
+        line.at
+            .is_some_and(|at| now.duration_since(at) <= freshness::EVENT)
+    };
+    let of = |program| {
+        log.lines
+            .iter()
+            .filter(move |line| line.program == program)
+            .filter(recent)
+    };
+    let denials: Vec<&Line> = of(Program::Kernel)
+        .filter(|line| shows(Kind::SignalDenied, &line.message))
+        .collect();
+    let is_refused = |line: &&Line| {
+        line.error().contains("permission denied") && shows(Kind::StopFailed, &line.message)
+    };
     let refused: Vec<&Line> = of(Program::Engine).filter(is_refused).collect();
-    let Some(last) = denials.last().or(refused.last()) else { return Ok(()) };
+    let Some(last) = denials.last().or(refused.last()) else {
+        return Ok(());
+    };
     let denial = match_signature(Kind::SignalDenied, &last.message);
     let peer = denial.as_ref().and_then(|it| it.value("peer"));
-    let times = counted(if denials.is_empty() { refused.len() } else { denials.len() }, "signal");
-    let by = peer.map(|peer| format!(" from the profile {peer}")).unwrap_or_default();
+    let times = counted(
+        if denials.is_empty() {
+            refused.len()
+        } else {
+            denials.len()
+        },
+        "signal",
+    );
+    let by = peer
+        .map(|peer| format!(" from the profile {peer}"))
+        .unwrap_or_default();
     let node = &host.name;
     let summary = format!(
         "containers do not stop properly because AppArmor on {node} denied {times}{by} in the last hour"

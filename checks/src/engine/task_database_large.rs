@@ -30,15 +30,28 @@ const LARGE: u64 = 500;
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = host.disk.get()?;
-    let Some(size @ LARGE..) = disk.task_database_bytes.map(|bytes| bytes >> 20) else { return Ok(()) };
+    let Some(size @ LARGE..) = disk.task_database_bytes.map(|bytes| bytes >> 20) else {
+        return Ok(());
+    };
     let path = format!("{}/{}", disk.path, Disk::TASK_DATABASE);
-    let pending = host.info.get().ok().filter(|info| info.swarm.state == LocalState::Pending);
+    let pending = host
+        .info
+        .get()
+        .ok()
+        .filter(|info| info.swarm.state == LocalState::Pending);
     let effect = match pending {
         Some(_) => "the swarm component is still pending at startup",
         None => "the node may stay Down after a restart of dockerd",
     };
-    let summary = format!("{effect} because tasks.db on {} has grown to {size} MiB", host.name);
-    let finding = out.report(host, summary, Evidence::value(disk, format!("{path}: {size} MiB")));
+    let summary = format!(
+        "{effect} because tasks.db on {} has grown to {size} MiB",
+        host.name
+    );
+    let finding = out.report(
+        host,
+        summary,
+        Evidence::value(disk, format!("{path}: {size} MiB")),
+    );
     if let Some(info) = pending {
         finding
             .with(Evidence::value(info, "LocalNodeState: pending"))

@@ -9,7 +9,9 @@ use swarm_facts::{FactGroup, Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::conditions::Layer;
 use swarm_model::freshness;
 use swarm_model::phrase::{counted, second};
-use swarm_model::{CheckContext, CheckResult, Condition, Evidence, Finding, Findings, Severity, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Condition, Evidence, Finding, Findings, Severity, Subject,
+};
 
 check! {
     /// dockerd logged errors that no check explains.
@@ -64,20 +66,32 @@ impl Group<'_> {
     /// Whether the line was repeated over some time.
     fn lasts(&self) -> bool {
         self.recent >= OFTEN
-            && self.span.is_none_or(|(first, last)| last.duration_since(first) >= MIN_ERROR_SPAN)
+            && self
+                .span
+                .is_none_or(|(first, last)| last.duration_since(first) >= MIN_ERROR_SPAN)
     }
 }
 
-fn run(host: &Host, ctx: &CheckContext<'_>, found: &[Finding], out: &mut Findings<'_>) -> CheckResult {
+fn run(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    found: &[Finding],
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
     let explained = quoted_shapes(found);
     let of_tasks = quoted_task_errors(found);
     let mut groups: BTreeMap<String, Group<'_>> = BTreeMap::new();
     let failed = failed_starts(log);
-    let lines = log.lines.iter().enumerate().filter(|(at, _)| !failed.iter().any(|range| range.contains(at)));
+    let lines = log
+        .lines
+        .iter()
+        .enumerate()
+        .filter(|(at, _)| !failed.iter().any(|range| range.contains(at)));
     // Where the tasks are known, `service/crash-loop` judges programs that exit. A worker knows none of them, and an application
     // with a wrong setting exits.
-    let is_of_app = |one: &Finding| one.check.starts_with("apps/") && one.severity == Severity::Error;
+    let is_of_app =
+        |one: &Finding| one.check.starts_with("apps/") && one.severity == Severity::Error;
     let exits_are_judged = ctx.snapshot.tasks.get().is_ok() || found.iter().any(is_of_app);
     let is_exit = |line: &Line| line.is_task_failure() && shows(Kind::ProgramEnded, line.error());
     for line in lines.map(|(_, line)| line).filter(|line| is_error(line)) {
@@ -85,7 +99,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, found: &[Finding], out: &mut Finding
             continue;
         }
         let known = known(line, ctx.errors);
-        if matches!(known, Some(Known::Routine | Known::Refusal | Known::JudgedBy(_))) {
+        if matches!(
+            known,
+            Some(Known::Routine | Known::Refusal | Known::JudgedBy(_))
+        ) {
             continue;
         }
         let shape = shape_of(line);
@@ -108,18 +125,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, found: &[Finding], out: &mut Finding
     let end = log.now(ctx.snapshot.taken);
     groups.retain(|_, group| {
         let routine = known(group.last, ctx.errors) == Some(Known::RoutineUnlessRepeated);
-        let passing =
-            routine || is_of_connection(group.last) || is_of_task(group.last) || group.recent < OFTEN;
+        let passing = routine
+            || is_of_connection(group.last)
+            || is_of_task(group.last)
+            || group.recent < OFTEN;
         if passing
             && !group.fatal
-            && group.last.at.is_some_and(|at| end.duration_since(at) > MAX_TRANSIENT_AGE)
+            && group
+                .last
+                .at
+                .is_some_and(|at| end.duration_since(at) > MAX_TRANSIENT_AGE)
         {
             return false;
         }
         (!routine || group.lasts()) && !answers_again(group.last, host, end)
     });
-    let (connections, others): (Vec<_>, Vec<_>) =
-        groups.into_values().partition(|group| is_of_connection(group.last));
+    let (connections, others): (Vec<_>, Vec<_>) = groups
+        .into_values()
+        .partition(|group| is_of_connection(group.last));
     // A service without tasks is no reason for a connection that fails.
     report(host, ctx, log, connections, Layer::Data, out);
     report(host, ctx, log, others, Layer::Task, out);
@@ -131,17 +154,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, found: &[Finding], out: &mut Finding
 fn answers_again(line: &Line, host: &Host, now: Timestamp) -> bool {
     const MIN_QUIET_TIME: SignedDuration = SignedDuration::from_secs(10);
     let is_named = |probe: &Probe| match probe.attempt {
-        Attempt::Connect { port, .. } => {
-            line.text().contains(&format!("dial tcp {}:", SocketAddr::new(probe.peer.addr, port)))
-        }
+        Attempt::Connect { port, .. } => line.text().contains(&format!(
+            "dial tcp {}:",
+            SocketAddr::new(probe.peer.addr, port)
+        )),
         Attempt::Echo => false,
     };
     is_of_connection(line)
-        && line.at.is_some_and(|at| now.duration_since(at) > MIN_QUIET_TIME)
-        && host
-            .probes
-            .get()
-            .is_ok_and(|probes| probes.iter().any(|probe| probe.outcome == Outcome::Open && is_named(probe)))
+        && line
+            .at
+            .is_some_and(|at| now.duration_since(at) > MIN_QUIET_TIME)
+        && host.probes.get().is_ok_and(|probes| {
+            probes
+                .iter()
+                .any(|probe| probe.outcome == Outcome::Open && is_named(probe))
+        })
 }
 
 fn is_of_task(line: &Line) -> bool {
@@ -164,7 +191,12 @@ fn is_error(line: &Line) -> bool {
 fn failed_starts(log: &Log) -> Vec<std::ops::RangeInclusive<usize>> {
     let mut failed = Vec::new();
     let mut start = None;
-    for (at, line) in log.lines.iter().enumerate().filter(|(_, line)| line.program == Program::Engine) {
+    for (at, line) in log
+        .lines
+        .iter()
+        .enumerate()
+        .filter(|(_, line)| line.program == Program::Engine)
+    {
         if line.is_engine_start() {
             start = Some(at);
         } else if line.is_engine_ready() {
@@ -183,22 +215,32 @@ fn count_recent(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String,
         return;
     }
     // What an engine logs at each stop or start is not repeated, however often the host reboots.
-    let ready = log.lines.iter().rposition(Line::is_engine_ready).unwrap_or(0);
+    let ready = log
+        .lines
+        .iter()
+        .rposition(Line::is_engine_ready)
+        .unwrap_or(0);
     for line in log.lines.iter().skip(ready).filter(|line| is_error(line)) {
         if let Some(group) = groups.get_mut(&shape_of(line)) {
-            let since = group.last.at.zip(line.at).map(|(last, at)| last.duration_since(at));
+            let since = group
+                .last
+                .at
+                .zip(line.at)
+                .map(|(last, at)| last.duration_since(at));
             if since.is_none_or(|since| since <= OFTEN_WITHIN) {
-                let paused = line
-                    .at
-                    .zip(group.span)
-                    .is_some_and(|(at, (_, last))| at.duration_since(last) > MAX_GAP_WITHIN_FAILURE);
+                let paused = line.at.zip(group.span).is_some_and(|(at, (_, last))| {
+                    at.duration_since(last) > MAX_GAP_WITHIN_FAILURE
+                });
                 if paused
-                    && (is_of_task(line) || known(line, ctx.errors) == Some(Known::RoutineUnlessRepeated))
+                    && (is_of_task(line)
+                        || known(line, ctx.errors) == Some(Known::RoutineUnlessRepeated))
                 {
                     (group.recent, group.span) = (0, None);
                 }
                 group.recent += line.repeated;
-                group.span = line.at.map(|at| (group.span.map_or(at, |(first, _)| first), at));
+                group.span = line
+                    .at
+                    .map(|at| (group.span.map_or(at, |(first, _)| first), at));
             }
         }
     }
@@ -221,9 +263,15 @@ fn report(
         count => format!("{count} kinds of errors"),
     };
     let count = counted(lines, "line");
-    let summary = format!("dockerd logged {kinds} that no check explains ({count}): {}", worst.last.text());
+    let summary = format!(
+        "dockerd logged {kinds} that no check explains ({count}): {}",
+        worst.last.text()
+    );
     let present = groups.iter().any(|group| {
-        let age = group.last.at.map(|at| ctx.snapshot.taken.duration_since(at));
+        let age = group
+            .last
+            .at
+            .map(|at| ctx.snapshot.taken.duration_since(at));
         let recent = age.is_some_and(|age| age <= freshness::RECENT);
         recent && (group.fatal || group.lasts())
     });
@@ -247,9 +295,11 @@ fn report(
         });
     }
     finding.remedy(remedy!("engine/read-error-lines", host));
-    finding
-        .rests_on
-        .extend(Condition::ALL.iter().filter(|it| it.layer() <= highest && **it != Condition::Ipvs));
+    finding.rests_on.extend(
+        Condition::ALL
+            .iter()
+            .filter(|it| it.layer() <= highest && **it != Condition::Ipvs),
+    );
 }
 
 fn times(group: &Group<'_>) -> String {
@@ -257,21 +307,33 @@ fn times(group: &Group<'_>) -> String {
     if group.count == 1 {
         return format!("1 line at {}", at(group.last.at));
     }
-    format!("{} lines between {} and {}", group.count, at(group.first_at), at(group.last.at))
+    format!(
+        "{} lines between {} and {}",
+        group.count,
+        at(group.first_at),
+        at(group.last.at)
+    )
 }
 
 /// The shapes of what findings quote from the list of tasks.
 fn quoted_task_errors(found: &[Finding]) -> Vec<String> {
     let shape = |evidence: &Evidence| match evidence {
-        Evidence::Value { source, shown } if source.need == FactGroup::Tasks => Some(shape_of_text(shown)),
+        Evidence::Value { source, shown } if source.need == FactGroup::Tasks => {
+            Some(shape_of_text(shown))
+        }
         _ => None,
     };
-    found.iter().flat_map(Finding::evidence).filter_map(shape).collect()
+    found
+        .iter()
+        .flat_map(Finding::evidence)
+        .filter_map(shape)
+        .collect()
 }
 
 /// The engine logs the same error that it sends to the managers as that of the task.
 fn is_of_quoted_task(line: &Line, quoted: &[String]) -> bool {
-    let error = (line.is_task_failure() && !line.error().is_empty()).then(|| shape_of_text(line.error()));
+    let error =
+        (line.is_task_failure() && !line.error().is_empty()).then(|| shape_of_text(line.error()));
     error.is_some_and(|error| quoted.iter().any(|shape| shape.ends_with(&error)))
 }
 
@@ -283,8 +345,12 @@ fn quoted_shapes(found: &[Finding]) -> std::collections::BTreeSet<String> {
         Evidence::Value { .. } | Evidence::Absent { .. } => None,
     };
     // A message explains its kind with any error.
-    let shapes =
-        |text: String| [shape_of_text(&text), shape_of_text(text.split(": ").next().unwrap_or_default())];
+    let shapes = |text: String| {
+        [
+            shape_of_text(&text),
+            shape_of_text(text.split(": ").next().unwrap_or_default()),
+        ]
+    };
     quoted.filter_map(text).flat_map(shapes).collect()
 }
 
@@ -315,13 +381,18 @@ mod tests {
 
     #[test]
     fn lines_of_one_kind_have_one_shape() {
-        let one =
-            shape_of_text("Unable to find load balancing endpoint for network vjrcul84jad0towquium5w50x");
-        let other =
-            shape_of_text("Unable to find load balancing endpoint for network q2vdtc7m0q9yx3rkbs2h6nn1f");
+        let one = shape_of_text(
+            "Unable to find load balancing endpoint for network vjrcul84jad0towquium5w50x",
+        );
+        let other = shape_of_text(
+            "Unable to find load balancing endpoint for network q2vdtc7m0q9yx3rkbs2h6nn1f",
+        );
         assert_eq!(one, other);
         let of = |id: &str| shape_of_text(&format!("fatal task error: network {id} exists"));
         assert_eq!(of("b85d4d7307f6"), of("q2vdtc7m0q9yx3rkbs2h6nn1f"));
-        assert_ne!(shape_of_text("network web exists"), shape_of_text("volume web exists"));
+        assert_ne!(
+            shape_of_text("network web exists"),
+            shape_of_text("volume web exists")
+        );
     }
 }

@@ -26,7 +26,9 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
-    let Some(UnitMistake { kind, file, line }) = &engine.unit_mistake else { return Ok(()) };
+    let Some(UnitMistake { kind, file, line }) = &engine.unit_mistake else {
+        return Ok(());
+    };
     let unit = host.engine_service().name;
     let (has, does, remedy) = match kind {
         UnitMistakeKind::SecondCommand => (
@@ -44,13 +46,28 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         UnitMistakeKind::NoCommand => (
             "no ExecStart= command",
             "clears ExecStart=, and no command follows",
-            remedy!("engine/keep-command", host, unit, file, line, edit = format!("{line}d")),
+            remedy!(
+                "engine/keep-command",
+                host,
+                unit,
+                file,
+                line,
+                edit = format!("{line}d")
+            ),
         ),
     };
     let is_running = engine.running().is_some();
-    let effect = if is_running { "will fail at its next start" } else { "cannot start" };
+    let effect = if is_running {
+        "will fail at its next start"
+    } else {
+        "cannot start"
+    };
     let evidence = Evidence::value(engine, format!("line {line} of {file} {does}"));
-    out.report(host, format!("dockerd {effect} because {unit} has {has}"), evidence)
-        .remedy(remedy.then((!is_running).then(|| Step::start_engine(host))));
+    out.report(
+        host,
+        format!("dockerd {effect} because {unit} has {has}"),
+        evidence,
+    )
+    .remedy(remedy.then((!is_running).then(|| Step::start_engine(host))));
     Ok(())
 }

@@ -39,19 +39,27 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Err(gap) = host.ping.get() else { return Ok(()) };
+    let Err(gap) = host.ping.get() else {
+        return Ok(());
+    };
     if is_copy(host, &gap) {
         return ended(host, &gap, ctx, out);
     }
     let engine = host.engine.get();
     let process = engine.as_ref().ok().and_then(|engine| engine.running());
     if let Some(process) = process
-        && matches!(gap.why, GapReason::TimedOut { .. } | GapReason::Unreachable { .. })
+        && matches!(
+            gap.why,
+            GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
+        )
     {
         let pid = process.pid;
         let why = match phase(process, host.log.get().ok(), ctx.snapshot.taken) {
             Phase::Starting(age, _) => Some(GapReason::Starting {
-                what: format!("dockerd (pid {pid}) started {} s ago and is still starting", age.as_secs()),
+                what: format!(
+                    "dockerd (pid {pid}) started {} s ago and is still starting",
+                    age.as_secs()
+                ),
             }),
             Phase::Stopping(age, _) => Some(GapReason::Undecidable {
                 what: format!(
@@ -62,23 +70,30 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Phase::Running => None,
         };
         if let Some(why) = why {
-            return Err(Gap { source: gap.source, why });
+            return Err(Gap {
+                source: gap.source,
+                why,
+            });
         }
     }
     if let (Ok(engine), Ok(log)) = (&engine, host.log.get())
         && let Some(uptime) = waits_for_boot(engine, log, ctx.snapshot.taken)
     {
         let (node, seconds) = (&host.name, uptime.as_secs());
-        return Err(
-            engine.starting(format!("{node} booted {seconds} s ago, and systemd has yet to start dockerd"))
-        );
+        return Err(engine.starting(format!(
+            "{node} booted {seconds} s ago, and systemd has yet to start dockerd"
+        )));
     }
     match &gap.why {
-        GapReason::NotAsked { .. } | GapReason::NotApplicable { .. } | GapReason::Starting { .. } => {
+        GapReason::NotAsked { .. }
+        | GapReason::NotApplicable { .. }
+        | GapReason::Starting { .. } => {
             return Err(gap);
         }
         // A dockerd that failed leaves its socket behind.
-        GapReason::Denied { .. } if engine.is_ok() && process.is_none() && last_start_failed(host) => {
+        GapReason::Denied { .. }
+            if engine.is_ok() && process.is_none() && last_start_failed(host) =>
+        {
             not_running(host, &gap, engine.as_ref().ok().copied(), ctx, out);
         }
         GapReason::Denied { .. } => denied(host, &gap, engine.as_ref().ok().copied(), out),
@@ -105,11 +120,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             }
             Ok(engine) => not_running(host, &gap, Some(*engine), ctx, out),
             // A container that does not see the processes of its host cannot tell a dead engine from a missing socket.
-            Err(Gap { why: GapReason::Unreachable { .. }, .. }) => return Err(gap),
+            Err(Gap {
+                why: GapReason::Unreachable { .. },
+                ..
+            }) => return Err(gap),
             Err(_) => not_running(host, &gap, None, ctx, out),
         },
         GapReason::Refused { .. } | GapReason::Undecidable { .. } | GapReason::Malformed { .. } => {
-            let summary = format!("the endpoint of the engine returns an invalid answer: {}", gap.why);
+            let summary = format!(
+                "the endpoint of the engine returns an invalid answer: {}",
+                gap.why
+            );
             out.report(host, summary, Evidence::gap(&gap));
         }
     }

@@ -2,7 +2,9 @@ use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::Sourced;
 use swarm_facts::swarm::Node;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target,
+};
 
 check! {
     /// The engine versions of the nodes are far apart.
@@ -33,9 +35,15 @@ const NODES: usize = 4;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let known: Vec<(&Node, EngineVersion)> =
-        nodes.iter().filter_map(|node| Some((node, EngineVersion::parse(&node.engine)?))).collect();
-    let managers: Vec<_> = known.iter().filter(|(node, _)| node.manager.is_some()).copied().collect();
+    let known: Vec<(&Node, EngineVersion)> = nodes
+        .iter()
+        .filter_map(|node| Some((node, EngineVersion::parse(&node.engine)?)))
+        .collect();
+    let managers: Vec<_> = known
+        .iter()
+        .filter(|(node, _)| node.manager.is_some())
+        .copied()
+        .collect();
     if let Some((leader, newer)) = older_leader(&managers) {
         report_older_leader(leader, newer, nodes, out);
         return Ok(());
@@ -46,11 +54,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         (None, None) => return Ok(()),
     };
     let ((oldest, old), (newest, new)) = pair;
-    let summary = format!("{role} run engines from {old} ({}) to {new} ({})", oldest.name, newest.name);
-    let shown = known.iter().map(|(node, version)| format!("{}: {version}", node.name)).collect::<Vec<_>>();
-    out.report(Subject::Cluster, summary, Evidence::value(nodes, shown.join(", ")))
-        .confidence(Confidence::High)
-        .remedy(remedy!("engine/upgrade-oldest", Target::from(&oldest.name)));
+    let summary = format!(
+        "{role} run engines from {old} ({}) to {new} ({})",
+        oldest.name, newest.name
+    );
+    let shown = known
+        .iter()
+        .map(|(node, version)| format!("{}: {version}", node.name))
+        .collect::<Vec<_>>();
+    out.report(
+        Subject::Cluster,
+        summary,
+        Evidence::value(nodes, shown.join(", ")),
+    )
+    .confidence(Confidence::High)
+    .remedy(remedy!("engine/upgrade-oldest", Target::from(&oldest.name)));
     Ok(())
 }
 
@@ -62,8 +80,13 @@ const COUNTS_TASKS: EngineVersion = EngineVersion(20, 10, 0);
 /// The leader, where it does not know a request of a newer manager, and that manager.
 fn older_leader<'a>(managers: &[Versions<'a>]) -> Option<(Versions<'a>, Versions<'a>)> {
     let leads = |(node, _): &&Versions<'a>| node.is_leader();
-    let leader = managers.iter().find(leads).filter(|(_, version)| *version < COUNTS_TASKS)?;
-    let newer = managers.iter().find(|(_, version)| *version >= COUNTS_TASKS)?;
+    let leader = managers
+        .iter()
+        .find(leads)
+        .filter(|(_, version)| *version < COUNTS_TASKS)?;
+    let newer = managers
+        .iter()
+        .find(|(_, version)| *version >= COUNTS_TASKS)?;
     Some((*leader, *newer))
 }
 
@@ -77,7 +100,10 @@ fn report_older_leader(
         "docker service ls fails on {} (engine {new}) because the leader {} runs engine {old}, which does not support the request",
         newer.name, leader.name
     );
-    let shown = format!("{}: leader, engine {old}; {}: engine {new}", leader.name, newer.name);
+    let shown = format!(
+        "{}: leader, engine {old}; {}: engine {new}",
+        leader.name, newer.name
+    );
     out.report(Subject::Cluster, summary, Evidence::value(nodes, shown))
         .severity(Severity::Error)
         .remedy(remedy!("engine/upgrade-leader", Target::from(&leader.name)));
@@ -93,7 +119,10 @@ fn wide<'a>(nodes: &[Versions<'a>], limit: usize) -> Option<(Versions<'a>, Versi
 
 /// The position of a version among the releases.
 fn release(version: EngineVersion) -> Option<usize> {
-    PROGRAMS.engine_releases.iter().rposition(|first| version >= *first)
+    PROGRAMS
+        .engine_releases
+        .iter()
+        .rposition(|first| version >= *first)
 }
 
 #[cfg(test)]

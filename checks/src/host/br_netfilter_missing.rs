@@ -36,14 +36,27 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let modules = host.modules.get();
     let log = host.log.get()?;
     let info = host.info.get();
-    if info.as_ref().is_ok_and(|info| info.swarm.state == LocalState::Inactive) {
+    if info
+        .as_ref()
+        .is_ok_and(|info| info.swarm.state == LocalState::Inactive)
+    {
         return Ok(());
     }
     let node = || host.name.clone();
-    let active = modules.as_ref().is_ok_and(|modules| modules.is_active("br_netfilter"));
-    let load = Step::LoadModule { node: node().into(), module: "br_netfilter".into() };
+    let active = modules
+        .as_ref()
+        .is_ok_and(|modules| modules.is_active("br_netfilter"));
+    let load = Step::LoadModule {
+        node: node().into(),
+        module: "br_netfilter".into(),
+    };
     let set = Step::set_sysctl(host, KEY, 1);
-    if !active && let Some(line) = since_start(log).iter().rev().find(|line| contains(line, REFUSED)) {
+    if !active
+        && let Some(line) = since_start(log)
+            .iter()
+            .rev()
+            .find(|line| contains(line, REFUSED))
+    {
         let summary = "tasks on overlay networks fail on this node because br_netfilter is not loaded and dockerd cannot create docker_gwbridge";
         out.report(host, summary, Evidence::log(log, line))
             .remedy(remedy!("host/load-br-netfilter", host).then([load]));
@@ -54,9 +67,17 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         let summary = format!(
             "tasks on this node are not isolated from one another on docker_gwbridge because {KEY} is 0"
         );
-        let finding = out.report(host, summary, Evidence::value(sysctls, format!("{KEY} = 0")));
+        let finding = out.report(
+            host,
+            summary,
+            Evidence::value(sysctls, format!("{KEY} = 0")),
+        );
         finding.severity(Severity::Warning);
-        if let Some(warning) = info.warnings.iter().find(|text| text.contains("bridge-nf-call-iptables")) {
+        if let Some(warning) = info
+            .warnings
+            .iter()
+            .find(|text| text.contains("bridge-nf-call-iptables"))
+        {
             finding.with(Evidence::value(info, warning));
         }
         finding.remedy(remedy!("host/enable-bridge-filtering", host, key = KEY).then([set]));

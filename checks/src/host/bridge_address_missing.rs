@@ -36,12 +36,20 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     // Only this bridge matters to the swarm; others may have no gateway on purpose.
-    let Some(network) = networks.iter().find(|network| network.name == GATEWAY) else { return Ok(()) };
-    let Some(bridge) = interfaces.iter().find(|interface| interface.name == GATEWAY && interface.up) else {
+    let Some(network) = networks.iter().find(|network| network.name == GATEWAY) else {
+        return Ok(());
+    };
+    let Some(bridge) = interfaces
+        .iter()
+        .find(|interface| interface.name == GATEWAY && interface.up)
+    else {
         return Ok(());
     };
     let subnets: Vec<Address> = network.cidrs().collect();
-    let has_address = bridge.addresses.iter().any(|own| subnets.iter().any(|subnet| subnet.covers(own.addr)));
+    let has_address = bridge
+        .addresses
+        .iter()
+        .any(|own| subnets.iter().any(|subnet| subnet.covers(own.addr)));
     let node = || host.name.clone();
     let managed = bridge.network_file.as_deref();
     if !has_address && !subnets.is_empty() {
@@ -58,14 +66,20 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
                 format!("no address of {} on {GATEWAY}", network.subnets.join(", ")),
             ),
         );
-        for foreign in bridge.addresses.iter().filter(|address| address.addr.is_ipv4()) {
+        for foreign in bridge
+            .addresses
+            .iter()
+            .filter(|address| address.addr.is_ipv4())
+        {
             let shown = format!("{GATEWAY} has {}/{}", foreign.addr, foreign.prefix);
             finding.with(Evidence::value(interfaces, shown));
         }
         let mut steps = vec![Step::restart_engine(node())];
         if let Some(file) = managed {
-            finding
-                .with(Evidence::value(interfaces, format!("systemd-networkd manages {GATEWAY} by {file}")));
+            finding.with(Evidence::value(
+                interfaces,
+                format!("systemd-networkd manages {GATEWAY} by {file}"),
+            ));
             steps.insert(0, unmanage(&host.name, bridge));
         }
         finding.remedy(remedy!("host/restore-bridge-address", host, gateway = GATEWAY).then(steps));
@@ -75,9 +89,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             host.name
         );
         let shown = format!("{GATEWAY}: NETWORK_FILE={file}");
-        out.report(host, summary, Evidence::value(interfaces, shown)).severity(Severity::Warning).remedy(
-            remedy!("host/unmanage-bridge", host, gateway = GATEWAY).then([unmanage(&host.name, bridge)]),
-        );
+        out.report(host, summary, Evidence::value(interfaces, shown))
+            .severity(Severity::Warning)
+            .remedy(
+                remedy!("host/unmanage-bridge", host, gateway = GATEWAY)
+                    .then([unmanage(&host.name, bridge)]),
+            );
     }
     Ok(())
 }

@@ -24,24 +24,43 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some((_, own)) = working(host)?.filter(|(bridge, _)| bridge.running) else { return Ok(()) };
+    let Some((_, own)) = working(host)?.filter(|(bridge, _)| bridge.running) else {
+        return Ok(());
+    };
     let routes = host.routes.get()?;
-    if routes.iter().any(|route| route.network.is_ipv4() && route.interface.as_deref() == Some(GATEWAY)) {
+    if routes
+        .iter()
+        .any(|route| route.network.is_ipv4() && route.interface.as_deref() == Some(GATEWAY))
+    {
         return Ok(());
     }
     let networks = host.networks.get()?;
-    let Some(network) = networks.iter().find(|network| network.name == GATEWAY) else { return Ok(()) };
-    let Some(subnet) = network.subnets.iter().find(|subnet| !subnet.contains(':')) else { return Ok(()) };
+    let Some(network) = networks.iter().find(|network| network.name == GATEWAY) else {
+        return Ok(());
+    };
+    let Some(subnet) = network.subnets.iter().find(|subnet| !subnet.contains(':')) else {
+        return Ok(());
+    };
     ensure_set_up(network, networks, ctx)?;
     let summary = format!(
         "outgoing task traffic and published ports fail because {} has no route to {subnet} on {GATEWAY}",
         host.name
     );
-    out.report(host, summary, Evidence::absent(routes, format!("a route over {GATEWAY}")))
-        .with(Evidence::value(
-            host.interfaces.get()?,
-            format!("{GATEWAY} is up with {}/{}", own.addr, own.prefix),
-        ))
-        .remedy(remedy!("host/add-route", host, subnet, gateway = GATEWAY, addr = own.addr));
+    out.report(
+        host,
+        summary,
+        Evidence::absent(routes, format!("a route over {GATEWAY}")),
+    )
+    .with(Evidence::value(
+        host.interfaces.get()?,
+        format!("{GATEWAY} is up with {}/{}", own.addr, own.prefix),
+    ))
+    .remedy(remedy!(
+        "host/add-route",
+        host,
+        subnet,
+        gateway = GATEWAY,
+        addr = own.addr
+    ));
     Ok(())
 }

@@ -36,18 +36,28 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Err(clock.not_applicable("a container uses the clock of its host"));
     }
     let summary = match &clock.service {
-        Some(service) => format!("the system clock is not synchronised, although {service} is running"),
+        Some(service) => {
+            format!("the system clock is not synchronised, although {service} is running")
+        }
         None => "the system clock is not synchronised: no time service is running".to_owned(),
     };
-    let shown = format!("adjtimex: STA_UNSYNC is set, maximum error {} ms", clock.max_error_us / 1000);
+    let shown = format!(
+        "adjtimex: STA_UNSYNC is set, maximum error {} ms",
+        clock.max_error_us / 1000
+    );
     let packages = PackageManager::new(os);
-    let unit = if packages == PackageManager::Apt { "chrony" } else { "chronyd" };
+    let unit = if packages == PackageManager::Apt {
+        "chrony"
+    } else {
+        "chronyd"
+    };
     let remedy = match (&clock.service, packages.install(&["chrony"])) {
         (Some(service), _) if service == "chronyd" => remedy!("host/check-chrony", host),
         (Some(service), _) => remedy!("host/check-time-service", host, service),
         (None, Some(shell_install)) => remedy!("host/install-chrony", host, shell_install, unit),
         (None, None) => remedy!("host/start-chrony", host),
     };
-    out.report(host, summary, Evidence::value(clock, shown)).remedy(remedy);
+    out.report(host, summary, Evidence::value(clock, shown))
+        .remedy(remedy);
     Ok(())
 }

@@ -45,9 +45,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         && let Some(conntrack) = stats.conntrack
         && conntrack.drop > 0
     {
-        finding.with(Evidence::value(stats, format!("{} packets dropped since boot", conntrack.drop)));
+        finding.with(Evidence::value(
+            stats,
+            format!("{} packets dropped since boot", conntrack.drop),
+        ));
     }
-    let larger = limit(host).unwrap_or(0).saturating_mul(4).max(MIN_RECOMMENDED_LIMIT);
+    let larger = limit(host)
+        .unwrap_or(0)
+        .saturating_mul(4)
+        .max(MIN_RECOMMENDED_LIMIT);
     finding.remedy(remedy!("host/raise-conntrack-max", host, larger));
     Ok(())
 }
@@ -60,10 +66,14 @@ fn full_table(host: &Host) -> Option<(String, Evidence)> {
         && is_full(count, limit)
     {
         let used = describe_usage(count, limit);
-        let summary = format!("new connections are dropped because the conntrack table is full ({used})");
+        let summary =
+            format!("new connections are dropped because the conntrack table is full ({used})");
         return Some((
             summary,
-            Evidence::value(sysctls, format!("nf_conntrack_count, nf_conntrack_max: {used}")),
+            Evidence::value(
+                sysctls,
+                format!("nf_conntrack_count, nf_conntrack_max: {used}"),
+            ),
         ));
     }
     for sandbox in host.sandboxes.items() {

@@ -24,15 +24,22 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
-    let Some(warning) = info.warnings.iter().find(|warning| warning.contains("without d_type support"))
+    let Some(warning) = info
+        .warnings
+        .iter()
+        .find(|warning| warning.contains("without d_type support"))
     else {
         return Ok(());
     };
-    let summary = format!("the file system of {} on {} has no d_type support", info.data_root, host.name);
-    out.report(host, summary, Evidence::value(info, warning)).remedy(remedy!(
-        "host/move-data-root-d-type",
-        host,
-        data_root = info.data_root
-    ));
+    let summary = format!(
+        "the file system of {} on {} has no d_type support",
+        info.data_root, host.name
+    );
+    out.report(host, summary, Evidence::value(info, warning))
+        .remedy(remedy!(
+            "host/move-data-root-d-type",
+            host,
+            data_root = info.data_root
+        ));
     Ok(())
 }

@@ -23,13 +23,24 @@ check! {
     for each Host: run
 }
 
-const NETWORK: [&str; 9] =
-    ["nfs", "nfs4", "cifs", "smb3", "9p", "fuse.glusterfs", "fuse.sshfs", "ceph", "afs"];
+const NETWORK: [&str; 9] = [
+    "nfs",
+    "nfs4",
+    "cifs",
+    "smb3",
+    "9p",
+    "fuse.glusterfs",
+    "fuse.sshfs",
+    "ceph",
+    "afs",
+];
 const MEMORY: [&str; 2] = ["tmpfs", "ramfs"];
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = host.disk.get()?;
-    let Some(kind) = disk.file_system.as_deref() else { return Ok(()) };
+    let Some(kind) = disk.file_system.as_deref() else {
+        return Ok(());
+    };
     let network = NETWORK.contains(&kind);
     if !network && !MEMORY.contains(&kind) {
         return Ok(());
@@ -46,12 +57,17 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         (false, false) => "this node loses its swarm membership at reboot",
     };
     let summary = format!("{effect} because the data root {} is on {kind}", disk.path);
-    let finding =
-        out.report(host, summary, Evidence::value(disk, format!("{}: file system {kind}", disk.path)));
-    finding.severity(if network && manager { Severity::Error } else { Severity::Warning }).remedy(remedy!(
-        "host/move-data-root-local",
+    let finding = out.report(
         host,
-        path = disk.path
-    ));
+        summary,
+        Evidence::value(disk, format!("{}: file system {kind}", disk.path)),
+    );
+    finding
+        .severity(if network && manager {
+            Severity::Error
+        } else {
+            Severity::Warning
+        })
+        .remedy(remedy!("host/move-data-root-local", host, path = disk.path));
     Ok(())
 }

@@ -26,21 +26,44 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (routes, interfaces) = (host.routes.get()?, host.interfaces.get()?);
-    let defaults = || routes.iter().filter(|route| route.prefix == 0 && route.network.is_ipv4());
+    let defaults = || {
+        routes
+            .iter()
+            .filter(|route| route.prefix == 0 && route.network.is_ipv4())
+    };
     let lowest = defaults().map(|route| route.metric).min();
-    let preferred: Vec<&Route> = defaults().filter(|route| Some(route.metric) == lowest).collect();
+    let preferred: Vec<&Route> = defaults()
+        .filter(|route| Some(route.metric) == lowest)
+        .collect();
     // The uplink of a system container is a veth, too, but no port of a bridge.
-    let mut ports = interfaces.iter().filter(|one| one.kind == "veth" && one.master.is_some());
-    let is_used = |name: &str| preferred.iter().any(|route| route.interface.as_deref() == Some(name));
-    let Some(veth) = ports.find(|port| is_used(&port.name)) else { return Ok(()) };
+    let mut ports = interfaces
+        .iter()
+        .filter(|one| one.kind == "veth" && one.master.is_some());
+    let is_used = |name: &str| {
+        preferred
+            .iter()
+            .any(|route| route.interface.as_deref() == Some(name))
+    };
+    let Some(veth) = ports.find(|port| is_used(&port.name)) else {
+        return Ok(());
+    };
     let summary = format!(
         "{} cannot reach other subnets because its default route points to {}, a container's interface",
         host.name, veth.name
     );
-    out.report(host, summary, Evidence::value(routes, format!("default dev {}", veth.name)))
-        .confidence(if preferred.len() == 1 { Confidence::High } else { Confidence::Medium })
-        .remedy(
-            remedy!("host/delete-default-route", host, veth = veth.name).then([unmanage(&host.name, veth)]),
-        );
+    out.report(
+        host,
+        summary,
+        Evidence::value(routes, format!("default dev {}", veth.name)),
+    )
+    .confidence(if preferred.len() == 1 {
+        Confidence::High
+    } else {
+        Confidence::Medium
+    })
+    .remedy(
+        remedy!("host/delete-default-route", host, veth = veth.name)
+            .then([unmanage(&host.name, veth)]),
+    );
     Ok(())
 }

@@ -4,7 +4,9 @@ use swarm_facts::Host;
 use swarm_facts::log::Line;
 use swarm_model::freshness;
 use swarm_model::phrase::counted;
-use swarm_model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity};
+use swarm_model::{
+    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity,
+};
 
 check! {
     /// The kernel reports disk errors, or processes that wait for a disk for minutes.
@@ -35,7 +37,9 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let failed = |line: &&Line| shows(Kind::DiskError, &line.message);
-    let errors: Vec<_> = recent_kernel(log, ctx, freshness::DAMAGE).filter(failed).collect();
+    let errors: Vec<_> = recent_kernel(log, ctx, freshness::DAMAGE)
+        .filter(failed)
+        .collect();
     let hung: Vec<_> = recent_kernel(log, ctx, freshness::DAMAGE)
         .filter(|line| line.message.contains("blocked for more than"))
         .collect();
@@ -47,21 +51,37 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .or_else(|| line.message.find("(device ").map(|at| at + 8))
             .or_else(|| line.message.find("XFS (").map(|at| at + 5))?;
         let rest = line.message.get(at..)?;
-        let end = rest.find(|char: char| !char.is_ascii_alphanumeric() && char != '-').unwrap_or(rest.len());
-        rest.get(..end).filter(|name| !name.is_empty()).map(str::to_owned)
+        let end = rest
+            .find(|char: char| !char.is_ascii_alphanumeric() && char != '-')
+            .unwrap_or(rest.len());
+        rest.get(..end)
+            .filter(|name| !name.is_empty())
+            .map(str::to_owned)
     };
     if let Some(first) = errors.first() {
-        let on = device(first).map(|device| format!(" on {device}")).unwrap_or_default();
+        let on = device(first)
+            .map(|device| format!(" on {device}"))
+            .unwrap_or_default();
         let summary = format!(
             "the kernel of {} logged {}{on} in the last 24 hours",
             host.name,
             counted(errors.len(), "disk error")
         );
         let finding = out.report(host, summary, Evidence::log(log, first));
-        finding.with_all(errors.iter().skip(1).chain(&hung).take(3).map(|line| Evidence::log(log, line)));
+        finding.with_all(
+            errors
+                .iter()
+                .skip(1)
+                .chain(&hung)
+                .take(3)
+                .map(|line| Evidence::log(log, line)),
+        );
         if let Ok(disk) = host.disk.get() {
             let kind = disk.file_system.as_deref().unwrap_or("unknown file system");
-            finding.with(Evidence::value(disk, format!("data root {} ({kind})", disk.path)));
+            finding.with(Evidence::value(
+                disk,
+                format!("data root {} ({kind})", disk.path),
+            ));
         }
         finding.remedy(remedy(host));
     } else if let Some(first) = hung.first() {
@@ -76,11 +96,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             1 => format!("{process} and 1 other process were"),
             others => format!("{process} and {others} other processes were"),
         };
-        let summary =
-            format!("{blocked} blocked for minutes on {}, which usually means a stalled disk", host.name);
+        let summary = format!(
+            "{blocked} blocked for minutes on {}, which usually means a stalled disk",
+            host.name
+        );
         let finding = out.report(host, summary, Evidence::log(log, first));
-        finding.with_all(hung.iter().skip(1).take(3).map(|line| Evidence::log(log, line)));
-        finding.severity(Severity::Warning).confidence(Confidence::Medium).remedy(remedy(host));
+        finding.with_all(
+            hung.iter()
+                .skip(1)
+                .take(3)
+                .map(|line| Evidence::log(log, line)),
+        );
+        finding
+            .severity(Severity::Warning)
+            .confidence(Confidence::Medium)
+            .remedy(remedy(host));
         finding.rests_on(Condition::DiskIo);
     }
     Ok(())

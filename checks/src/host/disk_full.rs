@@ -46,7 +46,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Err(gap) => return by_log(host, gap, ctx, out),
     };
     others(host, ctx, out);
-    let Some((severity, state)) = problem(disk, ctx.thresholds) else { return Ok(()) };
+    let Some((severity, state)) = problem(disk, ctx.thresholds) else {
+        return Ok(());
+    };
     let shown = format!(
         "{}: {} of {} free, {} of {} inodes free{}",
         disk.path,
@@ -54,19 +56,43 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         mebibytes(disk.size_bytes),
         disk.inodes_free,
         disk.inodes,
-        if disk.read_only { ", mounted read-only" } else { "" }
+        if disk.read_only {
+            ", mounted read-only"
+        } else {
+            ""
+        }
     );
     // A log that takes a tenth of the disk.
-    let logs = disk.largest_logs.iter().filter(|log| !disk.read_only && log.bytes > disk.size_bytes / 10);
+    let logs = disk
+        .largest_logs
+        .iter()
+        .filter(|log| !disk.read_only && log.bytes > disk.size_bytes / 10);
     let logs: Vec<&ContainerLog> = logs.collect();
-    let of_log =
-        logs.first().map(|log| format!("; the log of {} takes {}", owner(log, host).0, mebibytes(log.bytes)));
-    let bulk = if logs.is_empty() { disk.largest.first() } else { None };
+    let of_log = logs.first().map(|log| {
+        format!(
+            "; the log of {} takes {}",
+            owner(log, host).0,
+            mebibytes(log.bytes)
+        )
+    });
+    let bulk = if logs.is_empty() {
+        disk.largest.first()
+    } else {
+        None
+    };
     let of_bulk = bulk.map(|bulk| format!("; {} takes {}", bulk.path, mebibytes(bulk.bytes)));
-    let summary = format!("the data root {} {state}{}", disk.path, of_log.or(of_bulk).unwrap_or_default());
+    let summary = format!(
+        "the data root {} {state}{}",
+        disk.path,
+        of_log.or(of_bulk).unwrap_or_default()
+    );
     let finding = out.report(host, summary, Evidence::value(disk, shown));
     finding.severity(severity);
-    if !disk.read_only && disk.task_database_bytes.is_some_and(|bytes| bytes > disk.size_bytes / 4) {
+    if !disk.read_only
+        && disk
+            .task_database_bytes
+            .is_some_and(|bytes| bytes > disk.size_bytes / 4)
+    {
         finding.rests_on(Condition::TaskDatabase);
     }
     if let Ok(log) = host.log.get()
@@ -74,27 +100,40 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     {
         finding.with(Evidence::log(log, line));
     }
-    finding.remedy(if let Some(bulk) = bulk.filter(|bulk| !can_be_pruned(bulk)) {
-        // The journal of a database is a .log too, so the folder has to say the same.
-        if bulk.is_file && !bulk.is_inside && bulk.path.ends_with(".log") && bulk.path.contains("/log/") {
-            remedy!("host/empty-other-log", host, path = bulk.path)
+    finding.remedy(
+        if let Some(bulk) = bulk.filter(|bulk| !can_be_pruned(bulk)) {
+            // The journal of a database is a .log too, so the folder has to say the same.
+            if bulk.is_file
+                && !bulk.is_inside
+                && bulk.path.ends_with(".log")
+                && bulk.path.contains("/log/")
+            {
+                remedy!("host/empty-other-log", host, path = bulk.path)
+            } else {
+                remedy!("host/shrink-bulk", host, path = bulk.path)
+            }
+        } else if logs.is_empty() {
+            with_room(remedy(host, &disk.path, disk.read_only), host, disk)
         } else {
-            remedy!("host/shrink-bulk", host, path = bulk.path)
-        }
-    } else if logs.is_empty() {
-        with_room(remedy(host, &disk.path, disk.read_only), host, disk)
-    } else {
-        limit_logs(host, disk, &logs)
-    });
+            limit_logs(host, disk, &logs)
+        },
+    );
     Ok(())
 }
 
 /// The free space of the data root, if all disks of the host were seen to have room.
 pub(crate) fn free_space(host: &Host, ctx: &CheckContext<'_>) -> Option<Evidence> {
     let (disk, others) = (host.disk.get().ok()?, host.other_disks.get().ok()?);
-    let has_room = others.iter().chain([&disk.value]).all(|disk| problem(disk, ctx.thresholds).is_none());
-    has_room
-        .then(|| Evidence::value(disk, format!("{} has {} free", disk.path, mebibytes(disk.available_bytes))))
+    let has_room = others
+        .iter()
+        .chain([&disk.value])
+        .all(|disk| problem(disk, ctx.thresholds).is_none());
+    has_room.then(|| {
+        Evidence::value(
+            disk,
+            format!("{} has {} free", disk.path, mebibytes(disk.available_bytes)),
+        )
+    })
 }
 
 /// Pruning frees nothing in a volume or outside the data root, except in the image store of containerd. Its folders are named after
@@ -107,9 +146,9 @@ fn can_be_pruned(bulk: &Bulk) -> bool {
 /// The service that writes a log, or else its container; and whether it is a service.
 fn owner<'a>(log: &'a ContainerLog, host: &'a Host) -> (&'a str, bool) {
     let mut containers = host.containers.items().iter();
-    match containers
-        .find(|container| container.id.as_str() == log.container && !container.service_name.is_empty())
-    {
+    match containers.find(|container| {
+        container.id.as_str() == log.container && !container.service_name.is_empty()
+    }) {
         Some(container) => (&container.service_name, true),
         None => (log.container.get(..12).unwrap_or(&log.container), false),
     }
@@ -119,25 +158,41 @@ fn owner<'a>(log: &'a ContainerLog, host: &'a Host) -> (&'a str, bool) {
 fn with_room(mut remedy: Remedy, host: &Host, disk: &Disk) -> Remedy {
     if disk.available_bytes == 0 && !disk.read_only {
         let logs = disk.largest_logs.iter().filter(|log| log.bytes > 0).take(1);
-        remedy.steps.insert(0, step!("host/make-room", host).running(logs.map(|log| emptied(log, disk))));
+        remedy.steps.insert(
+            0,
+            step!("host/make-room", host).running(logs.map(|log| emptied(log, disk))),
+        );
     }
     remedy
 }
 
 fn emptied(log: &ContainerLog, disk: &Disk) -> String {
-    format!("truncate -s 0 {}", shell_quote(&format!("{}/{}", disk.path, log.path())))
+    format!(
+        "truncate -s 0 {}",
+        shell_quote(&format!("{}/{}", disk.path, log.path()))
+    )
 }
 
 fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
-    let services: BTreeSet<&str> =
-        logs.iter().map(|log| owner(log, host)).filter(|it| it.1).map(|it| it.0).collect();
+    let services: BTreeSet<&str> = logs
+        .iter()
+        .map(|log| owner(log, host))
+        .filter(|it| it.1)
+        .map(|it| it.0)
+        .collect();
     let limit = |service: &&str| {
         let options = "--log-driver json-file --log-opt max-size=10m --log-opt max-file=3";
-        format!("docker service update -d {options} {}", shell_quote(service))
+        format!(
+            "docker service update -d {options} {}",
+            shell_quote(service)
+        )
     };
-    let mut steps = vec![step!("host/empty-log", host).running(logs.iter().map(|log| emptied(log, disk)))];
+    let mut steps =
+        vec![step!("host/empty-log", host).running(logs.iter().map(|log| emptied(log, disk)))];
     if !services.is_empty() {
-        steps.push(step!("host/limit-log-size", Target::AnyManager).running(services.iter().map(limit)));
+        steps.push(
+            step!("host/limit-log-size", Target::AnyManager).running(services.iter().map(limit)),
+        );
     }
     remedy!("host/empty-largest-log", host, path = disk.path).then(steps)
 }
@@ -157,18 +212,30 @@ const OFTEN: u32 = 2;
 fn by_log(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let is_present = |line: &&Line| line.at.is_none_or(|at| now.duration_since(at) <= freshness::RECENT);
+    let is_present = |line: &&Line| {
+        line.at
+            .is_none_or(|at| now.duration_since(at) <= freshness::RECENT)
+    };
     // The error with which dockerd exits is judged by `engine/unreachable`; it has another level.
     let by_engine = |line: &&Line| line.program == Program::Engine && line.level == Level::Error;
     let lines = log.lines.iter().filter(by_engine).filter(is_present);
-    let failed: Vec<_> = lines.filter_map(|line| Some((line, own_file(line)?))).collect();
-    let Some((last, (folder, read_only))) = failed.last() else { return Err(gap) };
+    let failed: Vec<_> = lines
+        .filter_map(|line| Some((line, own_file(line)?)))
+        .collect();
+    let Some((last, (folder, read_only))) = failed.last() else {
+        return Err(gap);
+    };
     if log.shows_less(failed.iter().map(|(line, _)| line.repeated).sum(), OFTEN) {
         return Err(gap);
     }
-    let state = if *read_only { "is on a file system that is mounted read-only" } else { "is full" };
+    let state = if *read_only {
+        "is on a file system that is mounted read-only"
+    } else {
+        "is full"
+    };
     let summary = format!("dockerd cannot write its files because the data root {folder} {state}");
-    out.report(host, summary, Evidence::log(log, last)).remedy(remedy(host, folder, *read_only));
+    out.report(host, summary, Evidence::log(log, last))
+        .remedy(remedy(host, folder, *read_only));
     Ok(())
 }
 
@@ -177,24 +244,44 @@ fn by_log(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>)
 fn own_file(line: &Line) -> Option<(&str, bool)> {
     let of_text = |text: &'_ str| {
         let read_only = text.contains(": read-only file system");
-        let at = text.find(": no space left on device").or_else(|| text.find(": read-only file system"))?;
+        let at = text
+            .find(": no space left on device")
+            .or_else(|| text.find(": read-only file system"))?;
         let start = text.get(..at)?.rfind(char::is_whitespace)? + 1;
-        let folders = ["/containers/", "/overlay2/", "/image/", "/swarm/", "/network/files/", "/tmp/"];
+        let folders = [
+            "/containers/",
+            "/overlay2/",
+            "/image/",
+            "/swarm/",
+            "/network/files/",
+            "/tmp/",
+        ];
         let path = text.get(start..at)?;
-        let end = folders.iter().filter_map(|folder| path.find(folder)).min()?;
-        path.get(..end)?.ends_with("docker").then_some((start..start + end, read_only))
+        let end = folders
+            .iter()
+            .filter_map(|folder| path.find(folder))
+            .min()?;
+        path.get(..end)?
+            .ends_with("docker")
+            .then_some((start..start + end, read_only))
     };
-    [line.message.as_str(), line.error()].into_iter().find_map(|text| {
-        let (range, read_only) = of_text(text)?;
-        Some((text.get(range)?, read_only))
-    })
+    [line.message.as_str(), line.error()]
+        .into_iter()
+        .find_map(|text| {
+            let (range, read_only) = of_text(text)?;
+            Some((text.get(range)?, read_only))
+        })
 }
 
 /// The other file systems that the engine and the host write to. Nothing is judged of what is not visible.
 fn others(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    let Ok(disks) = host.other_disks.get() else { return };
+    let Ok(disks) = host.other_disks.get() else {
+        return;
+    };
     for disk in disks.iter() {
-        let Some((severity, state)) = problem(disk, ctx.thresholds) else { continue };
+        let Some((severity, state)) = problem(disk, ctx.thresholds) else {
+            continue;
+        };
         let (use_of, severity) = match disk.path.as_str() {
             CONTAINERD_ROOT => ("containerd cannot store images and containers", severity),
             "/run" => ("the engine cannot start containers", severity),
@@ -214,7 +301,9 @@ fn others(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             CONTAINERD_ROOT => remedy(host, CONTAINERD_ROOT, disk.read_only),
             path => remedy!("host/free-disk", host, path),
         };
-        out.report(host, summary, Evidence::value(disks, shown)).severity(severity).remedy(remedy);
+        out.report(host, summary, Evidence::value(disks, shown))
+            .severity(severity)
+            .remedy(remedy);
     }
 }
 
@@ -227,7 +316,10 @@ fn problem(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
     let free = mebibytes(disk.available_bytes);
     let below = |part: u64, of: u64, whole: u64| whole > 0 && part < whole / of;
     if disk.read_only {
-        return Some((Severity::Error, "is on a file system that is mounted read-only".to_owned()));
+        return Some((
+            Severity::Error,
+            "is on a file system that is mounted read-only".to_owned(),
+        ));
     }
     if disk.size_bytes > 0 && disk.available_bytes < SEGMENT {
         return Some((Severity::Error, format!("is full: {free} free")));
@@ -235,7 +327,10 @@ fn problem(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
     if below(disk.inodes_free, 100, disk.inodes) {
         return Some((
             Severity::Error,
-            format!("has no free inodes: {} of {} free", disk.inodes_free, disk.inodes),
+            format!(
+                "has no free inodes: {} of {} free",
+                disk.inodes_free, disk.inodes
+            ),
         ));
     }
     let low = match thresholds.disk_free_percent {
@@ -245,14 +340,20 @@ fn problem(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
     if low {
         return Some((
             Severity::Warning,
-            format!("is almost full: {free} of {} free", mebibytes(disk.size_bytes)),
+            format!(
+                "is almost full: {free} of {} free",
+                mebibytes(disk.size_bytes)
+            ),
         ));
     }
     None
 }
 
 fn write_error(log: &Log) -> Option<&Line> {
-    log.lines.iter().rev().find(|line| shows(Kind::WriteRefused, &line.text()))
+    log.lines
+        .iter()
+        .rev()
+        .find(|line| shows(Kind::WriteRefused, &line.text()))
 }
 
 #[cfg(test)]
@@ -276,15 +377,32 @@ mod tests {
 
     #[test]
     fn the_severity_follows_the_free_space() {
-        let severity = |disk: &Disk| problem(disk, Thresholds::default()).map(|(severity, _)| severity);
+        let severity =
+            |disk: &Disk| problem(disk, Thresholds::default()).map(|(severity, _)| severity);
         assert_eq!(severity(&disk(100_000, 63, 500)), Some(Severity::Error));
         assert_eq!(severity(&disk(100_000, 900, 500)), Some(Severity::Warning));
         assert_eq!(severity(&disk(20_000, 900, 500)), None);
         assert_eq!(severity(&disk(100_000, 50_000, 9)), Some(Severity::Error));
-        assert_eq!(severity(&Disk { inodes: 0, ..disk(100_000, 50_000, 0) }), None);
-        assert_eq!(severity(&Disk { read_only: true, ..disk(100_000, 50_000, 500) }), Some(Severity::Error));
-        let early = Thresholds { disk_free_percent: Some(10), ..Thresholds::default() };
-        let severity = |free| problem(&disk(100_000, free, 500), early).map(|(severity, _)| severity);
+        assert_eq!(
+            severity(&Disk {
+                inodes: 0,
+                ..disk(100_000, 50_000, 0)
+            }),
+            None
+        );
+        assert_eq!(
+            severity(&Disk {
+                read_only: true,
+                ..disk(100_000, 50_000, 500)
+            }),
+            Some(Severity::Error)
+        );
+        let early = Thresholds {
+            disk_free_percent: Some(10),
+            ..Thresholds::default()
+        };
+        let severity =
+            |free| problem(&disk(100_000, free, 500), early).map(|(severity, _)| severity);
         assert_eq!(
             [severity(9_999), severity(10_001), severity(63)],
             [Some(Severity::Warning), None, Some(Severity::Error)]

@@ -37,7 +37,11 @@ check! {
 /// of which each engine version creates one.
 const JUMPS: [(&str, &str, &[&str]); 3] = [
     ("filter", "FORWARD", &["DOCKER-USER"]),
-    ("filter", "FORWARD", &["DOCKER-FORWARD", "DOCKER-ISOLATION-STAGE-1"]),
+    (
+        "filter",
+        "FORWARD",
+        &["DOCKER-FORWARD", "DOCKER-ISOLATION-STAGE-1"],
+    ),
     ("nat", "PREROUTING", &["DOCKER"]),
 ];
 
@@ -48,14 +52,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let firewall = host.firewall.get()?;
-    let missing: Vec<_> =
-        JUMPS.iter().filter(|(table, from, to)| !jumps(&firewall.value, table, from, to)).collect();
+    let missing: Vec<_> = JUMPS
+        .iter()
+        .filter(|(table, from, to)| !jumps(&firewall.value, table, from, to))
+        .collect();
     let mut phrases: Vec<String> = missing
         .iter()
-        .map(|(table, from, to)| match to.iter().find(|to| has_chain(&firewall.value, table, to)) {
-            Some(to) => format!("no rule in {table} {from} jumps to {to}"),
-            None => format!("{table} has no chain {}", to.join(" or ")),
-        })
+        .map(
+            |(table, from, to)| match to.iter().find(|to| has_chain(&firewall.value, table, to)) {
+                Some(to) => format!("no rule in {table} {from} jumps to {to}"),
+                None => format!("{table} has no chain {}", to.join(" or ")),
+            },
+        )
         .collect();
     if phrases.is_empty() {
         let subnet = without_nat(&host.networks.get()?.value, &firewall.value);
@@ -67,7 +75,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let node = host.name.clone();
-    let summary = format!("dockerd's firewall rules are missing on {node}: {}", phrases.join(", "));
+    let summary = format!(
+        "dockerd's firewall rules are missing on {node}: {}",
+        phrases.join(", ")
+    );
     let finding = out.report(host, summary, Evidence::value(firewall, phrases.join("; ")));
     // A later engine may have other names for its chains.
     if is_newer_than_tested(&node, ctx.snapshot) {

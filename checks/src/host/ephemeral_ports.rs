@@ -22,7 +22,11 @@ impl<'a> EphemeralPorts<'a> {
     pub(super) fn find(sysctls: &'a Sysctls) -> Option<Self> {
         let mut ends = sysctls.value(RANGE)?.split_whitespace().map(str::parse);
         let (start, end) = (ends.next()?.ok()?, ends.next()?.ok()?);
-        Some(Self { start, end, reserved: sysctls.value(RESERVED).unwrap_or_default() })
+        Some(Self {
+            start,
+            end,
+            reserved: sysctls.value(RESERVED).unwrap_or_default(),
+        })
     }
 
     pub(super) fn is_reserved(&self, port: u16) -> bool {
@@ -36,9 +40,11 @@ impl<'a> EphemeralPorts<'a> {
 
     /// The number of ports in the range that are not reserved. The kernel lists each reserved port once.
     pub(super) fn usable(&self) -> usize {
-        let inside =
-            |range: RangeInclusive<u16>| (self.start.max(*range.start())..=self.end.min(*range.end())).len();
-        self.size().saturating_sub(self.reserved_ranges().map(inside).sum())
+        let inside = |range: RangeInclusive<u16>| {
+            (self.start.max(*range.start())..=self.end.min(*range.end())).len()
+        };
+        self.size()
+            .saturating_sub(self.reserved_ranges().map(inside).sum())
     }
 
     fn reserved_ranges(&self) -> impl Iterator<Item = RangeInclusive<u16>> {
@@ -54,7 +60,11 @@ mod tests {
     use super::EphemeralPorts;
 
     fn ports(reserved: &str) -> EphemeralPorts<'_> {
-        EphemeralPorts { start: 30005, end: 30104, reserved }
+        EphemeralPorts {
+            start: 30005,
+            end: 30104,
+            reserved,
+        }
     }
 
     #[test]

@@ -36,9 +36,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
-    for (ports, severity) in [(API.as_slice(), Severity::Warning), (SSH.as_slice(), Severity::Info)] {
+    for (ports, severity) in [
+        (API.as_slice(), Severity::Warning),
+        (SSH.as_slice(), Severity::Info),
+    ] {
         let open = listening(host, ports)?;
-        report_blocked(host, ctx, &inbound_flows(ctx.snapshot, host, &open)?, severity, out)?;
+        report_blocked(
+            host,
+            ctx,
+            &inbound_flows(ctx.snapshot, host, &open)?,
+            severity,
+            out,
+        )?;
     }
     Ok(())
 }
@@ -47,7 +56,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn listening(host: &Host, ports: &[u16]) -> Result<Vec<u16>, Gap> {
     let listeners = host.listeners.get()?;
     let accepts = |port: u16| {
-        move |one: &Listener| one.protocol == Protocol::Tcp && one.port == port && !one.addr.is_loopback()
+        move |one: &Listener| {
+            one.protocol == Protocol::Tcp && one.port == port && !one.addr.is_loopback()
+        }
     };
-    Ok(ports.iter().copied().filter(|port| listeners.iter().any(accepts(*port))).collect())
+    Ok(ports
+        .iter()
+        .copied()
+        .filter(|port| listeners.iter().any(accepts(*port)))
+        .collect())
 }

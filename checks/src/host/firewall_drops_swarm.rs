@@ -36,35 +36,57 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let outside = host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Inactive);
+    let outside = host
+        .info
+        .get()
+        .is_ok_and(|info| info.swarm.state == LocalState::Inactive);
     // Where the rules cannot be read, the packets that the firewall logged show what it blocks.
     if host.firewall.get().is_err()
         && !outside
-        && host.log.get().is_ok_and(|log| report_logged(host, log, ctx, out))
+        && host
+            .log
+            .get()
+            .is_ok_and(|log| report_logged(host, log, ctx, out))
     {
         return Ok(());
     }
     if !outside {
         report_dropped_arp(host, ctx, out)?;
     }
-    report_blocked(host, ctx, &required_flows(ctx.snapshot, host)?, Severity::Error, out)?;
+    report_blocked(
+        host,
+        ctx,
+        &required_flows(ctx.snapshot, host)?,
+        Severity::Error,
+        out,
+    )?;
     let joining = joining_flows(ctx.snapshot, host)?;
     if joining.is_empty() {
         return Ok(());
     }
     // A swarm without services is being set up; one with services may be meant to have one node.
-    let is_in_use = ctx.snapshot.services.get().is_ok_and(|services| !services.is_empty());
+    let is_in_use = ctx
+        .snapshot
+        .services
+        .get()
+        .is_ok_and(|services| !services.is_empty());
     let before = out.found.len();
     // No node is known, so a rule that depends on its address leaves nothing open.
     drop(report_blocked(
         host,
         ctx,
         &joining,
-        if is_in_use { Severity::Info } else { Severity::Warning },
+        if is_in_use {
+            Severity::Info
+        } else {
+            Severity::Warning
+        },
         out,
     ));
     for finding in &mut out.found[before..] {
-        finding.also_affects(Subject::Cluster).confidence(Confidence::Medium);
+        finding
+            .also_affects(Subject::Cluster)
+            .confidence(Confidence::Medium);
     }
     Ok(())
 }

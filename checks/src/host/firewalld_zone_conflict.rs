@@ -30,30 +30,45 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let firewall = host.firewall.get()?;
-    let Some(table) = firewall.tables.iter().find(|table| table.name == "firewalld") else { return Ok(()) };
+    let Some(table) = firewall
+        .tables
+        .iter()
+        .find(|table| table.name == "firewalld")
+    else {
+        return Ok(());
+    };
     let mut rules = table.chains.iter().flat_map(|chain| &chain.rules);
     let bound = rules.find_map(|rule| Some((zone_of_bridge(table, rule)?, rule)));
-    let Some((zone, rule)) = bound.filter(|(zone, _)| *zone != "docker") else { return Ok(()) };
+    let Some((zone, rule)) = bound.filter(|(zone, _)| *zone != "docker") else {
+        return Ok(());
+    };
     let summary = format!(
         "overlay tasks on {} fail after a restart of dockerd, because {GATEWAY} is in the firewalld zone {zone}",
         host.name
     );
-    out.report(host, summary, Evidence::value(firewall, rule.as_nft(table))).remedy(remedy!(
-        "host/unbind-bridge",
-        host,
-        zone
-    ));
+    out.report(host, summary, Evidence::value(firewall, rule.as_nft(table)))
+        .remedy(remedy!("host/unbind-bridge", host, zone));
     Ok(())
 }
 
 /// The zone to which a rule hands the packets that come from the bridge.
 fn zone_of_bridge<'a>(table: &Table, rule: &'a Rule) -> Option<&'a str> {
-    let Expr::Verdict { verdict: Verdict::Jump(chain) | Verdict::Goto(chain) } = rule.exprs.last()? else {
+    let Expr::Verdict {
+        verdict: Verdict::Jump(chain) | Verdict::Goto(chain),
+    } = rule.exprs.last()?
+    else {
         return None;
     };
-    let zone = chain.strip_prefix("filter_IN_").filter(|zone| !zone.starts_with("policy_"))?;
+    let zone = chain
+        .strip_prefix("filter_IN_")
+        .filter(|zone| !zone.starts_with("policy_"))?;
     let (matches, _) = conditions(table, rule);
-    let interfaces = matches.iter().find(|asked| asked.field == Field::InInterface && !asked.negated)?;
-    let is_bridge = interfaces.values.iter().any(|name| name.trim_matches('"') == GATEWAY);
+    let interfaces = matches
+        .iter()
+        .find(|asked| asked.field == Field::InInterface && !asked.negated)?;
+    let is_bridge = interfaces
+        .values
+        .iter()
+        .any(|name| name.trim_matches('"') == GATEWAY);
     is_bridge.then(|| zone.trim_end_matches("_to_HOST"))
 }

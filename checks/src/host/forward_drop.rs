@@ -37,7 +37,9 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some(forwarding) = Forwarding::of(host)? else { return Ok(()) };
+    let Some(forwarding) = Forwarding::of(host)? else {
+        return Ok(());
+    };
     let firewall = host.firewall.get()?;
     for packet in &forwarding.outward() {
         let traffic = match packet.flow {
@@ -45,12 +47,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Flow::New | Flow::Further => format!("outgoing traffic from containers on {GATEWAY}"),
         };
         // Rules for bridges mostly name the ports of virtual machines, so only a certain drop counts.
-        let side = if packet.flow == Flow::Answer { Direction::Out } else { Direction::In };
-        if let Outcome::Blocked { location, .. } = evaluate_on_bridge(&firewall.value, packet, side) {
+        let side = if packet.flow == Flow::Answer {
+            Direction::Out
+        } else {
+            Direction::In
+        };
+        if let Outcome::Blocked { location, .. } = evaluate_on_bridge(&firewall.value, packet, side)
+        {
             let rule = render(&location);
-            let summary = format!("a table of the family bridge on {} drops {traffic}: {rule}", host.name);
+            let summary = format!(
+                "a table of the family bridge on {} drops {traffic}: {rule}",
+                host.name
+            );
             out.report(host, summary, Evidence::value(firewall, rule))
-                .remedy(Obstacle { host, location: &location, ruleset: firewall }.accept_on_bridge(side));
+                .remedy(
+                    Obstacle {
+                        host,
+                        location: &location,
+                        ruleset: firewall,
+                    }
+                    .accept_on_bridge(side),
+                );
             return Ok(());
         }
         match evaluate(&firewall.value, packet) {
@@ -64,13 +81,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 );
                 return Err(firewall.not_applicable(reason));
             }
-            Outcome::Blocked { location, rejected, .. } => {
+            Outcome::Blocked {
+                location, rejected, ..
+            } => {
                 let owner = RuleOwner::of(&location);
-                let verb = if rejected.is_some() { "rejects" } else { "drops" };
-                let summary =
-                    format!("{} on {} {verb} {traffic}: {}", owner.name(), host.name, render(&location));
+                let verb = if rejected.is_some() {
+                    "rejects"
+                } else {
+                    "drops"
+                };
+                let summary = format!(
+                    "{} on {} {verb} {traffic}: {}",
+                    owner.name(),
+                    host.name,
+                    render(&location)
+                );
                 let shown = Evidence::value(firewall, format!("{traffic}: {}", render(&location)));
-                let obstacle = Obstacle { host, location: &location, ruleset: firewall };
+                let obstacle = Obstacle {
+                    host,
+                    location: &location,
+                    ruleset: firewall,
+                };
                 let remedy = obstacle.let_out(packet.flow == Flow::Answer);
                 // That remedy leaves the published ports closed, so they are a problem of their own.
                 let ports = match obstacle.chain() {
@@ -84,7 +115,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 let what = format!("`{how}` in {} redirects {traffic}", render(&location));
                 return Err(firewall.undecidable(what));
             }
-            Outcome::Undetermined { location, depends_on, .. } => {
+            Outcome::Undetermined {
+                location,
+                depends_on,
+                ..
+            } => {
                 let what = format!(
                     "whether {traffic} is forwarded depends on {depends_on} in {}",
                     render(&location)
@@ -104,17 +139,30 @@ fn single_tasks(
     firewall: &Sourced<Ruleset>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let Some((_, subnet)) = working(host)? else { return Ok(()) };
+    let Some((_, subnet)) = working(host)? else {
+        return Ok(());
+    };
     if !forwarding.may_differ(&firewall.value, subnet) {
         return Ok(());
     }
     let mut reported = BTreeSet::new();
-    for container in host.containers.get()?.iter().filter(|container| container.pid != 0) {
+    for container in host
+        .containers
+        .get()?
+        .iter()
+        .filter(|container| container.pid != 0)
+    {
         let subject = Subject::Service(container.service_name.clone());
-        let Some(netns) = out.known(container, container.netns.get()) else { continue };
-        let Some(addr) = on_bridge(&netns.interfaces, subnet) else { continue };
+        let Some(netns) = out.known(container, container.netns.get()) else {
+            continue;
+        };
+        let Some(addr) = on_bridge(&netns.interfaces, subnet) else {
+            continue;
+        };
         for packet in &forwarding.with_container(addr).outward() {
-            let Outcome::Blocked { location, .. } = evaluate(&firewall.value, packet) else { continue };
+            let Outcome::Blocked { location, .. } = evaluate(&firewall.value, packet) else {
+                continue;
+            };
             if !reported.insert(&container.service_name) {
                 break;
             }
@@ -125,13 +173,26 @@ fn single_tasks(
                 host.name,
                 container.name
             );
-            let severity =
-                if matches!(owner, RuleOwner::Ban(_)) { Severity::Error } else { Severity::Warning };
+            let severity = if matches!(owner, RuleOwner::Ban(_)) {
+                Severity::Error
+            } else {
+                Severity::Warning
+            };
             out.report(subject.clone(), summary, Evidence::value(firewall, rule))
-                .with(Evidence::value(netns, format!("{} has {addr} on {GATEWAY}", container.name)))
+                .with(Evidence::value(
+                    netns,
+                    format!("{} has {addr} on {GATEWAY}", container.name),
+                ))
                 .on_nodes([host.name.clone()])
                 .severity(severity)
-                .remedy(Obstacle { host, location: &location, ruleset: firewall }.let_task_out(addr));
+                .remedy(
+                    Obstacle {
+                        host,
+                        location: &location,
+                        ruleset: firewall,
+                    }
+                    .let_task_out(addr),
+                );
         }
     }
     Ok(())
@@ -160,23 +221,54 @@ fn inward(
             Err(what) => drop(undetermined.get_or_insert(what)),
         }
     }
-    for (Block { location, rejects, lacks_engine_rule, for_all }, ports) in blocked {
+    for (
+        Block {
+            location,
+            rejects,
+            lacks_engine_rule,
+            for_all,
+        },
+        ports,
+    ) in blocked
+    {
         let (owner, rule, node) = (RuleOwner::of(&location), render(&location), &host.name);
         let listed = joined(ports.iter().map(Published::describe));
         let verb = if rejects { "rejects" } else { "drops" };
         let summary = if lacks_engine_rule {
             format!("dockerd's firewall rule for the published port {listed} is missing on {node}")
         } else {
-            format!("{} on {node} {verb} packets to the published port {listed}: {rule}", owner.name())
+            format!(
+                "{} on {node} {verb} packets to the published port {listed}: {rule}",
+                owner.name()
+            )
         };
-        let obstacle = Obstacle { host, location: &location, ruleset: firewall };
-        let remedy = if lacks_engine_rule { publish_again(&ports, host) } else { obstacle.let_in(&ports) };
+        let obstacle = Obstacle {
+            host,
+            location: &location,
+            ruleset: firewall,
+        };
+        let remedy = if lacks_engine_rule {
+            publish_again(&ports, host)
+        } else {
+            obstacle.let_in(&ports)
+        };
         let shown = Evidence::value(firewall, format!("published port {listed}: {rule}"));
-        let severity = if for_all { Severity::Error } else { Severity::Warning };
-        let finding = out.report(host, summary, shown).severity(severity).remedy(remedy).of_object(listed);
+        let severity = if for_all {
+            Severity::Error
+        } else {
+            Severity::Warning
+        };
+        let finding = out
+            .report(host, summary, shown)
+            .severity(severity)
+            .remedy(remedy)
+            .of_object(listed);
         finding
             .flows
-            .extend(ports.iter().map(|port| swarm_model::Flow { protocol: port.protocol, port: port.port }));
+            .extend(ports.iter().map(|port| swarm_model::Flow {
+                protocol: port.protocol,
+                port: port.port,
+            }));
     }
     match undetermined {
         Some(what) => Err(firewall.undecidable(what)),

@@ -65,7 +65,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let networks = host.networks.get()?;
-    let attached = networks.iter().any(|network| network.ingress && !network.endpoints.is_empty());
+    let attached = networks
+        .iter()
+        .any(|network| network.ingress && !network.endpoints.is_empty());
     let ports = mesh_ports(host, ctx.known_services())?;
     if !attached || ports.is_empty() || !has_ipvs(host)? {
         return Ok(());
@@ -74,7 +76,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if rule_backend(host)? != RuleBackend::Iptables {
         return Ok(());
     }
-    let Some(path) = MeshPath::of(host)? else { return Ok(()) };
+    let Some(path) = MeshPath::of(host)? else {
+        return Ok(());
+    };
     let mut broken: Vec<(Cause<'_>, Vec<&PortInMesh<'_>>)> = Vec::new();
     let mut outcome = Ok(());
     for port in &ports {
@@ -92,28 +96,52 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     for (cause, affected) in broken {
-        let numbers: BTreeSet<_> = affected.iter().map(|port| (port.published, port.to_string())).collect();
+        let numbers: BTreeSet<_> = affected
+            .iter()
+            .map(|port| (port.published, port.to_string()))
+            .collect();
         let names: Vec<String> = numbers.into_iter().map(|(_, name)| name).collect();
-        let summary = format!("{} not work on {} because {}", subject(&names), host.name, cause.reason());
+        let summary = format!(
+            "{} not work on {} because {}",
+            subject(&names),
+            host.name,
+            cause.reason()
+        );
         let evidence = match cause {
-            Cause::Held { listener, program, .. } => Evidence::value(
+            Cause::Held {
+                listener, program, ..
+            } => Evidence::value(
                 host.listeners.get()?,
                 format!("{program} listens on {}:{}", listener.addr, listener.port),
             ),
             Cause::Rules(ref obstacle) => Evidence::value(firewall, shown(obstacle, &names[0])),
         };
         let finding = out.report(host, summary, evidence);
-        finding.with(Evidence::value(networks, format!("published through ingress: {}", joined(&names))));
+        finding.with(Evidence::value(
+            networks,
+            format!("published through ingress: {}", joined(&names)),
+        ));
         finding.remedy(cause.remedy(host, firewall));
         for port in &affected {
-            let (node, port) = (host.name.clone(), Flow { protocol: port.protocol, port: port.published });
+            let (node, port) = (
+                host.name.clone(),
+                Flow {
+                    protocol: port.protocol,
+                    port: port.published,
+                },
+            );
             finding.predicts(match cause {
-                Cause::Rules(Obstacle::Dropped(_)) => Outage::Mesh { node, port: Some(port) },
+                Cause::Rules(Obstacle::Dropped(_)) => Outage::Mesh {
+                    node,
+                    port: Some(port),
+                },
                 _ => Outage::MeshBypassed { node, port },
             });
         }
         match cause {
-            Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {
+            Cause::Rules(Obstacle::Diverted(location, _))
+                if !is_engine_chain(&location.chain.name) =>
+            {
                 finding.severity(Severity::Warning);
             }
             // The engine may be about to publish them.
@@ -131,15 +159,22 @@ fn has_ipvs(host: &Host) -> Result<bool, Gap> {
     if !host.modules.get()?.is_active("ip_vs") || unknown_family(host.log.get()?).is_some() {
         return Ok(false);
     }
-    let has_table = |sandbox: &Sandbox| sandbox.conn_reuse_mode.is_some() || sandbox.backends.is_some();
+    let has_table =
+        |sandbox: &Sandbox| sandbox.conn_reuse_mode.is_some() || sandbox.backends.is_some();
     Ok(host.sandboxes.get()?.iter().any(has_table))
 }
 
 /// The program that keeps the engine from publishing the ports of a service.
 fn holder<'a>(host: &'a Host, port: &PortInMesh<'_>, all: &[PortInMesh<'_>]) -> Option<Cause<'a>> {
     let listener = port.held_by(host, all)?;
-    let Owner::Process { pid, name } = &listener.owner else { return None };
-    Some(Cause::Held { listener, pid: *pid, program: name })
+    let Owner::Process { pid, name } = &listener.owner else {
+        return None;
+    };
+    Some(Cause::Held {
+        listener,
+        pid: *pid,
+        program: name,
+    })
 }
 
 /// The beginning of a summary, up to "not work".
@@ -148,7 +183,11 @@ fn subject(ports: &[String]) -> String {
         [port] => format!("published port {port} does"),
         _ if ports.len() <= MAX_NAMED => format!("published ports {} do", join_names(ports)),
         _ => {
-            format!("published ports {}{} do", joined(&ports[..MAX_NAMED]), and_more(ports.len() - MAX_NAMED))
+            format!(
+                "published ports {}{} do",
+                joined(&ports[..MAX_NAMED]),
+                and_more(ports.len() - MAX_NAMED)
+            )
         }
     }
 }
@@ -179,7 +218,8 @@ impl Cause<'_> {
                 (Diverted(own, addr), Diverted(other, other_addr)) => {
                     addr == other_addr
                         && (own.rule == other.rule
-                            || is_engine_chain(&own.chain.name) && own.chain.name == other.chain.name)
+                            || is_engine_chain(&own.chain.name)
+                                && own.chain.name == other.chain.name)
                 }
                 (Dropped(own), Dropped(other)) => {
                     own.rule == other.rule && own.chain.name == other.chain.name
@@ -193,8 +233,15 @@ impl Cause<'_> {
     /// As it follows "because".
     fn reason(&self) -> String {
         match self {
-            Self::Held { listener, pid, program } => {
-                format!("{program} (pid {pid}) already listens on {}/{}", listener.port, listener.protocol)
+            Self::Held {
+                listener,
+                pid,
+                program,
+            } => {
+                format!(
+                    "{program} (pid {pid}) already listens on {}/{}",
+                    listener.port, listener.protocol
+                )
             }
             Self::Rules(Obstacle::NoRule) => "dockerd's DNAT rule is missing".to_owned(),
             Self::Rules(Obstacle::RuleNotReached(chain)) => {
@@ -204,7 +251,10 @@ impl Cause<'_> {
                 format!("a DNAT rule sends the packets to {addr} instead of the routing mesh")
             }
             Self::Rules(Obstacle::Dropped(location)) => {
-                format!("the packets are dropped before a rule of dockerd accepts them: {}", render(location))
+                format!(
+                    "the packets are dropped before a rule of dockerd accepts them: {}",
+                    render(location)
+                )
             }
         }
     }
@@ -212,18 +262,36 @@ impl Cause<'_> {
     fn remedy(&self, host: &Host, rules: &Ruleset) -> Remedy {
         let restore = remedy!("host/restore-ingress-rules", host);
         let restart = Step::restart_engine(&host.name);
-        let engine = host.version.peek().and_then(|version| EngineVersion::parse(&version.engine));
+        let engine = host
+            .version
+            .peek()
+            .and_then(|version| EngineVersion::parse(&version.engine));
         match self {
-            Self::Held { listener, pid, program } => {
-                remedy!("host/free-mesh-port", host, port = listener.port, program, pid)
+            Self::Held {
+                listener,
+                pid,
+                program,
+            } => {
+                remedy!(
+                    "host/free-mesh-port",
+                    host,
+                    port = listener.port,
+                    program,
+                    pid
+                )
             }
-            Self::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {
+            Self::Rules(Obstacle::Diverted(location, _))
+                if !is_engine_chain(&location.chain.name) =>
+            {
                 remedy!("host/remove-diverting-rule", host).running([removal(location, rules)])
             }
             Self::Rules(Obstacle::Dropped(_)) if engine == Some(WRONG_ORDER) => {
                 let text = "upgrade the engine to 28.0.1 or later";
                 let show_version = ["docker version --format '{{.Server.Version}}'".into()];
-                restore.then([Step::manual(&host.name, Effect::RestartsEngine, text, show_version), restart])
+                restore.then([
+                    Step::manual(&host.name, Effect::RestartsEngine, text, show_version),
+                    restart,
+                ])
             }
             Self::Rules(_) => restore.then([restart]),
         }

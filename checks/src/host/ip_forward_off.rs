@@ -31,12 +31,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let sysctls = host.sysctls.get()?;
     let off = match sysctls.value(KEY) {
         Some("0") => {
-            vec![(KEY.to_owned(), "published ports and outgoing container traffic do not work".to_owned())]
+            vec![(
+                KEY.to_owned(),
+                "published ports and outgoing container traffic do not work".to_owned(),
+            )]
         }
         Some(_) => interfaces_off(host, sysctls),
         None => {
             let what = format!("{KEY} was not collected");
-            return Err(Gap { source: sysctls.source.clone(), why: GapReason::Malformed { line: 0, what } });
+            return Err(Gap {
+                source: sysctls.source.clone(),
+                why: GapReason::Malformed { line: 0, what },
+            });
         }
     };
     if off.is_empty() {
@@ -56,17 +62,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for (key, effect) in off {
         let evidence = Evidence::value(sysctls, format!("{key} = 0"));
         out.report(host, format!("{key} is 0: {effect}"), evidence)
-            .remedy(remedy!("host/enable-forwarding", host).then([Step::set_sysctl(host, &key, 1)]));
+            .remedy(
+                remedy!("host/enable-forwarding", host).then([Step::set_sysctl(host, &key, 1)]),
+            );
     }
     Ok(())
 }
 
 /// Whether dockerd does not run, or is so young that it may still wait for containerd.
 fn has_yet_to_start(host: &Host, ctx: &CheckContext<'_>) -> bool {
-    let is_young = |started| ctx.snapshot.taken.duration_since(started) < swarm_model::freshness::RETRIED;
-    host.engine
-        .peek()
-        .is_some_and(|engine| engine.running().is_none_or(|dockerd| dockerd.started.is_some_and(is_young)))
+    let is_young =
+        |started| ctx.snapshot.taken.duration_since(started) < swarm_model::freshness::RETRIED;
+    host.engine.peek().is_some_and(|engine| {
+        engine
+            .running()
+            .is_none_or(|dockerd| dockerd.started.is_some_and(is_young))
+    })
 }
 
 /// The per-interface settings that are 0 on the path between containers and the outside, each with its effect. A packet
@@ -79,14 +90,22 @@ fn interfaces_off(host: &Host, sysctls: &Sysctls) -> Vec<(String, String)> {
             interface.name == device && node_addr.is_some_and(|addr| interface.holds(addr))
         };
         host.interfaces.get().is_ok_and(|all| all.iter().any(holds))
-            || routes.iter().any(|route| route.prefix == 0 && route.interface.as_deref() == Some(device))
+            || routes
+                .iter()
+                .any(|route| route.prefix == 0 && route.interface.as_deref() == Some(device))
     };
     let of = |(key, value): (&String, &String)| {
-        let device = key.strip_prefix("net.ipv4.conf.")?.strip_suffix(".forwarding")?;
+        let device = key
+            .strip_prefix("net.ipv4.conf.")?
+            .strip_suffix(".forwarding")?;
         let effect = match device {
             _ if value != "0" => return None,
-            "docker_gwbridge" => "outgoing task traffic and replies from published ports are dropped",
-            _ if uplink(device) => "packets that arrive on it do not reach tasks or published ports",
+            "docker_gwbridge" => {
+                "outgoing task traffic and replies from published ports are dropped"
+            }
+            _ if uplink(device) => {
+                "packets that arrive on it do not reach tasks or published ports"
+            }
             _ => return None,
         };
         Some((key.clone(), effect.to_owned()))

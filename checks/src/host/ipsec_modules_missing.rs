@@ -33,9 +33,15 @@ const REJECTED: &str = "tasks on encrypted networks are rejected";
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get();
-    let listed = networks.as_ref().map(|networks| networks.value.as_slice()).unwrap_or_default();
-    let encrypted: Vec<_> =
-        listed.iter().filter(|network| network.encrypted).map(|network| network.name.as_str()).collect();
+    let listed = networks
+        .as_ref()
+        .map(|networks| networks.value.as_slice())
+        .unwrap_or_default();
+    let encrypted: Vec<_> = listed
+        .iter()
+        .filter(|network| network.encrypted)
+        .map(|network| network.name.as_str())
+        .collect();
     let log = host.log.get()?;
     let failure = |line: &Line| {
         if line.level < Level::Warning {
@@ -43,7 +49,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         } else if says(line, Kind::IpsecMissing) {
             Some(("xfrm_user", REJECTED, true))
         } else if contains(line, "could not install mangle rule") {
-            Some((no_match(line)?, "packets of encrypted networks leave this node unencrypted", false))
+            Some((
+                no_match(line)?,
+                "packets of encrypted networks leave this node unencrypted",
+                false,
+            ))
         } else {
             shows(Kind::EspMissing, &line.text()).then_some((
                 "esp4",
@@ -52,21 +62,37 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             ))
         }
     };
-    let found = since_start(log).iter().rev().find_map(|line| Some((line, failure(line)?)));
-    let Some((line, (module, effect, is_rejected))) = found else { return networks.map(drop) };
+    let found = since_start(log)
+        .iter()
+        .rev()
+        .find_map(|line| Some((line, failure(line)?)));
+    let Some((line, (module, effect, is_rejected))) = found else {
+        return networks.map(drop);
+    };
     // A network that was removed since is no problem; a rejected task leaves the network off the list.
     if networks.is_ok() && encrypted.is_empty() && !is_rejected {
         return Ok(());
     }
     // Newer engines refuse the network when they cannot install the rule (moby#45686).
-    let effect = if contains(line, "sandbox join failed") { REJECTED } else { effect };
-    let of = if encrypted.is_empty() { String::new() } else { format!(" ({})", encrypted.join(", ")) };
+    let effect = if contains(line, "sandbox join failed") {
+        REJECTED
+    } else {
+        effect
+    };
+    let of = if encrypted.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", encrypted.join(", "))
+    };
     let summary = format!("kernel module {module} is not available: {effect}{of}");
     let finding = out.report(host, summary, Evidence::log(log, line));
     if let Ok(networks) = &networks
         && !encrypted.is_empty()
     {
-        finding.with(Evidence::value(networks, format!("encrypted: {}", encrypted.join(", "))));
+        finding.with(Evidence::value(
+            networks,
+            format!("encrypted: {}", encrypted.join(", ")),
+        ));
     }
     host.os.get()?;
     let mut steps = missing_module_steps(host, module);
@@ -80,7 +106,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 /// The module of the iptables match that could not be loaded.
 fn no_match(line: &Line) -> Option<&'static str> {
     let names = |name: &str| {
-        ["`", "'", "extension ", "-m "].iter().any(|before| contains(line, &format!("{before}{name}")))
+        ["`", "'", "extension ", "-m "]
+            .iter()
+            .any(|before| contains(line, &format!("{before}{name}")))
     };
     let failed = says(line, Kind::NoExtension) || says(line, Kind::NoChain);
     [("u32", "xt_u32"), ("bpf", "xt_bpf")]

@@ -33,7 +33,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .iter()
             .filter(|table: &&Table| table.legacy == legacy && table.family == Family::Ip);
         let named = tables.flat_map(|table| {
-            table.chains.iter().filter(of_docker).map(move |chain| format!("{} {}", table.name, chain.name))
+            table
+                .chains
+                .iter()
+                .filter(of_docker)
+                .map(move |chain| format!("{} {}", table.name, chain.name))
         });
         named.collect()
     };

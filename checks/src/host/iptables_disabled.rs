@@ -41,7 +41,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if masquerades(&firewall.value) {
         return Ok(());
     }
-    let by_flag = process.running().and_then(|process| process.flag("iptables"));
+    let by_flag = process
+        .running()
+        .and_then(|process| process.flag("iptables"));
     let node = || host.name.clone();
     let summary = format!(
         "published ports and outgoing task traffic fail because dockerd on {} runs with iptables disabled and {GATEWAY} has no NAT rule",
@@ -62,7 +64,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         _ => step!("host/remove-iptables-flag", host),
     };
     out.report(host, summary, first)
-        .with(Evidence::absent(firewall, "no rule masquerades outgoing traffic"))
+        .with(Evidence::absent(
+            firewall,
+            "no rule masquerades outgoing traffic",
+        ))
         .remedy(remedy!("host/enable-iptables", host).then([change, Step::restart_engine(node())]));
     Ok(())
 }
@@ -70,6 +75,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 /// Whether any rule changes the source address of outgoing packets.
 fn masquerades(rules: &Ruleset) -> bool {
     let chains = rules.tables.iter().flat_map(|table| &table.chains);
-    let mut exprs = chains.flat_map(|chain| &chain.rules).flat_map(|rule| &rule.exprs);
+    let mut exprs = chains
+        .flat_map(|chain| &chain.rules)
+        .flat_map(|rule| &rule.exprs);
     exprs.any(|expr| matches!(expr, Expr::Masquerade { .. }))
 }

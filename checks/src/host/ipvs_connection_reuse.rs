@@ -35,7 +35,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let sandboxes = host.sandboxes.get()?;
-    let on = sandboxes.iter().filter(|it| it.conn_reuse_mode.is_some_and(|mode| mode != 0));
+    let on = sandboxes
+        .iter()
+        .filter(|it| it.conn_reuse_mode.is_some_and(|mode| mode != 0));
     let on: Vec<&str> = on.map(|it| it.name.as_str()).collect();
     if on.is_empty() || host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());

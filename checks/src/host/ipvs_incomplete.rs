@@ -41,18 +41,26 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if unknown_family(log).is_some() {
         return Ok(());
     }
-    let failed = |line: &&Line| line.level >= Level::Warning && shows(Kind::VipFailed, &line.message);
-    let Some(last) = lines.iter().rev().find(failed) else { return Ok(()) };
+    let failed =
+        |line: &&Line| line.level >= Level::Warning && shows(Kind::VipFailed, &line.message);
+    let Some(last) = lines.iter().rev().find(failed) else {
+        return Ok(());
+    };
     let part = lines.iter().rev().find_map(|line| {
         let about_ipvs = contains(line, "-m ipvs") || contains(line, "sbox");
         let lacks = |kind| shows(kind, &line.text());
-        (about_ipvs && (lacks(Kind::NoIpvsMatch) || lacks(Kind::NoChain))).then_some((line, "xt_ipvs"))
+        (about_ipvs && (lacks(Kind::NoIpvsMatch) || lacks(Kind::NoChain)))
+            .then_some((line, "xt_ipvs"))
     });
     let conntrack = lines.iter().rev().find(|line| contains(line, CONNTRACK));
     host.os.get()?;
 
     let (cause, what, mut steps) = if let Some((line, module)) = part {
-        (line, format!("kernel module {module} is not available"), missing_module_steps(host, module))
+        (
+            line,
+            format!("kernel module {module} is not available"),
+            missing_module_steps(host, module),
+        )
     } else if let Some(line) = conntrack {
         (
             line,
@@ -60,12 +68,23 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             vec![step!("host/kernel-with-ipvs-conntrack", host)],
         )
     } else if contains(last, "operation not permitted") {
-        (last, "the engine may not change IPVS".to_owned(), vec![step!("host/privileged-engine", host)])
+        (
+            last,
+            "the engine may not change IPVS".to_owned(),
+            vec![step!("host/privileged-engine", host)],
+        )
     } else {
-        (last, "the engine cannot program IPVS".to_owned(), vec![step!("host/load-ipvs-modules", host)])
+        (
+            last,
+            "the engine cannot program IPVS".to_owned(),
+            vec![step!("host/load-ipvs-modules", host)],
+        )
     };
     steps.push(Step::restart_engine(host));
-    let summary = format!("VIPs and published ports do not work on {} because {what}", host.name);
+    let summary = format!(
+        "VIPs and published ports do not work on {} because {what}",
+        host.name
+    );
     let finding = out.report(host, summary, Evidence::log(log, cause));
     if !std::ptr::eq(cause, last) {
         finding.with(Evidence::log(log, last));

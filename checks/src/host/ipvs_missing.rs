@@ -35,7 +35,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     };
     let gap = |what: &str| Gap {
         source: modules.source.clone(),
-        why: GapReason::Unreachable { what: what.to_owned() },
+        why: GapReason::Unreachable {
+            what: what.to_owned(),
+        },
     };
     let Some(module) = modules.0.get("ip_vs") else {
         return Err(gap("the state of ip_vs was not collected"));
@@ -44,13 +46,19 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         ModuleState::Loaded | ModuleState::BuiltIn => return Ok(()),
         ModuleState::Loadable => return not_loaded(host, modules, module, out),
         ModuleState::Unknown => {
-            return Err(gap(&format!("cannot determine whether ip_vs is installed: {}", module.source)));
+            return Err(gap(&format!(
+                "cannot determine whether ip_vs is installed: {}",
+                module.source
+            )));
         }
         ModuleState::Missing => {}
     }
     let summary = "service VIPs and published ports do not work on this node because kernel module ip_vs is not installed";
     let mut steps = missing_module_steps(host, "ip_vs");
-    if steps.iter().any(|step| matches!(step, Step::LoadModule { .. })) {
+    if steps
+        .iter()
+        .any(|step| matches!(step, Step::LoadModule { .. }))
+    {
         steps.push(Step::restart_engine(&host.name));
     }
     out.report(host, summary, Evidence::value(modules, &module.source))
@@ -60,16 +68,24 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
 fn load_before_dockerd(host: &Host) -> Remedy {
     let node = || host.name.clone().into();
-    remedy!("host/load-ipvs-module", host)
-        .then([Step::LoadModule { node: node(), module: "ip_vs".into() }, Step::restart_engine(node())])
+    remedy!("host/load-ipvs-module", host).then([
+        Step::LoadModule {
+            node: node(),
+            module: "ip_vs".into(),
+        },
+        Step::restart_engine(node()),
+    ])
 }
 
 /// Where the modules of the kernel are unknown, as for a copied log, the engine's answer decides.
 fn by_the_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let Some(line) = unknown_family(log) else { return Err(gap) };
+    let Some(line) = unknown_family(log) else {
+        return Err(gap);
+    };
     let summary = "service VIPs and published ports do not work on this node because dockerd found no IPVS in the kernel (module ip_vs)";
-    out.report(host, summary, Evidence::log(log, line)).remedy(load_before_dockerd(host));
+    out.report(host, summary, Evidence::log(log, line))
+        .remedy(load_before_dockerd(host));
     Ok(())
 }
 
@@ -81,7 +97,9 @@ fn not_loaded(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let log = host.log.get()?;
-    let Some(line) = unknown_family(log) else { return Ok(()) };
+    let Some(line) = unknown_family(log) else {
+        return Ok(());
+    };
     let summary = "service VIPs and published ports do not work on this node because module ip_vs is installed but dockerd failed to load it";
     out.report(host, summary, Evidence::log(log, line))
         .severity(Severity::Error)

@@ -13,7 +13,8 @@ pub(super) fn recent_kernel<'a>(
 ) -> impl Iterator<Item = &'a Line> {
     let now = log.now(ctx.snapshot.taken);
     let is_recent = move |line: &&Line| {
-        line.program == Program::Kernel && line.at.is_some_and(|at| now.duration_since(at) < max_age)
+        line.program == Program::Kernel
+            && line.at.is_some_and(|at| now.duration_since(at) < max_age)
     };
     log.lines.iter().rev().filter(is_recent)
 }

@@ -31,7 +31,14 @@ check! {
 }
 
 /// The modules that a swarm node loads on first use. IPsec modules are needed for encrypted networks only.
-const ON_DEMAND: [&str; 6] = ["br_netfilter", "ip_vs", "ip_vs_rr", "overlay", "veth", "vxlan"];
+const ON_DEMAND: [&str; 6] = [
+    "br_netfilter",
+    "ip_vs",
+    "ip_vs_rr",
+    "overlay",
+    "veth",
+    "vxlan",
+];
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let os = host.os.get()?;
@@ -39,11 +46,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let info = host.info.get();
-    if info.as_ref().is_ok_and(|info| info.swarm.state == LocalState::Inactive) {
+    if info
+        .as_ref()
+        .is_ok_and(|info| info.swarm.state == LocalState::Inactive)
+    {
         return Ok(());
     }
     let modules = host.modules.get()?;
-    let gone = |name: &&str| modules.0.get(*name).is_some_and(|module| module.state == ModuleState::Missing);
+    let gone = |name: &&str| {
+        modules
+            .0
+            .get(*name)
+            .is_some_and(|module| module.state == ModuleState::Missing)
+    };
     let gone: Vec<_> = ON_DEMAND.into_iter().filter(|name| gone(name)).collect();
     if gone.is_empty() {
         return Ok(());
@@ -57,13 +72,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let finding = out.report(host, summary, first);
     for name in &gone {
         if let Some(module) = modules.0.get(*name) {
-            finding.with(Evidence::value(modules, format!("{name}: {}", module.source)));
+            finding.with(Evidence::value(
+                modules,
+                format!("{name}: {}", module.source),
+            ));
         }
     }
     let log = host.log.get()?;
-    if let Some(line) = since_start(log).iter().rfind(|line| says(line, Kind::ModuleNeeded)) {
-        finding.with(Evidence::log(log, line)).severity(Severity::Error);
+    if let Some(line) = since_start(log)
+        .iter()
+        .rfind(|line| says(line, Kind::ModuleNeeded))
+    {
+        finding
+            .with(Evidence::log(log, line))
+            .severity(Severity::Error);
     }
-    finding.remedy(remedy!("host/drain-and-reboot", host, other_site = Target::manager(ctx.manager())));
+    finding.remedy(remedy!(
+        "host/drain-and-reboot",
+        host,
+        other_site = Target::manager(ctx.manager())
+    ));
     Ok(())
 }

@@ -25,9 +25,13 @@ check! {
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let interfaces = host.interfaces.get()?;
     // A namespace in which nothing is up is that of a sandbox, and not that of a node.
-    if interfaces.iter().any(|one| one.name == "lo" && !one.up) && interfaces.iter().any(|one| one.up) {
-        let summary =
-            format!("{} cannot connect to its own addresses because interface lo is down", host.name);
+    if interfaces.iter().any(|one| one.name == "lo" && !one.up)
+        && interfaces.iter().any(|one| one.up)
+    {
+        let summary = format!(
+            "{} cannot connect to its own addresses because interface lo is down",
+            host.name
+        );
         out.report(host, summary, Evidence::value(interfaces, "lo: state DOWN"))
             .remedy(remedy!("host/set-lo-up", host));
     }

@@ -31,7 +31,10 @@ const LOGGED: &str = "vm.max_map_count";
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
-    let Some(value) = sysctls.value(KEY).and_then(|value| value.trim().parse::<u64>().ok()) else {
+    let Some(value) = sysctls
+        .value(KEY)
+        .and_then(|value| value.trim().parse::<u64>().ok())
+    else {
         return Ok(());
     };
     if value >= REQUIRED {
@@ -40,25 +43,41 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let apps = host.apps.get()?;
     // A single node and an old version run with a low value, so the value alone is no finding.
     let logged = apps.apps.iter().filter_map(|app| {
-        let line = app.log.iter().rfind(|line| line.contains(LOGGED) && line.contains("too low"))?;
+        let line = app
+            .log
+            .iter()
+            .rfind(|line| line.contains(LOGGED) && line.contains("too low"))?;
         Some((app, line))
     });
-    let lines: BTreeMap<&str, (&str, &String)> =
-        logged.map(|(app, line)| (app.service_name.as_str(), (app.name.as_str(), line))).collect();
+    let lines: BTreeMap<&str, (&str, &String)> = logged
+        .map(|(app, line)| (app.service_name.as_str(), (app.name.as_str(), line)))
+        .collect();
     if lines.is_empty() {
         return Ok(());
     }
     let names = joined(lines.keys());
-    let summary = format!("{KEY} is {value} on {}, but {names} needs {REQUIRED}", host.name);
+    let summary = format!(
+        "{KEY} is {value} on {}, but {names} needs {REQUIRED}",
+        host.name
+    );
     let first = Evidence::value(sysctls, format!("{KEY} = {value}"));
     let finding = out.report(host, summary, first);
     for (container, line) in lines.values() {
         finding.with(Evidence::value(apps, format!("log of {container}: {line}")));
     }
-    finding.also_affects_all(lines.keys().map(|service| Subject::Service((*service).to_owned())));
+    finding.also_affects_all(
+        lines
+            .keys()
+            .map(|service| Subject::Service((*service).to_owned())),
+    );
     finding.remedy(
-        remedy!("host/raise-max-map-count", host, key = KEY, required = REQUIRED)
-            .then([Step::set_sysctl(host, KEY, REQUIRED)]),
+        remedy!(
+            "host/raise-max-map-count",
+            host,
+            key = KEY,
+            required = REQUIRED
+        )
+        .then([Step::set_sysctl(host, KEY, REQUIRED)]),
     );
     Ok(())
 }

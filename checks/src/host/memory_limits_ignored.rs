@@ -25,24 +25,37 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for host in &ctx.snapshot.hosts {
-        let Some(info) = out.known(host, host.info.get()).filter(|info| info.ignores_memory_limits) else {
+        let Some(info) = out
+            .known(host, host.info.get())
+            .filter(|info| info.ignores_memory_limits)
+        else {
             continue;
         };
         let services = ctx.snapshot.services.get()?;
         ctx.snapshot.tasks.get()?;
-        let runs_here =
-            |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&info.swarm.node_id);
-        let is_affected =
-            |service: &&Service| service.limits.memory_bytes > 0 && ctx.tasks_of(service).any(runs_here);
-        let names: Vec<&str> =
-            services.iter().filter(is_affected).map(|service| service.name.as_str()).collect();
+        let runs_here = |task: &Task| {
+            task.state == TaskState::Running && task.node.as_ref() == Some(&info.swarm.node_id)
+        };
+        let is_affected = |service: &&Service| {
+            service.limits.memory_bytes > 0 && ctx.tasks_of(service).any(runs_here)
+        };
+        let names: Vec<&str> = services
+            .iter()
+            .filter(is_affected)
+            .map(|service| service.name.as_str())
+            .collect();
         if names.is_empty() {
             continue;
         }
-        let summary =
-            format!("{} ignores memory limits because the memory controller of its kernel is off", host.name);
+        let summary = format!(
+            "{} ignores memory limits because the memory controller of its kernel is off",
+            host.name
+        );
         out.report(host, summary, Evidence::value(info, "MemoryLimit: false"))
-            .with(Evidence::value(services, format!("a memory limit is set for {}", join_names(&names))))
+            .with(Evidence::value(
+                services,
+                format!("a memory limit is set for {}", join_names(&names)),
+            ))
             .remedy(remedy!("host/enable-memory-controller", host));
     }
     Ok(())

@@ -29,27 +29,37 @@ check! {
 /// How long a log line counts as current.
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_mins(30);
 /// The limits that the engine sets.
-const LIMITS: [(&str, u64); 3] = [("gc_thresh1", 8192), ("gc_thresh2", 49152), ("gc_thresh3", 65536)];
+const LIMITS: [(&str, u64); 3] = [
+    ("gc_thresh1", 8192),
+    ("gc_thresh2", 49152),
+    ("gc_thresh3", 65536),
+];
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get();
     let value = |name: &str| {
-        let value = sysctls.as_ref().ok()?.value(&format!("net.ipv4.neigh.default.{name}"))?;
+        let value = sysctls
+            .as_ref()
+            .ok()?
+            .value(&format!("net.ipv4.neigh.default.{name}"))?;
         value.trim().parse::<u64>().ok()
     };
     let limit = value("gc_thresh3").filter(|limit| *limit > 0);
     let stats = host.kernel_stats.get().ok();
     let table = stats.and_then(|stats| stats.neighbours);
-    let full =
-        table.zip(limit).filter(|(table, limit)| table.entries.saturating_mul(10) >= limit.saturating_mul(9));
+    let full = table
+        .zip(limit)
+        .filter(|(table, limit)| table.entries.saturating_mul(10) >= limit.saturating_mul(9));
     let log = host.log.get();
     let overflow = log.as_ref().ok().and_then(|log| {
-        recent_kernel(log, ctx, MAX_LINE_AGE).find(|line| shows(Kind::NeighboursFull, &line.message))
+        recent_kernel(log, ctx, MAX_LINE_AGE)
+            .find(|line| shows(Kind::NeighboursFull, &line.message))
     });
     let refused = log.as_ref().ok().and_then(|log| {
         let now = log.now(ctx.snapshot.taken);
         log.lines.iter().rev().find(|line| {
-            line.at.is_some_and(|at| now.duration_since(at) < MAX_LINE_AGE)
+            line.at
+                .is_some_and(|at| now.duration_since(at) < MAX_LINE_AGE)
                 && contains(line, "could not add neighbor entry")
                 && contains(line, "no buffer space available")
         })
@@ -80,18 +90,32 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         _ => return sysctls.map(drop),
     };
     if let (Some(limit), Ok(sysctls)) = (limit, &sysctls) {
-        finding.with(Evidence::value(sysctls, format!("net.ipv4.neigh.default.gc_thresh3 = {limit}")));
+        finding.with(Evidence::value(
+            sysctls,
+            format!("net.ipv4.neigh.default.gc_thresh3 = {limit}"),
+        ));
     }
     let raise = |(name, wanted): &(&str, u64)| {
         let current = value(name)?;
         // A table that is full with the limits of the engine needs larger ones.
-        let to = if current < *wanted { *wanted } else { current.saturating_mul(2) };
-        Some(Step::set_sysctl(host, &format!("net.ipv4.neigh.default.{name}"), to))
+        let to = if current < *wanted {
+            *wanted
+        } else {
+            current.saturating_mul(2)
+        };
+        Some(Step::set_sysctl(
+            host,
+            &format!("net.ipv4.neigh.default.{name}"),
+            to,
+        ))
     };
     let mut steps: Vec<Step> = LIMITS.iter().rev().filter_map(raise).collect();
     if steps.is_empty() {
-        let set = |(name, to): &(&str, u64)| format!("sysctl -w net.ipv4.neigh.default.{name}={to}");
-        steps.push(step!("host/set-neighbour-limits-on-host", host).running(LIMITS.iter().rev().map(set)));
+        let set =
+            |(name, to): &(&str, u64)| format!("sysctl -w net.ipv4.neigh.default.{name}={to}");
+        steps.push(
+            step!("host/set-neighbour-limits-on-host", host).running(LIMITS.iter().rev().map(set)),
+        );
     }
     finding.remedy(remedy!("host/raise-neighbour-limits", host).then(steps));
     Ok(())

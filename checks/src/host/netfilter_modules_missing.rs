@@ -38,21 +38,40 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let log = host.log.get()?;
     let engine = host.engine.get()?;
     // An engine that has started since has its rules.
-    let start =
-        log.lines.iter().rposition(|line| line.message.starts_with("Daemon has completed initialization"));
-    let lines = log.lines.get(start.map_or(0, |at| at + 1)..).unwrap_or_default();
-    let found = lines.iter().rev().filter(|line| line.program != Program::Kernel).find_map(|line| {
-        let backend = BACKENDS.into_iter().find(|(kind, ..)| says(line, *kind));
-        let module = backend.map(|(_, module, _)| module.to_owned()).or_else(|| extension(line))?;
-        Some((line, module, backend.map(|(.., program)| program)))
+    let start = log.lines.iter().rposition(|line| {
+        line.message
+            .starts_with("Daemon has completed initialization")
     });
-    let Some((line, module, other)) = found else { return Ok(()) };
+    let lines = log
+        .lines
+        .get(start.map_or(0, |at| at + 1)..)
+        .unwrap_or_default();
+    let found = lines
+        .iter()
+        .rev()
+        .filter(|line| line.program != Program::Kernel)
+        .find_map(|line| {
+            let backend = BACKENDS.into_iter().find(|(kind, ..)| says(line, *kind));
+            let module = backend
+                .map(|(_, module, _)| module.to_owned())
+                .or_else(|| extension(line))?;
+            Some((line, module, backend.map(|(.., program)| program)))
+        });
+    let Some((line, module, other)) = found else {
+        return Ok(());
+    };
     // Only 28.0.0 needs this set, and `engine/unreachable` names the upgrade.
     if contains(line, "docker-ext-bridges") && engine.running().is_none() {
         return Ok(());
     }
-    let no_backend = lines.iter().any(|line| contains(line, "Module ip_tables not found"));
-    let module = if no_backend { module } else { table_module(line).unwrap_or(module) };
+    let no_backend = lines
+        .iter()
+        .any(|line| contains(line, "Module ip_tables not found"));
+    let module = if no_backend {
+        module
+    } else {
+        table_module(line).unwrap_or(module)
+    };
     let effect = if engine.running().is_some() {
         "dockerd cannot create firewall rules for its networks"
     } else {
@@ -63,7 +82,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     host.os.get()?;
     let mut steps = missing_module_steps(host, &module);
     if let Some(program) = other {
-        steps.push(step!("host/switch-iptables-backend", host, shell_program = program));
+        steps.push(step!(
+            "host/switch-iptables-backend",
+            host,
+            shell_program = program
+        ));
     }
     steps.push(Step::start_engine(node()));
     out.report(host, summary, Evidence::log(log, line))
@@ -75,7 +98,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 fn table_module(line: &Line) -> Option<String> {
     ["filter", "nat", "mangle", "raw"]
         .into_iter()
-        .find(|table| contains(line, &format!("iptables table `{table}': Table does not exist")))
+        .find(|table| {
+            contains(
+                line,
+                &format!("iptables table `{table}': Table does not exist"),
+            )
+        })
         .map(|table| format!("iptable_{table}"))
 }
 
@@ -83,11 +111,15 @@ fn table_module(line: &Line) -> Option<String> {
 /// `Extension addrtype revision 0 not supported, missing kernel module?`
 fn extension(line: &Line) -> Option<String> {
     let texts = std::iter::once(&line.message).chain(line.fields.get("error"));
-    texts.filter(|text| text.contains(" revision 0 ")).find_map(|text| {
-        let (before, _) = text.split_once(" revision 0 not supported, missing kernel module")?;
-        let name = before.rsplit("Extension ").next()?.trim();
-        // The match `ipvs` is a part of IPVS: host/ipvs-incomplete reports it.
-        let plain = !matches!(name, "" | "ipvs") && name.chars().all(|char| char.is_ascii_alphanumeric());
-        plain.then(|| format!("xt_{name}"))
-    })
+    texts
+        .filter(|text| text.contains(" revision 0 "))
+        .find_map(|text| {
+            let (before, _) =
+                text.split_once(" revision 0 not supported, missing kernel module")?;
+            let name = before.rsplit("Extension ").next()?.trim();
+            // The match `ipvs` is a part of IPVS: host/ipvs-incomplete reports it.
+            let plain = !matches!(name, "" | "ipvs")
+                && name.chars().all(|char| char.is_ascii_alphanumeric());
+            plain.then(|| format!("xt_{name}"))
+        })
 }

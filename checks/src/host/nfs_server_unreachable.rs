@@ -44,11 +44,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let summary = format!(
             "processes that use NFS shares hang because the NFS server {server} does not answer {node}"
         );
-        out.report(host, summary, Evidence::log(log, line)).remedy(remedy!(
-            "host/restore-nfs-server",
-            host,
-            server
-        ));
+        out.report(host, summary, Evidence::log(log, line))
+            .remedy(remedy!("host/restore-nfs-server", host, server));
     }
     Ok(())
 }

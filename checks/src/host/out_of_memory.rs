@@ -42,11 +42,18 @@ impl<'a> Killed<'a> {
     /// `Out of memory: Killed process 12 (java) total-vm:...`, `Kill process` before Linux 5.1.
     fn find(line: &'a Line) -> Option<Self> {
         let message = line.message.as_str();
-        let rest = message.split_once("Killed process ").or_else(|| message.split_once("Kill process "))?.1;
+        let rest = message
+            .split_once("Killed process ")
+            .or_else(|| message.split_once("Kill process "))?
+            .1;
         let (pid, rest) = rest.split_once(" (")?;
         let name = rest.split(')').next()?;
         let by_limit = message.contains("Memory cgroup out of memory");
-        (by_limit || message.contains("ut of memory")).then_some(Self { pid, name, by_limit })
+        (by_limit || message.contains("ut of memory")).then_some(Self {
+            pid,
+            name,
+            by_limit,
+        })
     }
 
     fn is_engine(&self) -> bool {
@@ -57,7 +64,11 @@ impl<'a> Killed<'a> {
 /// The remedy, if the line says that a program of the engine was killed at its own limit. Tasks do not count towards that limit.
 pub(crate) fn raise_unit_limit(line: &Line, host: &Host) -> Option<Remedy> {
     let killed = Killed::find(line).filter(|killed| killed.is_engine() && killed.by_limit)?;
-    let unit = if killed.name == "containerd" { "containerd.service" } else { "docker.service" };
+    let unit = if killed.name == "containerd" {
+        "containerd.service"
+    } else {
+        "docker.service"
+    };
     Some(remedy!("host/raise-unit-memory", host, unit))
 }
 
@@ -67,15 +78,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter_map(|line| Some((line, Killed::find(line)?)))
         .collect();
     for (engine, by_limit) in [(true, false), (false, false), (false, true)] {
-        let of_kind =
-            |killed: &Killed<'_>| killed.is_engine() == engine && (engine || killed.by_limit == by_limit);
+        let of_kind = |killed: &Killed<'_>| {
+            killed.is_engine() == engine && (engine || killed.by_limit == by_limit)
+        };
         let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
         let mut lines = Vec::new();
         for (line, killed) in kills.iter().filter(|(_, killed)| of_kind(killed)) {
             *seen.entry(killed.name).or_default() += 1;
             lines.push((line, killed));
         }
-        let Some((first, newest)) = lines.first() else { continue };
+        let Some((first, newest)) = lines.first() else {
+            continue;
+        };
         let names = joined(seen.iter().map(|(name, count)| format!("{name} ({count})")));
         let summary = match (engine, by_limit) {
             (true, _) if newest.by_limit => format!(
@@ -83,16 +97,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 newest.name, host.name
             ),
             (true, _) => {
-                format!("the OOM killer killed {} (pid {}) on {}", newest.name, newest.pid, host.name)
+                format!(
+                    "the OOM killer killed {} (pid {}) on {}",
+                    newest.name, newest.pid, host.name
+                )
             }
             (_, true) => format!(
                 "the OOM killer killed {names} on {} for exceeding a container's memory limit",
                 host.name
             ),
-            _ => format!("the OOM killer killed {names} because {} ran out of memory", host.name),
+            _ => format!(
+                "the OOM killer killed {names} because {} ran out of memory",
+                host.name
+            ),
         };
         let finding = out.report(host, summary, Evidence::log(log, first));
-        finding.with_all(lines.iter().skip(1).take(3).map(|(line, _)| Evidence::log(log, line)));
+        finding.with_all(
+            lines
+                .iter()
+                .skip(1)
+                .take(3)
+                .map(|(line, _)| Evidence::log(log, line)),
+        );
         // If the engine stays down, `engine/unreachable` is the error.
         let mut of_this_boot = recent_kernel(log, ctx, freshness::RECENT)
             .take_while(|line| !line.message.contains("Linux version "));

@@ -16,13 +16,28 @@ pub(super) enum PackageManager {
 
 impl PackageManager {
     pub(super) fn new(os: &OsRelease) -> Self {
-        let families = || std::iter::once(os.id.as_str()).chain(os.id_like.iter().map(String::as_str));
+        let families =
+            || std::iter::once(os.id.as_str()).chain(os.id_like.iter().map(String::as_str));
         let is = |names: &[&str]| families().any(|family| names.contains(&family));
         if is(&["debian", "ubuntu"]) {
             Self::Apt
-        } else if is(&["rhel", "centos", "fedora", "rocky", "almalinux", "amzn", "ol"]) {
+        } else if is(&[
+            "rhel",
+            "centos",
+            "fedora",
+            "rocky",
+            "almalinux",
+            "amzn",
+            "ol",
+        ]) {
             Self::Dnf
-        } else if is(&["suse", "sles", "opensuse", "opensuse-leap", "opensuse-tumbleweed"]) {
+        } else if is(&[
+            "suse",
+            "sles",
+            "opensuse",
+            "opensuse-leap",
+            "opensuse-tumbleweed",
+        ]) {
             Self::Zypper
         } else {
             Self::Unknown
@@ -37,7 +52,10 @@ impl PackageManager {
             Self::Zypper => "zypper",
             Self::Unknown => return None,
         };
-        let packages: Vec<_> = packages.iter().map(|package| shell_quote(package)).collect();
+        let packages: Vec<_> = packages
+            .iter()
+            .map(|package| shell_quote(package))
+            .collect();
         Some(format!("{program} install {}", packages.join(" ")))
     }
 }
@@ -54,13 +72,20 @@ pub(super) struct KernelModules {
 /// its cloud kernel leaves some out.
 pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
     let release = os.kernel.as_str();
-    let none = KernelModules { command: None, reboot: true };
-    let foreign = ["microsoft", "-pve", "linuxkit"].iter().any(|mark| release.contains(mark));
+    let none = KernelModules {
+        command: None,
+        reboot: true,
+    };
+    let foreign = ["microsoft", "-pve", "linuxkit"]
+        .iter()
+        .any(|mark| release.contains(mark));
     if os.in_container || foreign || release.is_empty() {
         return none;
     }
     let packages = PackageManager::new(os);
-    let ubuntu = std::iter::once(&os.id).chain(&os.id_like).any(|family| family == "ubuntu");
+    let ubuntu = std::iter::once(&os.id)
+        .chain(&os.id_like)
+        .any(|family| family == "ubuntu");
     let (wanted, reboot): (Vec<String>, bool) = match packages {
         PackageManager::Apt if ubuntu && release.ends_with("-raspi") => {
             (vec!["linux-modules-extra-raspi".into()], false)
@@ -70,15 +95,26 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
             Some((_, architecture)) => (vec![format!("linux-image-{architecture}")], true),
             None => return none,
         },
-        PackageManager::Dnf if os.id == "amzn" => (vec![format!("kernel-modules-extra-{release}")], false),
-        PackageManager::Dnf => {
-            (vec![format!("kernel-modules-{release}"), format!("kernel-modules-extra-{release}")], false)
+        PackageManager::Dnf if os.id == "amzn" => {
+            (vec![format!("kernel-modules-extra-{release}")], false)
         }
-        PackageManager::Zypper if release.ends_with("-default") => (vec!["kernel-default".into()], true),
+        PackageManager::Dnf => (
+            vec![
+                format!("kernel-modules-{release}"),
+                format!("kernel-modules-extra-{release}"),
+            ],
+            false,
+        ),
+        PackageManager::Zypper if release.ends_with("-default") => {
+            (vec!["kernel-default".into()], true)
+        }
         PackageManager::Zypper | PackageManager::Unknown => return none,
     };
     let wanted: Vec<_> = wanted.iter().map(String::as_str).collect();
-    KernelModules { command: packages.install(&wanted), reboot }
+    KernelModules {
+        command: packages.install(&wanted),
+        reboot,
+    }
 }
 
 /// The steps that install and load a module which the running kernel does not have.
@@ -86,9 +122,19 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
     let node = || host.name.clone();
     let os = host.os.get().ok();
     if os.is_some_and(|os| os.in_container || os.container.is_some()) {
-        return vec![step!("host/load-module-on-host", host, shell_module = module)];
+        return vec![step!(
+            "host/load-module-on-host",
+            host,
+            shell_module = module
+        )];
     }
-    let package = os.map_or(KernelModules { command: None, reboot: true }, |os| kernel_modules(os));
+    let package = os.map_or(
+        KernelModules {
+            command: None,
+            reboot: true,
+        },
+        |os| kernel_modules(os),
+    );
     let install = if package.reboot {
         step!("host/install-kernel-with-module", host, module)
     } else {
@@ -96,7 +142,10 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
     };
     let mut steps = vec![install.running(package.command)];
     if !package.reboot {
-        steps.push(Step::LoadModule { node: node().into(), module: module.into() });
+        steps.push(Step::LoadModule {
+            node: node().into(),
+            module: module.into(),
+        });
     }
     steps
 }
@@ -107,8 +156,13 @@ mod tests {
 
     fn command(id: &str, like: &[&str], kernel: &str) -> Option<String> {
         let id_like = like.iter().map(|family| (*family).to_owned()).collect();
-        kernel_modules(&OsRelease { id: id.into(), id_like, kernel: kernel.into(), ..Default::default() })
-            .command
+        kernel_modules(&OsRelease {
+            id: id.into(),
+            id_like,
+            kernel: kernel.into(),
+            ..Default::default()
+        })
+        .command
     }
 
     #[test]
@@ -118,10 +172,20 @@ mod tests {
             command("ubuntu", &["debian"], "6.8.0-31-generic"),
             "apt-get install linux-modules-extra-6.8.0-31-generic",
         );
-        is(command("ubuntu", &["debian"], "5.15.0-1005-raspi"), "apt-get install linux-modules-extra-raspi");
-        is(command("debian", &[], "6.1.0-18-cloud-amd64"), "apt-get install linux-image-amd64");
         is(
-            command("rocky", &["rhel", "centos", "fedora"], "5.14.0-1.el9.x86_64"),
+            command("ubuntu", &["debian"], "5.15.0-1005-raspi"),
+            "apt-get install linux-modules-extra-raspi",
+        );
+        is(
+            command("debian", &[], "6.1.0-18-cloud-amd64"),
+            "apt-get install linux-image-amd64",
+        );
+        is(
+            command(
+                "rocky",
+                &["rhel", "centos", "fedora"],
+                "5.14.0-1.el9.x86_64",
+            ),
             "dnf install kernel-modules-5.14.0-1.el9.x86_64 kernel-modules-extra-5.14.0-1.el9.x86_64",
         );
         is(
@@ -130,7 +194,10 @@ mod tests {
         );
         // No package of Debian, of WSL or of an unknown distribution adds a module to the running kernel.
         assert_eq!(command("debian", &[], "6.1.0-18-amd64"), None);
-        assert_eq!(command("ubuntu", &["debian"], "5.15.153.1-microsoft-standard-WSL2"), None);
+        assert_eq!(
+            command("ubuntu", &["debian"], "5.15.153.1-microsoft-standard-WSL2"),
+            None
+        );
         assert_eq!(command("arch", &[], "6.9.1-arch1-1"), None);
         assert_eq!(command("", &[], ""), None);
     }

@@ -25,7 +25,10 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let rules = host.policy_rules.get()?;
-    for rule in rules.iter().filter(|rule| rule.is_by_flow() && !rule.kind.leads()) {
+    for rule in rules
+        .iter()
+        .filter(|rule| rule.is_by_flow() && !rule.kind.leads())
+    {
         let mut flows = required_flows(ctx.snapshot, host)?;
         flows.retain(|flow| flow.kind == FlowKind::OutboundRequest && applies(rule, flow));
         let Some(first) = flows.first() else { continue };
@@ -37,7 +40,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let shown = format!("ip rule {priority}: {kind} for {}", first.port);
         let finding = out.report(host, summary, Evidence::value(rules, shown));
         for flow in &flows {
-            finding.about(Flow { protocol: flow.port.protocol, port: flow.port.number });
+            finding.about(Flow {
+                protocol: flow.port.protocol,
+                port: flow.port.number,
+            });
             finding.between([ctx.name_of_peer(&flow.peer)]);
         }
         finding.remedy(remedy!("host/delete-policy-rule", host, priority, kind));
@@ -47,8 +53,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 fn applies(rule: &PolicyRule, flow: &RequiredFlow) -> bool {
     let packet = &flow.packet;
-    let has_port =
-        |(first, last)| packet.protocol != Protocol::Esp && (first..=last).contains(&flow.port.number);
+    let has_port = |(first, last)| {
+        packet.protocol != Protocol::Esp && (first..=last).contains(&flow.port.number)
+    };
     rule.from.is_none_or(|from| from.covers(packet.source))
         && rule.to.is_none_or(|to| to.covers(packet.destination))
         && rule.protocol.is_none_or(|number| number == packet.number())

@@ -28,16 +28,25 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
-    let Some(ephemeral) = EphemeralPorts::find(sysctls).filter(|ports| ports.start < DEFAULT_START) else {
+    let Some(ephemeral) = EphemeralPorts::find(sysctls).filter(|ports| ports.start < DEFAULT_START)
+    else {
         return Ok(());
     };
-    let EphemeralPorts { start, end, reserved } = ephemeral;
+    let EphemeralPorts {
+        start,
+        end,
+        reserved,
+    } = ephemeral;
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
     let networks = host.networks.get()?;
     let mut ports: BTreeMap<u16, &str> = BTreeMap::new();
-    for port in networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports) {
+    for port in networks
+        .iter()
+        .filter(|network| network.ingress)
+        .flat_map(|network| &network.ports)
+    {
         // From the default start on, a port is exposed to the range of every host.
         if (start..=end.min(DEFAULT_START - 1)).contains(&port.published)
             && !ephemeral.is_reserved(port.published)
@@ -48,17 +57,30 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if ports.is_empty() {
         return Ok(());
     }
-    let listed = joined(ports.iter().map(|(port, service)| format!("{port} of {service}")));
+    let listed = joined(
+        ports
+            .iter()
+            .map(|(port, service)| format!("{port} of {service}")),
+    );
     let summary = format!(
         "an outgoing connection can take published port {listed} because {RANGE} on {} is {start} to {end}",
         host.name
     );
     let numbers: Vec<_> = ports.keys().map(u16::to_string).collect();
-    let all =
-        if reserved.is_empty() { numbers.join(",") } else { format!("{reserved},{}", numbers.join(",")) };
-    out.report(host, summary, Evidence::value(sysctls, format!("{RANGE} = {start} {end}")))
-        .with(Evidence::value(networks, format!("published: {listed}")))
-        .severity(Severity::Warning)
-        .remedy(remedy!("host/reserve-published-ports", host).then([Step::set_sysctl(host, RESERVED, all)]));
+    let all = if reserved.is_empty() {
+        numbers.join(",")
+    } else {
+        format!("{reserved},{}", numbers.join(","))
+    };
+    out.report(
+        host,
+        summary,
+        Evidence::value(sysctls, format!("{RANGE} = {start} {end}")),
+    )
+    .with(Evidence::value(networks, format!("published: {listed}")))
+    .severity(Severity::Warning)
+    .remedy(
+        remedy!("host/reserve-published-ports", host).then([Step::set_sysctl(host, RESERVED, all)]),
+    );
     Ok(())
 }

@@ -44,7 +44,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(own) = info.swarm.node_addr else {
         return Ok(());
     };
-    let Some(arrival) = interfaces.iter().find(|interface| interface.holds(own)) else { return Ok(()) };
+    let Some(arrival) = interfaces.iter().find(|interface| interface.holds(own)) else {
+        return Ok(());
+    };
     // The kernel uses the larger of both values: 2 (loose) wins over 1 (strict).
     let value = |name: &str| sysctls.value(&format!("net.ipv4.conf.{name}.rp_filter"));
     let effective = value("all").max(value(&arrival.name));
@@ -52,13 +54,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     // Old bundles have no counters, and without a dropped packet nothing is wrong.
-    let Ok(stats) = host.kernel_stats.get() else { return Ok(()) };
-    let Some(drops) = stats.reverse_path_drops.filter(|drops| *drops > 0) else { return Ok(()) };
+    let Ok(stats) = host.kernel_stats.get() else {
+        return Ok(());
+    };
+    let Some(drops) = stats.reverse_path_drops.filter(|drops| *drops > 0) else {
+        return Ok(());
+    };
     let mut affected = BTreeSet::new();
     let mut leaves = None;
     for peer in peers_of(ctx.snapshot) {
         let best = Route::to(peer.addr, routes);
-        let Some(device) = best.and_then(|route| route.interface.as_deref()) else { continue };
+        let Some(device) = best.and_then(|route| route.interface.as_deref()) else {
+            continue;
+        };
         if device != arrival.name {
             affected.insert(ctx.name_of_peer(&peer));
             leaves.get_or_insert(device);
@@ -71,10 +79,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         "the strict reverse path filter on {} ({own}) drops packets from {names} because the route back uses {leaves} ({drops} drops since boot)",
         arrival.name
     );
-    let first = Evidence::value(sysctls, format!("effective rp_filter of {} = 1", arrival.name));
+    let first = Evidence::value(
+        sysctls,
+        format!("effective rp_filter of {} = 1", arrival.name),
+    );
     out.report(host, summary, first)
-        .with(Evidence::value(stats, format!("TcpExt IPReversePathFilter = {drops}")))
-        .with(Evidence::value(routes, format!("route to {names}: {leaves}")))
+        .with(Evidence::value(
+            stats,
+            format!("TcpExt IPReversePathFilter = {drops}"),
+        ))
+        .with(Evidence::value(
+            routes,
+            format!("route to {names}: {leaves}"),
+        ))
         .predicts(Outage::Link {
             node: host.name.clone(),
             peers: Vec::from_iter(affected),
@@ -82,8 +99,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         })
         .confidence(Confidence::Medium)
         .remedy(
-            remedy!("host/loosen-reverse-path-filter", host, arrival = arrival.name)
-                .then([Step::set_sysctl(host, &key, 2)]),
+            remedy!(
+                "host/loosen-reverse-path-filter",
+                host,
+                arrival = arrival.name
+            )
+            .then([Step::set_sysctl(host, &key, 2)]),
         );
     Ok(())
 }

@@ -63,14 +63,24 @@ impl Refused {
         if line.program != Program::Engine || shows(Kind::RuleElsewhere, &text) {
             return None;
         }
-        let purposes = [Kind::RuleForNames, Kind::RuleForPort, Kind::RuleForVip, Kind::RuleForTask];
+        let purposes = [
+            Kind::RuleForNames,
+            Kind::RuleForPort,
+            Kind::RuleForVip,
+            Kind::RuleForTask,
+        ];
         let effect = match first_sign(&purposes, &text)? {
             (Kind::RuleForNames, _) => Effect::Names,
             (Kind::RuleForPort, rule) => Effect::Port(rule.value("port")?.to_owned()),
             (Kind::RuleForVip, _) => Effect::Vip,
             _ => Effect::Redirect,
         };
-        let reasons = [Kind::NoChain, Kind::NoExtension, Kind::IptablesLocked, Kind::IptablesDenied];
+        let reasons = [
+            Kind::NoChain,
+            Kind::NoExtension,
+            Kind::IptablesLocked,
+            Kind::IptablesDenied,
+        ];
         let (reason, found) = first_sign(&reasons, &text)?;
         let module = match value_of(&text, "-j")? {
             "DNAT" | "SNAT" => Some("xt_nat"),
@@ -78,14 +88,23 @@ impl Refused {
             "REDIRECT" => Some("xt_REDIRECT"),
             _ => None,
         };
-        Some(Self { effect, reason, words: found.cause(), module })
+        Some(Self {
+            effect,
+            reason,
+            words: found.cause(),
+            module,
+        })
     }
 }
 
 /// The word after an option of the rule.
 fn value_of<'a>(text: &'a str, option: &str) -> Option<&'a str> {
-    let mut words = text.split_ascii_whitespace().skip_while(|word| *word != option);
-    words.nth(1).map(|word| word.trim_end_matches([']', ',', ':']))
+    let mut words = text
+        .split_ascii_whitespace()
+        .skip_while(|word| *word != option);
+    words
+        .nth(1)
+        .map(|word| word.trim_end_matches([']', ',', ':']))
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -94,13 +113,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The rules on the host show which of them exist now: `host/ingress-rules-missing` reads them.
     let host_rules_known = host.firewall.get().is_ok();
     let mut found: BTreeMap<Effect, (Refused, &Line)> = BTreeMap::new();
-    for line in since_start(log).iter().filter(|line| line.age(now) <= MAX_LINE_AGE.as_secs()) {
-        let Some(refused) = Refused::find(line) else { continue };
+    for line in since_start(log)
+        .iter()
+        .filter(|line| line.age(now) <= MAX_LINE_AGE.as_secs())
+    {
+        let Some(refused) = Refused::find(line) else {
+            continue;
+        };
         if !(host_rules_known && matches!(refused.effect, Effect::Port(_))) {
             found.insert(refused.effect.clone(), (refused, line));
         }
     }
-    let Some((first, _)) = found.values().next() else { return Ok(()) };
+    let Some((first, _)) = found.values().next() else {
+        return Ok(());
+    };
     let effects: Vec<String> = found.keys().map(describe).collect();
     let summary = format!(
         "{} because iptables on {} refuses dockerd's rules ({})",
@@ -109,8 +135,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         first.words
     );
     let lines = found.values().map(|(_, line)| Evidence::log(log, line));
-    let Some(finding) = out.report_all(host, summary, lines) else { return Ok(()) };
-    finding.confidence(Confidence::Medium).remedy(remedy(host, first));
+    let Some(finding) = out.report_all(host, summary, lines) else {
+        return Ok(());
+    };
+    finding
+        .confidence(Confidence::Medium)
+        .remedy(remedy(host, first));
     Ok(())
 }
 
@@ -148,7 +178,15 @@ mod tests {
     fn of(message: &str) -> Option<(Effect, Kind)> {
         let written = "2026-11-22T22:00:00Z".parse().unwrap();
         let text = format!("time=\"2026-11-22T21:00:00Z\" level=error msg={message:?}\n");
-        let log = read("docker.log", &text, &Reading { written, offset_seconds: 0, since: None });
+        let log = read(
+            "docker.log",
+            &text,
+            &Reading {
+                written,
+                offset_seconds: 0,
+                since: None,
+            },
+        );
         let refused = Refused::find(log.lines.first()?)?;
         Some((refused.effect, refused.reason))
     }
@@ -182,7 +220,9 @@ mod tests {
             None
         );
         assert_eq!(
-            of("Failed to add firewall mark rule in sbox ingress (ingress): reexec failed: exit status 8"),
+            of(
+                "Failed to add firewall mark rule in sbox ingress (ingress): reexec failed: exit status 8"
+            ),
             None
         );
     }

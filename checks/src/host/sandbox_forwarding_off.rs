@@ -52,13 +52,20 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let shown = format!("net.ipv4.ip_forward = 0 in {}", off.join(", "));
     let now = off.iter().map(|name| {
         let path = format!("/run/docker/netns/{name}");
-        format!("nsenter --net={} sysctl -w net.ipv4.ip_forward=1", shell_quote(&path))
+        format!(
+            "nsenter --net={} sysctl -w net.ipv4.ip_forward=1",
+            shell_quote(&path)
+        )
     });
     let later = match container {
         Some(kind) => step!("host/enable-forwarding-on-host", host, kind),
         None => step!("host/enable-initial-forwarding", host),
     };
     out.report(host, summary, Evidence::value(sandboxes, shown))
-        .remedy(remedy!("host/enable-sandbox-forwarding", host).running(now).then([later]));
+        .remedy(
+            remedy!("host/enable-sandbox-forwarding", host)
+                .running(now)
+                .then([later]),
+        );
     Ok(())
 }

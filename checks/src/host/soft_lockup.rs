@@ -30,24 +30,42 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let stuck = |line: &&Line| shows(Kind::CpuStuck, &line.message);
-    let lines: Vec<&Line> = recent_kernel(log, ctx, freshness::EVENT).filter(stuck).collect();
-    let [last, others @ ..] = lines.as_slice() else { return Ok(()) };
+    let lines: Vec<&Line> = recent_kernel(log, ctx, freshness::EVENT)
+        .filter(stuck)
+        .collect();
+    let [last, others @ ..] = lines.as_slice() else {
+        return Ok(());
+    };
     if log.shows_less(lines.len(), 2) {
         return Ok(());
     }
     let node = &host.name;
-    let longest = lines.iter().filter_map(|line| seconds(&line.message)).max().unwrap_or(20);
+    let longest = lines
+        .iter()
+        .filter_map(|line| seconds(&line.message))
+        .max()
+        .unwrap_or(20);
     let summary = format!(
         "CPUs on {node} stalled {} in the last hour, for up to {longest} s (soft lockup)",
         swarm_model::phrase::times(lines.len())
     );
-    let finding = out.report(host, summary, Evidence::log(log, last)).counts_lines("");
+    let finding = out
+        .report(host, summary, Evidence::log(log, last))
+        .counts_lines("");
     finding.with_all(others.iter().take(2).map(|line| Evidence::log(log, line)));
-    finding.confidence(Confidence::Medium).remedy(remedy!("host/end-soft-lockups", host));
+    finding
+        .confidence(Confidence::Medium)
+        .remedy(remedy!("host/end-soft-lockups", host));
     Ok(())
 }
 
 /// `CPU#3 stuck for 23s!`
 fn seconds(message: &str) -> Option<u32> {
-    message.split("stuck for ").nth(1)?.split('s').next()?.parse().ok()
+    message
+        .split("stuck for ")
+        .nth(1)?
+        .split('s')
+        .next()?
+        .parse()
+        .ok()
 }

@@ -41,26 +41,50 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let sysctls = host.sysctls.get().ok();
     let ports = sysctls.and_then(|sysctls| EphemeralPorts::find(sysctls));
     let (cause, remedy) = match ports {
-        Some(ports) if ports.size() < FEW_PORTS => {
-            (format!("{RANGE} has only {} ports", ports.size()), remedy!("host/restore-port-range", host))
-        }
+        Some(ports) if ports.size() < FEW_PORTS => (
+            format!("{RANGE} has only {} ports", ports.size()),
+            remedy!("host/restore-port-range", host),
+        ),
         Some(ports) if ports.usable() < FEW_PORTS => (
-            format!("{RESERVED} leaves {} of {} ports", ports.usable(), ports.size()),
+            format!(
+                "{RESERVED} leaves {} of {} ports",
+                ports.usable(),
+                ports.size()
+            ),
             remedy!("host/release-reserved-ports", host),
         ),
         Some(ports) => (
             format!("all {} ephemeral ports are in use", ports.usable()),
             remedy!("host/find-port-holder", host),
         ),
-        None => {
-            ("the kernel refuses them with EADDRNOTAVAIL".to_owned(), remedy!("host/find-port-holder", host))
-        }
+        None => (
+            "the kernel refuses them with EADDRNOTAVAIL".to_owned(),
+            remedy!("host/find-port-holder", host),
+        ),
     };
-    let summary = format!("{} cannot get a source port for new connections because {cause}", host.name);
+    let summary = format!(
+        "{} cannot get a source port for new connections because {cause}",
+        host.name
+    );
     let finding = out.report(host, summary, Evidence::value(probes, reach.describe()));
-    if let Some((sysctls, EphemeralPorts { start, end, reserved })) = sysctls.zip(ports) {
-        let reserved = if reserved.is_empty() { String::new() } else { format!(", {RESERVED} = {reserved}") };
-        finding.with(Evidence::value(sysctls, format!("{RANGE} = {start} {end}{reserved}")));
+    if let Some((
+        sysctls,
+        EphemeralPorts {
+            start,
+            end,
+            reserved,
+        },
+    )) = sysctls.zip(ports)
+    {
+        let reserved = if reserved.is_empty() {
+            String::new()
+        } else {
+            format!(", {RESERVED} = {reserved}")
+        };
+        finding.with(Evidence::value(
+            sysctls,
+            format!("{RANGE} = {start} {end}{reserved}"),
+        ));
     }
     finding.remedy(remedy);
     Ok(())
@@ -68,6 +92,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
 /// With IPv6 the same error also means that the node has no source address. An answer of the peer excludes that.
 fn lacks_port(reach: &Reach<'_>) -> bool {
-    reach.outcomes().any(|outcome| *outcome == Outcome::NotSent { errno: EADDRNOTAVAIL })
-        && (reach.peer.addr.is_ipv4() || reach.host_answers())
+    reach.outcomes().any(|outcome| {
+        *outcome
+            == Outcome::NotSent {
+                errno: EADDRNOTAVAIL,
+            }
+    }) && (reach.peer.addr.is_ipv4() || reach.host_answers())
 }

@@ -30,9 +30,15 @@ const MIN_WAIT: SignedDuration = SignedDuration::from_secs(60);
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let waits = |line: &&Line| line.message.contains("unregister_netdevice: waiting for ");
-    let lines: Vec<&Line> = recent_kernel(log, ctx, freshness::EVENT).filter(waits).collect();
-    let (Some(last), Some(first)) = (lines.first(), lines.last()) else { return Ok(()) };
-    let Some((until, since)) = last.at.zip(first.at) else { return Ok(()) };
+    let lines: Vec<&Line> = recent_kernel(log, ctx, freshness::EVENT)
+        .filter(waits)
+        .collect();
+    let (Some(last), Some(first)) = (lines.first(), lines.last()) else {
+        return Ok(());
+    };
+    let Some((until, since)) = last.at.zip(first.at) else {
+        return Ok(());
+    };
     let lasts = until.duration_since(since);
     if log.now(ctx.snapshot.taken).duration_since(until) > freshness::CONTINUOUS
         || log.shows_less(lasts, MIN_WAIT)
@@ -40,7 +46,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let node = &host.name;
-    let interface = last.message.split("waiting for ").nth(1).and_then(|rest| rest.split(' ').next());
+    let interface = last
+        .message
+        .split("waiting for ")
+        .nth(1)
+        .and_then(|rest| rest.split(' ').next());
     let summary = format!(
         "containers cannot start or stop on {node} because the kernel has been trying to remove interface {} for {} min",
         interface.unwrap_or("of a container"),

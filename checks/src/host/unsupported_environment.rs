@@ -36,12 +36,20 @@ check! {
 /// Members whose engine runs in Docker Desktop, as a manager lists them.
 fn desktop_members(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (nodes, probes) = (ctx.snapshot.nodes.get()?, host.probes.get()?);
-    let first = ctx.snapshot.hosts.first().is_some_and(|first| first.name == host.name);
+    let first = ctx
+        .snapshot
+        .hosts
+        .first()
+        .is_some_and(|first| first.name == host.name);
     let examined = |node: &Node| ctx.snapshot.hosts.iter().any(|host| host.name == node.name);
-    let open =
-        |probe: &Probe| matches!(probe.attempt, Attempt::Connect { .. }) && probe.outcome == Outcome::Open;
-    let answers =
-        |node: &Node| probes.iter().any(|probe| probe.peer.node_id.as_ref() == Some(&node.id) && open(probe));
+    let open = |probe: &Probe| {
+        matches!(probe.attempt, Attempt::Connect { .. }) && probe.outcome == Outcome::Open
+    };
+    let answers = |node: &Node| {
+        probes
+            .iter()
+            .any(|probe| probe.peer.node_id.as_ref() == Some(&node.id) && open(probe))
+    };
     // The VM has this hostname on every computer, and nothing listens on the swarm ports of the computer itself.
     let is_desktop =
         |node: &&Node| node.name.as_str() == "docker-desktop" && !examined(node) && !answers(node);
@@ -54,7 +62,12 @@ fn desktop_members(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
             let shown = format!("{}: Description.Hostname: {}", node.id, node.name);
             out.report(node, summary, Evidence::value(nodes, shown))
                 .severity(Severity::Error)
-                .remedy(remedy!("host/replace-desktop-member", host, node = node.name, id = node.id));
+                .remedy(remedy!(
+                    "host/replace-desktop-member",
+                    host,
+                    node = node.name,
+                    id = node.id
+                ));
         }
     }
     Ok(())
@@ -71,7 +84,9 @@ fn podman(host: &Host, out: &mut Findings<'_>) -> CheckResult {
         version.engine, host.name
     );
     let first = Evidence::value(version, format!("Components: {}", version.program));
-    out.report(host, summary, first).severity(Severity::Error).remedy(remedy!("host/replace-podman", host));
+    out.report(host, summary, first)
+        .severity(Severity::Error)
+        .remedy(remedy!("host/replace-podman", host));
     Ok(())
 }
 
@@ -89,7 +104,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // A swarm of one node needs nothing between nodes.
     let alone = info.swarm.control_available && info.swarm.node_count == 1;
     let has = |option: &str| {
-        info.security_options.iter().any(|one| one == option || one.starts_with(&format!("{option},")))
+        info.security_options
+            .iter()
+            .any(|one| one == option || one.starts_with(&format!("{option},")))
     };
     let subject = || Subject::Node(host.name.clone());
     let move_engine = || remedy!("host/move-engine", host);
@@ -98,8 +115,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "dockerd on {} runs in rootless mode, which does not support overlay networks",
             host.name
         );
-        let finding = out.report(subject(), summary, Evidence::value(info, "SecurityOptions: name=rootless"));
-        finding.severity(if alone { Severity::Warning } else { Severity::Error }).remedy(move_engine());
+        let finding = out.report(
+            subject(),
+            summary,
+            Evidence::value(info, "SecurityOptions: name=rootless"),
+        );
+        finding
+            .severity(if alone {
+                Severity::Warning
+            } else {
+                Severity::Error
+            })
+            .remedy(move_engine());
         return Ok(());
     }
     let os = host.os.get()?;
@@ -115,35 +142,55 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         } else {
             Evidence::value(os, format!("kernel {}", os.kernel))
         };
-        let severity = if desktop { Severity::Error } else { Severity::Warning };
-        out.report(subject(), summary, first).severity(severity).remedy(move_engine());
+        let severity = if desktop {
+            Severity::Error
+        } else {
+            Severity::Warning
+        };
+        out.report(subject(), summary, first)
+            .severity(severity)
+            .remedy(move_engine());
     } else if !alone && has("name=userns") {
         let summary = format!(
             "overlay networks may not work between nodes because dockerd on {} runs with userns-remap",
             host.name
         );
-        out.report(subject(), summary, Evidence::value(info, "SecurityOptions: name=userns"))
-            .severity(Severity::Info)
-            .confidence(Confidence::Low)
-            .remedy(remedy!("host/test-overlay-networks", host));
-    } else if let Some(kind) =
-        os.container.as_deref().filter(|kind| ["lxc", "lxc-libvirt", "openvz"].contains(kind))
+        out.report(
+            subject(),
+            summary,
+            Evidence::value(info, "SecurityOptions: name=userns"),
+        )
+        .severity(Severity::Info)
+        .confidence(Confidence::Low)
+        .remedy(remedy!("host/test-overlay-networks", host));
+    } else if let Some(kind) = os
+        .container
+        .as_deref()
+        .filter(|kind| ["lxc", "lxc-libvirt", "openvz"].contains(kind))
     {
         let summary = format!(
             "dockerd on {} runs in an {kind} container, so the container's host must provide kernel modules and settings",
             host.name
         );
-        out.report(subject(), summary, Evidence::value(os, format!("container={kind}")))
-            .severity(Severity::Info)
-            .remedy(remedy!("host/provide-kernel-modules", host));
+        out.report(
+            subject(),
+            summary,
+            Evidence::value(os, format!("container={kind}")),
+        )
+        .severity(Severity::Info)
+        .remedy(remedy!("host/provide-kernel-modules", host));
     } else if !alone && info.is_snap() {
         let summary = format!(
             "tasks cannot mount host paths outside the home directories because dockerd on {} is a snap",
             host.name
         );
-        out.report(subject(), summary, Evidence::value(info, format!("DockerRootDir: {}", info.data_root)))
-            .severity(Severity::Info)
-            .remedy(remedy!("host/replace-snap", host));
+        out.report(
+            subject(),
+            summary,
+            Evidence::value(info, format!("DockerRootDir: {}", info.data_root)),
+        )
+        .severity(Severity::Info)
+        .remedy(remedy!("host/replace-snap", host));
     }
     Ok(())
 }

@@ -34,28 +34,45 @@ const UNSUPPORTED: &str = "error creating vxlan interface: operation not support
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A copied log comes without the modules, and what the kernel refused is in it.
     let modules = host.modules.get();
-    let module = modules.as_ref().ok().and_then(|modules| modules.0.get("vxlan"));
-    let missing = module.filter(|module| module.state == ModuleState::Missing);
-    let log = host.log.get();
-    let refused = log
+    let module = modules
         .as_ref()
         .ok()
-        .and_then(|log| since_start(log).iter().rev().find(|line| contains(line, UNSUPPORTED)));
+        .and_then(|modules| modules.0.get("vxlan"));
+    let missing = module.filter(|module| module.state == ModuleState::Missing);
+    let log = host.log.get();
+    let refused = log.as_ref().ok().and_then(|log| {
+        since_start(log)
+            .iter()
+            .rev()
+            .find(|line| contains(line, UNSUPPORTED))
+    });
     // A module that was loaded after the refusal ended it.
-    let loaded = modules.as_ref().is_ok_and(|modules| modules.is_active("vxlan"));
+    let loaded = modules
+        .as_ref()
+        .is_ok_and(|modules| modules.is_active("vxlan"));
     if loaded || missing.is_none() && refused.is_none() {
         let modules = modules.map_err(|gap| log.clone().err().unwrap_or(gap))?;
         return match (module, &log) {
             (Some(module), _) if module.state != ModuleState::Unknown => Ok(()),
             (_, Err(gap)) => Err(gap.clone()),
             (Some(module), _) => {
-                let what = format!("cannot determine whether vxlan is installed: {}", module.source);
-                Err(Gap { source: modules.source.clone(), why: GapReason::Unreachable { what } })
+                let what = format!(
+                    "cannot determine whether vxlan is installed: {}",
+                    module.source
+                );
+                Err(Gap {
+                    source: modules.source.clone(),
+                    why: GapReason::Unreachable { what },
+                })
             }
             (None, _) => Ok(()),
         };
     }
-    if host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Inactive) {
+    if host
+        .info
+        .get()
+        .is_ok_and(|info| info.swarm.state == LocalState::Inactive)
+    {
         return Ok(());
     }
     let summary = match (missing, refused) {
@@ -64,8 +81,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
         _ => "the kernel refuses VXLAN interfaces: overlay networks do not work on this node",
     };
-    let logged = log.ok().zip(refused).map(|(log, line)| Evidence::log(log, line));
-    let absent = modules.ok().zip(missing).map(|(modules, module)| Evidence::value(modules, &module.source));
+    let logged = log
+        .ok()
+        .zip(refused)
+        .map(|(log, line)| Evidence::log(log, line));
+    let absent = modules
+        .ok()
+        .zip(missing)
+        .map(|(modules, module)| Evidence::value(modules, &module.source));
     let Some(finding) = out.report_all(host, summary, logged.into_iter().chain(absent)) else {
         return Ok(());
     };
@@ -73,6 +96,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if refused.is_none() {
         finding.severity(Severity::Warning);
     }
-    finding.remedy(remedy!("host/install-vxlan-module", host).then(missing_module_steps(host, "vxlan")));
+    finding.remedy(
+        remedy!("host/install-vxlan-module", host).then(missing_module_steps(host, "vxlan")),
+    );
     Ok(())
 }

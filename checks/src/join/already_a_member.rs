@@ -33,7 +33,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if swarm.state == LocalState::Inactive {
         return Ok(());
     }
-    let certificate = host.certificate.get().ok().and_then(|seen| seen.value.as_ref());
+    let certificate = host
+        .certificate
+        .get()
+        .ok()
+        .and_then(|seen| seen.value.as_ref());
     let cluster = swarm
         .cluster_id
         .clone()
@@ -51,7 +55,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let summary = match swarm.state {
         LocalState::Active => format!("this host is already a member of {of}"),
         LocalState::Pending => format!("this host is already joining {of}"),
-        ref other => format!("this host is already a member of {of}, in state {}", other.as_str()),
+        ref other => format!(
+            "this host is already a member of {of}, in state {}",
+            other.as_str()
+        ),
     };
     let mut shown = format!("LocalNodeState {}", swarm.state.as_str());
     if !swarm.managers.is_empty() {
@@ -62,10 +69,18 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if let Ok(seen) = host.certificate.get()
         && let Some(certificate) = certificate
     {
-        let shown = format!("the node certificate: O={}, OU={}", certificate.organisation, certificate.unit);
+        let shown = format!(
+            "the node certificate: O={}, OU={}",
+            certificate.organisation, certificate.unit
+        );
         finding.with(Evidence::value(seen, shown));
     }
-    let has_arrived = swarm.state == LocalState::Active && target.is_some() && target == cluster.as_ref();
-    finding.remedy(if has_arrived { remedy!("join/stay", host) } else { leave_first(host) });
+    let has_arrived =
+        swarm.state == LocalState::Active && target.is_some() && target == cluster.as_ref();
+    finding.remedy(if has_arrived {
+        remedy!("join/stay", host)
+    } else {
+        leave_first(host)
+    });
     Ok(())
 }

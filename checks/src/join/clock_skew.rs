@@ -36,9 +36,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let now = ctx.snapshot.taken;
     let of = [("root CA", root), ("manager", answer.certificate.as_ref())];
-    let invalid = of.into_iter().filter_map(|(name, one)| Some((name, one?, problem(one?, now)?)));
+    let invalid = of
+        .into_iter()
+        .filter_map(|(name, one)| Some((name, one?, problem(one?, now)?)));
     let invalid: Vec<(&str, &Certificate, String)> = invalid.collect();
-    let Some((name, _, problem)) = invalid.first() else { return Ok(()) };
+    let Some((name, _, problem)) = invalid.first() else {
+        return Ok(());
+    };
     let summary = format!("by this host's clock, the {name} certificate {problem}");
     let shown = |name: &str, one: &Certificate| {
         let (from, to) = (minute(one.not_before), minute(one.not_after));
@@ -47,8 +51,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             minute(now)
         )
     };
-    let evidence = invalid.iter().map(|(name, one, _)| Evidence::value(join, shown(name, one)));
-    let Some(finding) = out.report_all(host, summary, evidence) else { return Ok(()) };
+    let evidence = invalid
+        .iter()
+        .map(|(name, one, _)| Evidence::value(join, shown(name, one)));
+    let Some(finding) = out.report_all(host, summary, evidence) else {
+        return Ok(());
+    };
     finding.confidence(Confidence::Medium);
     finding.remedy(remedy!("join/set-clock", host));
     Ok(())
@@ -56,7 +64,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 fn problem(certificate: &Certificate, now: Timestamp) -> Option<String> {
     if certificate.not_before > now {
-        Some(format!("is not valid before {}", minute(certificate.not_before)))
+        Some(format!(
+            "is not valid before {}",
+            minute(certificate.not_before)
+        ))
     } else if certificate.not_after < now {
         Some(format!("expired at {}", minute(certificate.not_after)))
     } else {

@@ -28,18 +28,31 @@ check! {
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let manager = super::manager(join)?;
-    tested(join, (manager.addr.ip(), GOSSIP_PORT).into(), &manager.gossip)?;
+    tested(
+        join,
+        (manager.addr.ip(), GOSSIP_PORT).into(),
+        &manager.gossip,
+    )?;
     // An unreachable manager port is join/manager-unreachable.
     if manager.port != Outcome::Open || manager.gossip == Outcome::Open {
         return Ok(());
     }
-    let summary = format!("7946/tcp of {} is {}", manager.addr.ip(), describe_outcome(&manager.gossip));
-    let shown = format!("{}/tcp {}, 7946/tcp {}", manager.addr.port(), manager.port, manager.gossip);
-    out.report(super::link(host, join), summary, Evidence::value(join, shown)).remedy(super::open(
-        host,
-        manager,
-        &manager.gossip,
-        GOSSIP_PORT,
-    ));
+    let summary = format!(
+        "7946/tcp of {} is {}",
+        manager.addr.ip(),
+        describe_outcome(&manager.gossip)
+    );
+    let shown = format!(
+        "{}/tcp {}, 7946/tcp {}",
+        manager.addr.port(),
+        manager.port,
+        manager.gossip
+    );
+    out.report(
+        super::link(host, join),
+        summary,
+        Evidence::value(join, shown),
+    )
+    .remedy(super::open(host, manager, &manager.gossip, GOSSIP_PORT));
     Ok(())
 }

@@ -38,8 +38,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         Resolution::Unresolved { what } => {
             let summary = format!("the manager's hostname {} cannot be resolved", join.target);
             let shown = format!("looking up {}: {what}", join.target);
-            out.report(super::link(host, join), summary, Evidence::value(join, shown))
-                .remedy(name_a_manager());
+            out.report(
+                super::link(host, join),
+                summary,
+                Evidence::value(join, shown),
+            )
+            .remedy(name_a_manager());
             return Ok(());
         }
     };
@@ -53,16 +57,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         && let Some(failure) = desktop_manager(manager.addr)
     {
         let summary = format!("{port}/tcp is not reachable, and {}", failure.story);
-        out.report(super::link(host, join), summary, Evidence::value(join, shown))
-            .known_error(&failure.error)
-            .remedy(retry_join(host, None, None, &failure));
+        out.report(
+            super::link(host, join),
+            summary,
+            Evidence::value(join, shown),
+        )
+        .known_error(&failure.error)
+        .remedy(retry_join(host, None, None, &failure));
         return Ok(());
     }
     let answers = matches!(manager.gossip, Outcome::Open | Outcome::Refused { .. });
     let (why, remedy) = match (&manager.port, &manager.gossip) {
-        (Outcome::Unreachable { .. }, _) if manager.from.is_none() => {
-            ("unreachable: this host has no route to it", find_a_route(host, manager))
-        }
+        (Outcome::Unreachable { .. }, _) if manager.from.is_none() => (
+            "unreachable: this host has no route to it",
+            find_a_route(host, manager),
+        ),
         (Outcome::Refused { .. }, Outcome::Open) if port == MANAGER_PORT => (
             "refused while 7946/tcp answers: the host is a worker, or a firewall rejects it",
             name_a_manager(),
@@ -75,10 +84,18 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             "not answered, and neither is 7946/tcp: the host is down, or a firewall drops both",
             open_all(manager),
         ),
-        (outcome, _) => (describe_outcome(outcome), super::open(host, manager, outcome, port)),
+        (outcome, _) => (
+            describe_outcome(outcome),
+            super::open(host, manager, outcome, port),
+        ),
     };
     let summary = format!("{port}/tcp of {} is {why}", manager.addr.ip());
-    out.report(super::link(host, join), summary, Evidence::value(join, shown)).remedy(remedy);
+    out.report(
+        super::link(host, join),
+        summary,
+        Evidence::value(join, shown),
+    )
+    .remedy(remedy);
     Ok(())
 }
 
@@ -89,9 +106,18 @@ fn find_a_route(host: &Host, manager: &Manager) -> Remedy {
 /// A host with a stopped dockerd would refuse the connection.
 fn open_all(manager: &Manager) -> Remedy {
     let (addr, port) = (manager.addr.ip(), manager.addr.port());
-    remedy!("join/open-manager", Target::Peer(addr.to_string()), addr, port)
+    remedy!(
+        "join/open-manager",
+        Target::Peer(addr.to_string()),
+        addr,
+        port
+    )
 }
 
 fn restore(manager: &Manager) -> Remedy {
-    remedy!("join/start-manager", Target::Peer(manager.addr.ip().to_string()), ip = manager.addr.ip())
+    remedy!(
+        "join/start-manager",
+        Target::Peer(manager.addr.ip().to_string()),
+        ip = manager.addr.ip()
+    )
 }

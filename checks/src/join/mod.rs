@@ -35,7 +35,9 @@ pub const CHECKS: &[&BuiltIn] = &[
 fn manager(seen: &Sourced<Join>) -> Result<&Manager, Gap> {
     match &seen.found {
         Resolution::Resolved(manager) => Ok(manager),
-        Resolution::Unresolved { .. } => Err(not_applicable(seen, "its hostname cannot be resolved")),
+        Resolution::Unresolved { .. } => {
+            Err(not_applicable(seen, "its hostname cannot be resolved"))
+        }
     }
 }
 
@@ -55,7 +57,10 @@ fn not_applicable(seen: &Sourced<Join>, reason: &str) -> Gap {
 
 /// The path from this host to the manager, by the name on the command line.
 fn link(host: &Host, join: &Join) -> Subject {
-    let to = join.target.rsplit_once(':').map_or(join.target.as_str(), |(to, _)| to);
+    let to = join
+        .target
+        .rsplit_once(':')
+        .map_or(join.target.as_str(), |(to, _)| to);
     Subject::link(host, to.into())
 }
 

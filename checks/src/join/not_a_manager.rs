@@ -62,12 +62,18 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         },
     };
     let (summary, remedy) = match endpoint.port() {
-        2375 | 2376 => {
-            (format!("{summary}; this is the port of the Docker API"), use_manager_port(host, endpoint.ip()))
-        }
+        2375 | 2376 => (
+            format!("{summary}; this is the port of the Docker API"),
+            use_manager_port(host, endpoint.ip()),
+        ),
         _ => (summary, name_a_manager()),
     };
-    out.report(super::link(host, join), summary, Evidence::value(join, shown)).remedy(remedy);
+    out.report(
+        super::link(host, join),
+        summary,
+        Evidence::value(join, shown),
+    )
+    .remedy(remedy);
     Ok(())
 }
 

@@ -32,7 +32,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let version = host.version.get()?;
-    let major = version.engine.split('.').next().and_then(|major| major.parse::<u32>().ok());
+    let major = version
+        .engine
+        .split('.')
+        .next()
+        .and_then(|major| major.parse::<u32>().ok());
     if major.is_none_or(|major| major < REQUIRES_ALPN) {
         return Ok(());
     }
@@ -41,9 +45,19 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         version.engine, join.target
     );
     let address = super::manager(join)?.addr.ip().to_string();
-    let first = Evidence::absent(join, "an ALPN protocol in the manager's answer; h2 was offered");
+    let first = Evidence::absent(
+        join,
+        "an ALPN protocol in the manager's answer; h2 was offered",
+    );
     out.report(super::link(host, join), summary, first)
-        .with(Evidence::value(version, format!("engine {}", version.engine)))
-        .remedy(remedy!("join/restart-manager", Target::Peer(address), target = join.target));
+        .with(Evidence::value(
+            version,
+            format!("engine {}", version.engine),
+        ))
+        .remedy(remedy!(
+            "join/restart-manager",
+            Target::Peer(address),
+            target = join.target
+        ));
     Ok(())
 }

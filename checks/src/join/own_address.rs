@@ -27,11 +27,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let join = host.join.get()?;
     let addr = super::manager(join)?.addr.ip();
     let interfaces = host.interfaces.get()?;
-    let holder = interfaces.iter().find(|interface| interface.addresses.iter().any(|own| own.addr == addr));
-    let Some(interface) = holder else { return Ok(()) };
-    let summary = format!("{} is an address of this host, not of a manager to join", join.target);
+    let holder = interfaces
+        .iter()
+        .find(|interface| interface.addresses.iter().any(|own| own.addr == addr));
+    let Some(interface) = holder else {
+        return Ok(());
+    };
+    let summary = format!(
+        "{} is an address of this host, not of a manager to join",
+        join.target
+    );
     let shown = format!("{addr} is on {}", interface.name);
     out.report(host, summary, Evidence::value(interfaces, shown))
-        .remedy(remedy!("join/join-through-manager", Target::Described("a manager of the swarm")));
+        .remedy(remedy!(
+            "join/join-through-manager",
+            Target::Described("a manager of the swarm")
+        ));
     Ok(())
 }

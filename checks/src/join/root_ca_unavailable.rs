@@ -25,11 +25,24 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
-    let RootCa::Unavailable { what } = &super::tls_answer(join)?.root_ca else { return Ok(()) };
+    let RootCa::Unavailable { what } = &super::tls_answer(join)?.root_ca else {
+        return Ok(());
+    };
     let address = super::manager(join)?.addr.ip().to_string();
-    let summary = format!("the manager at {} does not return its root CA: {what}", join.target);
-    out.report(super::link(host, join), summary, Evidence::value(join, what))
-        .confidence(Confidence::Medium)
-        .remedy(remedy!("join/examine-manager", Target::Peer(address), target = join.target));
+    let summary = format!(
+        "the manager at {} does not return its root CA: {what}",
+        join.target
+    );
+    out.report(
+        super::link(host, join),
+        summary,
+        Evidence::value(join, what),
+    )
+    .confidence(Confidence::Medium)
+    .remedy(remedy!(
+        "join/examine-manager",
+        Target::Peer(address),
+        target = join.target
+    ));
     Ok(())
 }

@@ -26,11 +26,17 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
-    let Some(Token::Malformed { flaw }) = &join.token else { return Ok(()) };
+    let Some(Token::Malformed { flaw }) = &join.token else {
+        return Ok(());
+    };
     let (summary, shown) = match flaw {
-        Flaw::Empty => ("the join token is empty".to_owned(), "no character".to_owned()),
+        Flaw::Empty => (
+            "the join token is empty".to_owned(),
+            "no character".to_owned(),
+        ),
         Flaw::UnlockKey => (
-            "the join token is an unlock key, which unlocks managers and is not valid for a join".to_owned(),
+            "the join token is an unlock key, which unlocks managers and is not valid for a join"
+                .to_owned(),
             "it starts with SWMKEY-".to_owned(),
         ),
         Flaw::Foreign => (
@@ -52,6 +58,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             "its third part is not a base-36 number of 256 bits".to_owned(),
         ),
     };
-    out.report(host, summary, Evidence::value(join, shown)).remedy(print_token());
+    out.report(host, summary, Evidence::value(join, shown))
+        .remedy(print_token());
     Ok(())
 }

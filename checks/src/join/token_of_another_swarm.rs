@@ -28,8 +28,15 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
-    let Some(token) = &join.token else { return Err(super::not_applicable(join, "no token was given")) };
-    let Token::Valid { root_ca: expected, .. } = token else { return Ok(()) };
+    let Some(token) = &join.token else {
+        return Err(super::not_applicable(join, "no token was given"));
+    };
+    let Token::Valid {
+        root_ca: expected, ..
+    } = token
+    else {
+        return Ok(());
+    };
     let answer = super::tls_answer(join)?;
     let RootCa::Returned { digest, .. } = &answer.root_ca else {
         return Err(super::not_applicable(join, "its root CA is not known"));
@@ -42,10 +49,15 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .as_ref()
         .map(|certificate| format!(", which is in swarm {}", certificate.organisation))
         .unwrap_or_default();
-    let summary = format!("the join token is not for the swarm of the manager at {}{swarm}", join.target);
-    let shown = format!("root CA digest in the token: sha256:{expected}; of the manager: sha256:{digest}");
+    let summary = format!(
+        "the join token is not for the swarm of the manager at {}{swarm}",
+        join.target
+    );
+    let shown =
+        format!("root CA digest in the token: sha256:{expected}; of the manager: sha256:{digest}");
     let mut remedy = print_token();
     remedy.title = format!("Print the join token on the manager {}", join.target).into();
-    out.report(host, summary, Evidence::value(join, shown)).remedy(remedy);
+    out.report(host, summary, Evidence::value(join, shown))
+        .remedy(remedy);
     Ok(())
 }

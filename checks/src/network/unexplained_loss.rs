@@ -26,7 +26,11 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    for vital in ctx.link_vitals(host).iter().filter(|vital| vital.health == Health::Broken) {
+    for vital in ctx
+        .link_vitals(host)
+        .iter()
+        .filter(|vital| vital.health == Health::Broken)
+    {
         if let Part::Link { to, .. } = &vital.part {
             restate(vital, out).remedy(remedy!("network/capture-on-both", to, from = host.name));
         }

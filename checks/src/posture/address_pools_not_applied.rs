@@ -24,7 +24,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
     for host in &ctx.snapshot.hosts {
         let file = host.daemon_json.get()?;
-        let pools = file.value.as_ref().and_then(|file| file.key("default-address-pools"));
+        let pools = file
+            .value
+            .as_ref()
+            .and_then(|file| file.key("default-address-pools"));
         if cluster.address_pools != ["10.0.0.0/8"] {
             continue;
         }
@@ -33,9 +36,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "overlay networks take their subnets from 10.0.0.0/8, not from daemon.json of {}",
             host.name
         );
-        out.report(host, summary, Evidence::value(file, format!("\"default-address-pools\": {pools}")))
-            .with(Evidence::value(cluster, "DefaultAddrPool: 10.0.0.0/8"))
-            .remedy(remedy!("posture/choose-subnets", Target::AnyManager));
+        out.report(
+            host,
+            summary,
+            Evidence::value(file, format!("\"default-address-pools\": {pools}")),
+        )
+        .with(Evidence::value(cluster, "DefaultAddrPool: 10.0.0.0/8"))
+        .remedy(remedy!("posture/choose-subnets", Target::AnyManager));
     }
     Ok(())
 }

@@ -25,8 +25,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
     if !cluster.autolock {
         let shown = "Spec.EncryptionConfig.AutoLockManagers: false";
-        out.report(Subject::Cluster, "autolock is off", Evidence::value(cluster, shown))
-            .remedy(remedy!("posture/lock-managers", Target::AnyManager));
+        out.report(
+            Subject::Cluster,
+            "autolock is off",
+            Evidence::value(cluster, shown),
+        )
+        .remedy(remedy!("posture/lock-managers", Target::AnyManager));
     }
     Ok(())
 }

@@ -25,12 +25,17 @@ const DAY: u64 = 86_400;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
-    let Some(seconds) = cluster.certificate_seconds else { return Ok(()) };
+    let Some(seconds) = cluster.certificate_seconds else {
+        return Ok(());
+    };
     if !(DAY..=400 * DAY).contains(&seconds) {
         let summary = format!("node certificates are valid for {} h", seconds / 3600);
         let shown = format!("CAConfig.NodeCertExpiry: {seconds} s");
         out.report(Subject::Cluster, summary, Evidence::value(cluster, shown))
-            .remedy(remedy!("posture/set-certificate-lifetime", Target::AnyManager));
+            .remedy(remedy!(
+                "posture/set-certificate-lifetime",
+                Target::AnyManager
+            ));
     }
     Ok(())
 }

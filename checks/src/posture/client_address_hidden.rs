@@ -33,7 +33,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .ports
             .iter()
             .filter(|port| port.ingress)
-            .flat_map(|port| publish_in_host_mode(&service.name, port, port.published, port.target, &[]));
+            .flat_map(|port| {
+                publish_in_host_mode(&service.name, port, port.published, port.target, &[])
+            });
         let summary = format!(
             "{} sees addresses of the ingress network instead of the addresses of its clients",
             service.name
@@ -46,12 +48,25 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 fn is_proxy(image: &str) -> bool {
-    let proxies = ["traefik", "haproxy", "nginx", "nginx-proxy", "caddy", "envoy", "kong", "httpd"];
+    let proxies = [
+        "traefik",
+        "haproxy",
+        "nginx",
+        "nginx-proxy",
+        "caddy",
+        "envoy",
+        "kong",
+        "httpd",
+    ];
     proxies.contains(&base_name(image))
 }
 
 fn ports(service: &swarm_facts::service::Service) -> String {
-    let ports: Vec<String> =
-        service.ports.iter().filter(|port| port.ingress).map(|port| port.published.to_string()).collect();
+    let ports: Vec<String> = service
+        .ports
+        .iter()
+        .filter(|port| port.ingress)
+        .map(|port| port.published.to_string())
+        .collect();
     ports.join(", ")
 }

@@ -26,10 +26,16 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let file = host.daemon_json.get()?;
-    let key = file.value.as_ref().and_then(|file| file.key("network-diagnostic-port"));
+    let key = file
+        .value
+        .as_ref()
+        .and_then(|file| file.key("network-diagnostic-port"));
     let port = key.and_then(|port| port.as_u64()).unwrap_or(0);
     if port != 0 {
-        let summary = format!("the gossip diagnostic server on {} listens on port {port}", host.name);
+        let summary = format!(
+            "the gossip diagnostic server on {} listens on port {port}",
+            host.name
+        );
         let shown = format!("\"network-diagnostic-port\": {port}");
         out.report(host, summary, Evidence::value(file, shown))
             .remedy(remedy!("posture/close-diagnostic-port", host));

@@ -23,21 +23,27 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for (service, socket) in services.iter().filter_map(|service| Some((service, socket(service)?))) {
+    for (service, socket) in services
+        .iter()
+        .filter_map(|service| Some((service, socket(service)?)))
+    {
         let summary = format!("{} mounts the Docker socket", service.name);
         let shown = format!("mount {socket}");
-        out.report(service, summary, Evidence::value(services, shown)).remedy(remedy!(
-            "posture/limit-api-access",
-            Target::AnyManager,
-            name = service.name
-        ));
+        out.report(service, summary, Evidence::value(services, shown))
+            .remedy(remedy!(
+                "posture/limit-api-access",
+                Target::AnyManager,
+                name = service.name
+            ));
     }
     Ok(())
 }
 
 /// The path of the socket that the service mounts.
 fn socket(service: &swarm_facts::service::Service) -> Option<&str> {
-    let mount =
-        service.mounts.iter().find(|mount| mount.kind == "bind" && mount.source.ends_with("/docker.sock"))?;
+    let mount = service
+        .mounts
+        .iter()
+        .find(|mount| mount.kind == "bind" && mount.source.ends_with("/docker.sock"))?;
     Some(&mount.source)
 }

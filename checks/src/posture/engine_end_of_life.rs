@@ -35,10 +35,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if old.is_empty() {
         return Ok(());
     }
-    let summary =
-        format!("{} of {} nodes run an engine release that no longer gets updates", old.len(), nodes.len());
-    out.report(Subject::Cluster, summary, Evidence::value(nodes, old.join(", ")))
-        .remedy(remedy!("posture/upgrade-engines", Target::AnyManager));
+    let summary = format!(
+        "{} of {} nodes run an engine release that no longer gets updates",
+        old.len(),
+        nodes.len()
+    );
+    out.report(
+        Subject::Cluster,
+        summary,
+        Evidence::value(nodes, old.join(", ")),
+    )
+    .remedy(remedy!("posture/upgrade-engines", Target::AnyManager));
     Ok(())
 }
 

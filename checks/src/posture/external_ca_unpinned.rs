@@ -21,13 +21,27 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
-    for ca in cluster.external_cas.iter().filter(|ca| !ca.pinned || !ca.url.starts_with("https://")) {
-        let why =
-            if ca.url.starts_with("https://") { "without its root certificate" } else { "over plain HTTP" };
+    for ca in cluster
+        .external_cas
+        .iter()
+        .filter(|ca| !ca.pinned || !ca.url.starts_with("https://"))
+    {
+        let why = if ca.url.starts_with("https://") {
+            "without its root certificate"
+        } else {
+            "over plain HTTP"
+        };
         let summary = format!("the swarm uses the external CA {} {why}", ca.url);
-        let shown = format!("ExternalCAs: {}, CACert {}", ca.url, if ca.pinned { "set" } else { "not set" });
+        let shown = format!(
+            "ExternalCAs: {}, CACert {}",
+            ca.url,
+            if ca.pinned { "set" } else { "not set" }
+        );
         out.report(Subject::Cluster, summary, Evidence::value(cluster, shown))
-            .remedy(remedy!("posture/authenticate-external-ca", Target::AnyManager));
+            .remedy(remedy!(
+                "posture/authenticate-external-ca",
+                Target::AnyManager
+            ));
     }
     Ok(())
 }

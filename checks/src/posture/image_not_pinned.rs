@@ -23,17 +23,17 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for service in services
-        .iter()
-        .filter(|service| !service.image.is_empty() && !service.image.contains("@sha256:") && !service.job)
-    {
+    for service in services.iter().filter(|service| {
+        !service.image.is_empty() && !service.image.contains("@sha256:") && !service.job
+    }) {
         let summary = format!("{} runs {} without a digest", service.name, service.image);
         let shown = format!("Image: {}", service.image);
-        out.report(service, summary, Evidence::value(services, shown)).remedy(remedy!(
-            "posture/pin-image-digest",
-            Target::AnyManager,
-            name = service.name
-        ));
+        out.report(service, summary, Evidence::value(services, shown))
+            .remedy(remedy!(
+                "posture/pin-image-digest",
+                Target::AnyManager,
+                name = service.name
+            ));
     }
     Ok(())
 }

@@ -27,11 +27,19 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let os = host.os.get()?;
-    let major = os.kernel.split('.').next().and_then(|number| number.parse::<u32>().ok());
+    let major = os
+        .kernel
+        .split('.')
+        .next()
+        .and_then(|number| number.parse::<u32>().ok());
     if major.is_some_and(|major| major < 4) {
         let summary = format!("{} runs Linux {}", host.name, os.kernel);
-        out.report(host, summary, Evidence::value(os, format!("uname -r: {}", os.kernel)))
-            .remedy(remedy!("posture/upgrade-kernel", host));
+        out.report(
+            host,
+            summary,
+            Evidence::value(os, format!("uname -r: {}", os.kernel)),
+        )
+        .remedy(remedy!("posture/upgrade-kernel", host));
     }
     Ok(())
 }

@@ -35,6 +35,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     let summary = format!("container logs on {} have no size limit", host.name);
     let first = Evidence::absent(file, "log-opts with max-size");
-    out.report(host, summary, first).remedy(remedy!("posture/limit-logs", host));
+    out.report(host, summary, first)
+        .remedy(remedy!("posture/limit-logs", host));
     Ok(())
 }

@@ -28,19 +28,28 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     let workers = nodes.iter().filter(|node| node.manager.is_none()).count();
-    for node in nodes.iter().filter(|node| node.manager.is_some() && workers > 0) {
+    for node in nodes
+        .iter()
+        .filter(|node| node.manager.is_some() && workers > 0)
+    {
         let here = |service| {
-            let mut own = ctx.tasks_of(service).filter(|task| task.state == TaskState::Running);
+            let mut own = ctx
+                .tasks_of(service)
+                .filter(|task| task.state == TaskState::Running);
             own.any(|task| task.node.as_ref() == Some(&node.id))
         };
-        let run: Vec<_> =
-            services.iter().filter(|service| service.replicas.is_some() && here(*service)).collect();
+        let run: Vec<_> = services
+            .iter()
+            .filter(|service| service.replicas.is_some() && here(*service))
+            .collect();
         if run.is_empty() {
             continue;
         }
         // Draining the manager would stop what has to run there.
         let fits_worker = |service: &&&Service| {
-            nodes.iter().any(|node| node.manager.is_none() && has_to_run(service, node))
+            nodes
+                .iter()
+                .any(|node| node.manager.is_none() && has_to_run(service, node))
                 && service.mounts.iter().all(|mount| mount.kind == "tmpfs")
         };
         let constrain = |service: &&Service| {
@@ -50,17 +59,26 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             )
         };
         let public = run.iter().any(|service| !service.ports.is_empty());
-        let names: Vec<&str> = run.iter().take(8).map(|service| service.name.as_str()).collect();
-        let what = if public { ", one of which publishes a port" } else { "" };
+        let names: Vec<&str> = run
+            .iter()
+            .take(8)
+            .map(|service| service.name.as_str())
+            .collect();
+        let what = if public {
+            ", one of which publishes a port"
+        } else {
+            ""
+        };
         let summary = format!(
             "manager {} runs tasks of {}{what}",
             node.name,
             swarm_model::phrase::counted(run.len(), "service")
         );
-        out.report(node, summary, Evidence::value(tasks, names.join(", "))).remedy(
-            remedy!("posture/move-tasks-to-workers", Target::AnyManager)
-                .running(run.iter().filter(fits_worker).take(8).map(constrain)),
-        );
+        out.report(node, summary, Evidence::value(tasks, names.join(", ")))
+            .remedy(
+                remedy!("posture/move-tasks-to-workers", Target::AnyManager)
+                    .running(run.iter().filter(fits_worker).take(8).map(constrain)),
+            );
     }
     Ok(())
 }

@@ -27,14 +27,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let file = host.daemon_json.get()?;
-    let mtu = file.value.as_ref().and_then(|file| file.key("mtu")?.as_u64());
+    let mtu = file
+        .value
+        .as_ref()
+        .and_then(|file| file.key("mtu")?.as_u64());
     if let Some(mtu) = mtu.filter(|mtu| *mtu < 1500) {
-        let summary = format!("\"mtu\": {mtu} on {} does not apply to overlay networks", host.name);
-        out.report(host, summary, Evidence::value(file, format!("\"mtu\": {mtu}"))).remedy(remedy!(
-            "posture/set-mtu-overlay",
+        let summary = format!(
+            "\"mtu\": {mtu} on {} does not apply to overlay networks",
+            host.name
+        );
+        out.report(
             host,
-            mtu
-        ));
+            summary,
+            Evidence::value(file, format!("\"mtu\": {mtu}")),
+        )
+        .remedy(remedy!("posture/set-mtu-overlay", host, mtu));
     }
     Ok(())
 }

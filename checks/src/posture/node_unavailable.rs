@@ -24,16 +24,22 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let left = |node: &&swarm_facts::swarm::Node| {
-        node.state == NodeState::Ready && node.availability != Availability::Active && node.manager.is_none()
+        node.state == NodeState::Ready
+            && node.availability != Availability::Active
+            && node.manager.is_none()
     };
     for node in nodes.iter().filter(left) {
-        let summary = format!("{} is Ready, but its availability is {}", node.name, node.availability);
+        let summary = format!(
+            "{} is Ready, but its availability is {}",
+            node.name, node.availability
+        );
         let shown = format!("{}: Spec.Availability {}", node.name, node.availability);
-        out.report(node, summary, Evidence::value(nodes, shown)).remedy(remedy!(
-            "posture/activate-node",
-            Target::AnyManager,
-            node = node.name
-        ));
+        out.report(node, summary, Evidence::value(nodes, shown))
+            .remedy(remedy!(
+                "posture/activate-node",
+                Target::AnyManager,
+                node = node.name
+            ));
     }
     Ok(())
 }

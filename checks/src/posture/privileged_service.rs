@@ -21,13 +21,17 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for (service, right) in services.iter().filter_map(|service| Some((service, right(service)?))) {
+    for (service, right) in services
+        .iter()
+        .filter_map(|service| Some((service, right(service)?)))
+    {
         let summary = format!("{} has {right}", service.name);
-        out.report(service, summary, Evidence::value(services, right)).remedy(remedy!(
-            "posture/reduce-rights",
-            Target::AnyManager,
-            name = service.name
-        ));
+        out.report(service, summary, Evidence::value(services, right))
+            .remedy(remedy!(
+                "posture/reduce-rights",
+                Target::AnyManager,
+                name = service.name
+            ));
     }
     Ok(())
 }
@@ -35,7 +39,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// What gives the service rights over the node.
 fn right(service: &swarm_facts::service::Service) -> Option<String> {
     let wide = |name: &&String| matches!(name.trim_start_matches("CAP_"), "ALL" | "SYS_ADMIN");
-    let capability = service.capabilities.iter().find(wide).map(|name| format!("the capability {name}"));
-    let root = || service.mounts.iter().find(|mount| mount.kind == "bind" && mount.source == "/");
-    capability.or_else(|| root().map(|mount| format!("the root directory of the node at {}", mount.target)))
+    let capability = service
+        .capabilities
+        .iter()
+        .find(wide)
+        .map(|name| format!("the capability {name}"));
+    let root = || {
+        service
+            .mounts
+            .iter()
+            .find(|mount| mount.kind == "bind" && mount.source == "/")
+    };
+    capability.or_else(|| {
+        root().map(|mount| format!("the root directory of the node at {}", mount.target))
+    })
 }

@@ -32,8 +32,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if public.is_empty() {
         return Ok(());
     }
-    let summary = format!("{} of {} nodes advertise a public address", public.len(), nodes.len());
-    out.report(Subject::Cluster, summary, Evidence::value(nodes, public.join(", ")))
-        .remedy(remedy!("posture/limit-swarm-ports", Target::AnyManager));
+    let summary = format!(
+        "{} of {} nodes advertise a public address",
+        public.len(),
+        nodes.len()
+    );
+    out.report(
+        Subject::Cluster,
+        summary,
+        Evidence::value(nodes, public.join(", ")),
+    )
+    .remedy(remedy!("posture/limit-swarm-ports", Target::AnyManager));
     Ok(())
 }

@@ -29,8 +29,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     let firewall = host.firewall.get()?;
     let networks = host.networks.get()?;
-    let ufw =
-        firewall.tables.iter().flat_map(|table| &table.chains).find(|chain| chain.name == "ufw-user-input");
+    let ufw = firewall
+        .tables
+        .iter()
+        .flat_map(|table| &table.chains)
+        .find(|chain| chain.name == "ufw-user-input");
     let ports: Vec<String> = networks
         .iter()
         .filter(|network| network.ingress)
@@ -41,9 +44,20 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let Some(ufw) = ufw else { return Ok(()) };
-    let summary = format!("published ports on {} bypass the rules of ufw: {}", host.name, ports.join(", "));
-    out.report(host, summary, Evidence::value(firewall, format!("chain {}", ufw.name)))
-        .with(Evidence::value(networks, format!("published: {}", ports.join(", "))))
-        .remedy(remedy!("posture/filter-published-ports", host));
+    let summary = format!(
+        "published ports on {} bypass the rules of ufw: {}",
+        host.name,
+        ports.join(", ")
+    );
+    out.report(
+        host,
+        summary,
+        Evidence::value(firewall, format!("chain {}", ufw.name)),
+    )
+    .with(Evidence::value(
+        networks,
+        format!("published: {}", ports.join(", ")),
+    ))
+    .remedy(remedy!("posture/filter-published-ports", host));
     Ok(())
 }

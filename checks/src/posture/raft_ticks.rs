@@ -22,10 +22,12 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
-    if let Some((election, heartbeat)) =
-        cluster.raft_ticks.filter(|ticks| *ticks != (10, 1) && *ticks != (3, 1))
+    if let Some((election, heartbeat)) = cluster
+        .raft_ticks
+        .filter(|ticks| *ticks != (10, 1) && *ticks != (3, 1))
     {
-        let summary = format!("raft's election tick is {election} and its heartbeat tick is {heartbeat}");
+        let summary =
+            format!("raft's election tick is {election} and its heartbeat tick is {heartbeat}");
         let shown = format!("Raft.ElectionTick: {election}, Raft.HeartbeatTick: {heartbeat}");
         out.report(Subject::Cluster, summary, Evidence::value(cluster, shown))
             .remedy(remedy!("posture/default-raft-timing", Target::AnyManager));

@@ -22,14 +22,21 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for (service, variable) in services.iter().filter_map(|service| Some((service, variable(service)?))) {
-        let summary = format!("{} has the variable {variable} in its environment", service.name);
+    for (service, variable) in services
+        .iter()
+        .filter_map(|service| Some((service, variable(service)?)))
+    {
+        let summary = format!(
+            "{} has the variable {variable} in its environment",
+            service.name
+        );
         let shown = format!("Env: {variable}");
-        out.report(service, summary, Evidence::value(services, shown)).remedy(remedy!(
-            "posture/use-secret",
-            Target::AnyManager,
-            name = service.name
-        ));
+        out.report(service, summary, Evidence::value(services, shown))
+            .remedy(remedy!(
+                "posture/use-secret",
+                Target::AnyManager,
+                name = service.name
+            ));
     }
     Ok(())
 }
@@ -38,9 +45,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn variable(service: &swarm_facts::service::Service) -> Option<&str> {
     let secret = |name: &str| {
         let name = name.to_ascii_uppercase();
-        let words = ["PASSWORD", "PASSWD", "SECRET", "TOKEN", "API_KEY", "PRIVATE_KEY", "ACCESS_KEY"];
+        let words = [
+            "PASSWORD",
+            "PASSWD",
+            "SECRET",
+            "TOKEN",
+            "API_KEY",
+            "PRIVATE_KEY",
+            "ACCESS_KEY",
+        ];
         words.iter().any(|word| name.ends_with(word))
     };
     let set = |value: &str| !value.is_empty() && !value.starts_with('/');
-    service.env.iter().find(|(name, value)| secret(name) && set(value)).map(|(name, _)| name.as_str())
+    service
+        .env
+        .iter()
+        .find(|(name, value)| secret(name) && set(value))
+        .map(|(name, _)| name.as_str())
 }

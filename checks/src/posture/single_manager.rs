@@ -24,22 +24,32 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let mut managers = nodes.iter().filter(|node| node.manager.is_some());
-    let (Some(manager), None) = (managers.next(), managers.next()) else { return Ok(()) };
+    let (Some(manager), None) = (managers.next(), managers.next()) else {
+        return Ok(());
+    };
     if nodes.len() < 2 {
         return Ok(());
     }
-    let summary = format!("{} is the only manager among {} nodes", manager.name, nodes.len());
+    let summary = format!(
+        "{} is the only manager among {} nodes",
+        manager.name,
+        nodes.len()
+    );
     let workers: Vec<String> = nodes
         .iter()
         .filter(|node| node.manager.is_none())
         .take(2)
         .map(|node| shell_quote(node.name.as_str()))
         .collect();
-    out.report(Subject::Cluster, summary, Evidence::value(nodes, format!("managers: {}", manager.name)))
-        .remedy(remedy!(
-            "posture/have-three-managers",
-            Target::AnyManager,
-            shell_workers = workers.join(" ")
-        ));
+    out.report(
+        Subject::Cluster,
+        summary,
+        Evidence::value(nodes, format!("managers: {}", manager.name)),
+    )
+    .remedy(remedy!(
+        "posture/have-three-managers",
+        Target::AnyManager,
+        shell_workers = workers.join(" ")
+    ));
     Ok(())
 }

@@ -23,7 +23,9 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     for service in services.iter().filter(|service| {
-        service.update_config.start_first && is_stateful(&service.image) && !service.mounts.is_empty()
+        service.update_config.start_first
+            && is_stateful(&service.image)
+            && !service.mounts.is_empty()
     }) {
         let summary = format!(
             "updates of {} start the new task while the old one uses {}",
@@ -31,16 +33,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             volume(service)
         );
         let shown = format!("UpdateConfig.Order: start-first; mount {}", volume(service));
-        out.report(service, summary, Evidence::value(services, shown)).remedy(remedy!(
-            "posture/stop-first",
-            Target::AnyManager,
-            name = service.name
-        ));
+        out.report(service, summary, Evidence::value(services, shown))
+            .remedy(remedy!(
+                "posture/stop-first",
+                Target::AnyManager,
+                name = service.name
+            ));
     }
     Ok(())
 }
 
 /// The first volume of the service.
 fn volume(service: &swarm_facts::service::Service) -> &str {
-    service.mounts.first().map_or("", |mount| mount.source.as_str())
+    service
+        .mounts
+        .first()
+        .map_or("", |mount| mount.source.as_str())
 }

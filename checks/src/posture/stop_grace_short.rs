@@ -24,18 +24,22 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for service in services.iter().filter(|service| is_stateful(&service.image)) {
+    for service in services
+        .iter()
+        .filter(|service| is_stateful(&service.image))
+    {
         let grace = service.stop_seconds();
         if grace > 10 {
             continue;
         }
         let summary = format!("{} has {grace} s to stop before it is killed", service.name);
         let shown = format!("StopGracePeriod: {grace} s");
-        out.report(service, summary, Evidence::value(services, shown)).remedy(remedy!(
-            "posture/raise-grace-period",
-            Target::AnyManager,
-            name = service.name
-        ));
+        out.report(service, summary, Evidence::value(services, shown))
+            .remedy(remedy!(
+                "posture/raise-grace-period",
+                Target::AnyManager,
+                name = service.name
+            ));
     }
     Ok(())
 }

@@ -34,24 +34,43 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .filter(|network| network.driver == "overlay" && !network.ingress && !network.encrypted)
         {
             let used = |service: &&swarm_facts::service::Service| {
-                service.networks.iter().any(|one| *one == network.id.as_str() || *one == network.name)
+                service
+                    .networks
+                    .iter()
+                    .any(|one| *one == network.id.as_str() || *one == network.name)
             };
-            let users: Vec<&str> =
-                services.iter().filter(used).take(8).map(|service| service.name.as_str()).collect();
+            let users: Vec<&str> = services
+                .iter()
+                .filter(used)
+                .take(8)
+                .map(|service| service.name.as_str())
+                .collect();
             if users.is_empty() {
                 continue;
             }
-            let summary =
-                format!("{} is not encrypted, and {} has a public address", network.name, public.name);
+            let summary = format!(
+                "{} is not encrypted, and {} has a public address",
+                network.name, public.name
+            );
             out.report(
                 network,
                 summary,
                 Evidence::value(networks, format!("{}: no option encrypted", network.name)),
             )
-            .with(Evidence::value(services, format!("services on it: {}", users.join(", "))))
+            .with(Evidence::value(
+                services,
+                format!("services on it: {}", users.join(", ")),
+            ))
             .remedy(
-                remedy!("posture/encrypt-overlay", Target::AnyManager)
-                    .running(create_again_in_use(&[Network { encrypted: true, ..network.clone() }], ctx)),
+                remedy!("posture/encrypt-overlay", Target::AnyManager).running(
+                    create_again_in_use(
+                        &[Network {
+                            encrypted: true,
+                            ..network.clone()
+                        }],
+                        ctx,
+                    ),
+                ),
             );
         }
     }

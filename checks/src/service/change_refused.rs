@@ -33,21 +33,30 @@ const ANSWER: &str = "Error response from daemon: ";
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let answers = log.lines.iter().filter(|line| line.program == Program::Engine).filter_map(|line| {
-        let (_, reason) = split_at_part(&line.message, ANSWER)?;
-        Some((line, line.at?, reason))
-    });
+    let answers = log
+        .lines
+        .iter()
+        .filter(|line| line.program == Program::Engine)
+        .filter_map(|line| {
+            let (_, reason) = split_at_part(&line.message, ANSWER)?;
+            Some((line, line.at?, reason))
+        });
     let refused = refused_requests(log).map(|refused| (refused.line, refused.at, refused.reason));
     let mut seen = BTreeSet::new();
     for (line, at, reason) in refused.chain(answers) {
-        let Some(error) = ctx.errors.find(ErrorSource::Deployment, reason) else { continue };
+        let Some(error) = ctx.errors.find(ErrorSource::Deployment, reason) else {
+            continue;
+        };
         if !is_no_older(at, now, freshness::EVENT) || !seen.insert(&error.row.id) {
             continue;
         }
         let summary = format!("the managers refuse a deployment: {}", error.cause());
-        out.report(Subject::Cluster, summary, Evidence::log(log, line)).known_error(&error).remedy(
-            remedy!("service/correct-stack", Target::AnyManager).then([error.step(Target::AnyManager)]),
-        );
+        out.report(Subject::Cluster, summary, Evidence::log(log, line))
+            .known_error(&error)
+            .remedy(
+                remedy!("service/correct-stack", Target::AnyManager)
+                    .then([error.step(Target::AnyManager)]),
+            );
     }
     Ok(())
 }

@@ -63,17 +63,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let without_image = tasks_without_image(recent());
     let starts = |line: &Line| {
-        line.message == "pulling image failed" && !without_image.contains(&line.fields.get("task.id"))
+        line.message == "pulling image failed"
+            && !without_image.contains(&line.fields.get("task.id"))
     };
     let mut by_state: BTreeMap<String, (Failure, u32, &Line)> = BTreeMap::new();
     for line in recent().filter(|line| !starts(line)) {
-        let Some(failure) = failure(line, host, ctx) else { continue };
-        let (_, count, last) = by_state.entry(failure.state.clone()).or_insert((failure, 0, line));
+        let Some(failure) = failure(line, host, ctx) else {
+            continue;
+        };
+        let (_, count, last) = by_state
+            .entry(failure.state.clone())
+            .or_insert((failure, 0, line));
         *count += line.repeated;
         *last = line;
     }
     let lasting = by_state.into_values().filter(|(_, count, last)| {
-        let is_over = last.is_task_failure() && got_to_its_image(log, last) || has_started_since(last, host);
+        let is_over =
+            last.is_task_failure() && got_to_its_image(log, last) || has_started_since(last, host);
         !log.shows_less(*count, MIN_FAILURES)
             && age(last).is_some_and(|age| age.as_secs() <= MAX_LAST_FAILURE_AGE.as_secs())
             && !is_over
@@ -84,15 +90,30 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             name => name,
         };
         // Only a manager knows the image.
-        let ask = step.commands().is_empty().then(|| step!("shared/ask-manager", Target::AnyManager));
-        let is_quoted = known.as_ref().is_some_and(|known| known.claim("error").is_some());
-        let why = if is_quoted { format!(": {state}") } else { because(&state) };
+        let ask = step
+            .commands()
+            .is_empty()
+            .then(|| step!("shared/ask-manager", Target::AnyManager));
+        let is_quoted = known
+            .as_ref()
+            .is_some_and(|known| known.claim("error").is_some());
+        let why = if is_quoted {
+            format!(": {state}")
+        } else {
+            because(&state)
+        };
         let summary = format!("{} cannot start {service}{why}", host.name);
-        let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
+        let finding = out.report(
+            Subject::Node(host.name.clone()),
+            summary,
+            Evidence::log(log, last),
+        );
         finding.logged_service = last.fields.get("service.id").map(|id| id.as_str().into());
-        finding
-            .known_error(&known)
-            .remedy(remedy!("service/let-start", host, service).then([step]).then(ask));
+        finding.known_error(&known).remedy(
+            remedy!("service/let-start", host, service)
+                .then([step])
+                .then(ask),
+        );
     }
     Ok(())
 }
@@ -100,7 +121,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Whether a container of the same service runs that is newer than the failure.
 fn has_started_since(failure: &Line, host: &Host) -> bool {
     host.containers.items().iter().any(|container| {
-        failure.fields.get("service.id").is_some_and(|id| id == container.service.as_str())
+        failure
+            .fields
+            .get("service.id")
+            .is_some_and(|id| id == container.service.as_str())
             && container.pid != 0
             && container
                 .created
@@ -134,7 +158,11 @@ fn failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> 
     let node = || Target::from(&host.name);
     match line.message.as_str() {
         // The agent cancels a start when the task is updated or removed, or the engine stops. Engine 29 logs that as a failure.
-        "fatal task error" if swarm_catalogue::shows(swarm_catalogue::Kind::StartCancelled, error) => None,
+        "fatal task error"
+            if swarm_catalogue::shows(swarm_catalogue::Kind::StartCancelled, error) =>
+        {
+            None
+        }
         "pulling image failed" => {
             let known = ctx.errors.find(ErrorSource::Pull, error);
             let (why, text) = match &known {
@@ -142,12 +170,19 @@ fn failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> 
                 None => (error.to_owned(), "fix what the error names".to_owned()),
             };
             let step = Step::manual(node(), Effect::Varies, text, None);
-            Some(Failure { state: format!("its image cannot be pulled: {why}"), step, known })
+            Some(Failure {
+                state: format!("its image cannot be pulled: {why}"),
+                step,
+                known,
+            })
         }
         "fatal task error" if !is_end_of_program(error) => {
             let known = ctx.errors.find(ErrorSource::TaskStart, error)?;
-            let service =
-                Service { name: service_of(line, host), image: "IMAGE".into(), ..Service::default() };
+            let service = Service {
+                name: service_of(line, host),
+                image: "IMAGE".into(),
+                ..Service::default()
+            };
             Some(Failure {
                 state: known.cause(),
                 step: start_step(&known, &service, node()),
@@ -160,13 +195,20 @@ fn failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> 
 
 /// Whether the container had started, was removed by the engine, or lacks its image, of which an earlier line tells more.
 fn is_end_of_program(error: &str) -> bool {
-    let ends = [Kind::ProgramEnded, Kind::Unhealthy, Kind::ContainerGone, Kind::NetworkGone];
+    let ends = [
+        Kind::ProgramEnded,
+        Kind::Unhealthy,
+        Kind::ContainerGone,
+        Kind::NetworkGone,
+    ];
     is_missing_image(error) || first_sign(&ends, error).is_some()
 }
 
 /// The service of the task, by name if one of its containers runs here.
 fn service_of(line: &Line, host: &Host) -> String {
-    let Some(id) = line.fields.get("service.id") else { return "SERVICE".to_owned() };
+    let Some(id) = line.fields.get("service.id") else {
+        return "SERVICE".to_owned();
+    };
     let containers = host.containers.get().ok();
     let known = containers.and_then(|all| all.iter().find(|one| one.service.as_str() == id));
     known.map_or_else(|| id.clone(), |one| one.service_name.clone())

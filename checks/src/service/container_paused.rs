@@ -29,7 +29,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         let (name, service) = (&container.name, &container.service_name);
         let (state, shown, command) = if container.paused {
             let command = format!("docker unpause {}", shell_quote(name));
-            ("is paused", Evidence::value(containers, format!("{name}: State.Paused is true")), command)
+            (
+                "is paused",
+                Evidence::value(containers, format!("{name}: State.Paused is true")),
+                command,
+            )
         } else {
             let netns = match container.netns.get() {
                 Ok(netns) => netns,
@@ -41,12 +45,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             if !netns.stopped {
                 continue;
             }
-            let shown = format!("process {} of {name} is in the state T (stopped)", container.pid);
+            let shown = format!(
+                "process {} of {name} is in the state T (stopped)",
+                container.pid
+            );
             let command = format!("kill -CONT {}", container.pid);
-            ("is stopped by a signal (SIGSTOP)", Evidence::value(netns, shown), command)
+            (
+                "is stopped by a signal (SIGSTOP)",
+                Evidence::value(netns, shown),
+                command,
+            )
         };
-        let summary =
-            format!("container {name} on {} {state}, but swarm still counts its task as running", host.name);
+        let summary = format!(
+            "container {name} on {} {state}, but swarm still counts its task as running",
+            host.name
+        );
         out.report(Subject::Service(service.clone()), summary, shown)
             .on_nodes([host.name.clone()])
             .remedy(remedy!("service/unpause", host, name).running([command]));

@@ -83,17 +83,27 @@ impl<'a> CrashLoop<'a> {
     fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
         let slots = slots(service, ctx);
         let is_down = is_down_for_good(service, &slots, ctx);
-        let looping: Vec<Vec<&Task>> =
-            slots.iter().filter_map(|slot| deaths(service, slot, is_down, ctx)).collect();
+        let looping: Vec<Vec<&Task>> = slots
+            .iter()
+            .filter_map(|slot| deaths(service, slot, is_down, ctx))
+            .collect();
         let deaths = looping.iter().max_by_key(|deaths| deaths.len())?.clone();
         let last = *deaths.first()?;
 
         // The node that was examined may run another slot.
-        let all: Vec<&Task> = deaths.iter().chain(looping.iter().flatten()).copied().collect();
+        let all: Vec<&Task> = deaths
+            .iter()
+            .chain(looping.iter().flatten())
+            .copied()
+            .collect();
         let crashed = container(&all, ctx);
-        let is_stopped =
-            last.state == TaskState::Complete && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
-        let health = if unhealthy(last) || is_stopped { health_output(&deaths, crashed, ctx) } else { None };
+        let is_stopped = last.state == TaskState::Complete
+            && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
+        let health = if unhealthy(last) || is_stopped {
+            health_output(&deaths, crashed, ctx)
+        } else {
+            None
+        };
         let health_cause = health.as_ref().and_then(|health| Cause::of(&health.text));
         // A program that waits for a name does not listen yet.
         let waits = |cause: &Explained<'_>| {
@@ -120,20 +130,40 @@ impl<'a> CrashLoop<'a> {
         let (service, last) = (self.service, self.last);
         let evidence = |task: &Task| {
             let life = seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
-            let error = if task.error.is_empty() { "exit code 0" } else { &task.error };
+            let error = if task.error.is_empty() {
+                "exit code 0"
+            } else {
+                &task.error
+            };
             Evidence::value(
                 tasks,
-                format!("task {}: {} {life} s after it was created: {error}", task.id, task.state),
+                format!(
+                    "task {}: {} {life} s after it was created: {error}",
+                    task.id, task.state
+                ),
             )
         };
-        let finding = out.report(Subject::workload(&service.name), self.summary(ctx), evidence(last));
-        finding.with_all(self.deaths.iter().skip(1).take(2).map(|task| evidence(task)));
+        let finding = out.report(
+            Subject::workload(&service.name),
+            self.summary(ctx),
+            evidence(last),
+        );
+        finding.with_all(
+            self.deaths
+                .iter()
+                .skip(1)
+                .take(2)
+                .map(|task| evidence(task)),
+        );
         if self.may_pass(ctx) {
             finding.severity(Severity::Warning);
         }
         if service.limits.memory_bytes > 0 && last.exit_code == Some(137) && !unhealthy(last) {
             let mib = service.limits.memory_bytes >> 20;
-            finding.with(Evidence::value(services, format!("{}: memory limit {mib} MiB", service.name)));
+            finding.with(Evidence::value(
+                services,
+                format!("{}: memory limit {mib} MiB", service.name),
+            ));
             if !self.is_oom() {
                 finding.confidence(Confidence::Medium);
             }
@@ -144,7 +174,10 @@ impl<'a> CrashLoop<'a> {
             && let [_, command @ ..] = &service.health_test[..]
         {
             // Its output is on another node.
-            finding.with(Evidence::value(services, format!("its health check: {}", command.join(" "))));
+            finding.with(Evidence::value(
+                services,
+                format!("its health check: {}", command.join(" ")),
+            ));
         }
         self.exit.show(finding, ctx);
         if self.reason().is_some() || self.meaning_of_code().is_some() {
@@ -160,15 +193,26 @@ impl<'a> CrashLoop<'a> {
     }
 
     fn summary(&self, ctx: &CheckContext<'_>) -> String {
-        let (what, how) =
-            ending(self.service, self.last, &join_names(&self.nodes), self.is_stopped, self.is_oom());
+        let (what, how) = ending(
+            self.service,
+            self.last,
+            &join_names(&self.nodes),
+            self.is_stopped,
+            self.is_oom(),
+        );
         let (why, quote) = match self.reason() {
             Some(reason) => (because(&reason), String::new()),
-            None => (self.meaning_of_code().map(because).unwrap_or_default(), self.exit.why()),
+            None => (
+                self.meaning_of_code().map(because).unwrap_or_default(),
+                self.exit.why(),
+            ),
         };
         let mut count = times(self.deaths.len());
         if let [last, .., first] = self.deaths[..] {
-            count += &format!(" in {} s", seconds_since(first.created, ctx) - seconds_since(last.since, ctx));
+            count += &format!(
+                " in {} s",
+                seconds_since(first.created, ctx) - seconds_since(last.since, ctx)
+            );
         }
         if self.looping_slots > 1 {
             count += &format!(" in each of {} slots", self.looping_slots);
@@ -178,13 +222,21 @@ impl<'a> CrashLoop<'a> {
 
     fn reason(&self) -> Option<String> {
         if let Some(server) = self.late_server() {
-            return Some(format!("it needs {server}, which started only after the last attempt"));
+            return Some(format!(
+                "it needs {server}, which started only after the last attempt"
+            ));
         }
-        self.exit.known().or_else(|| self.health_cause.as_ref().map(Cause::state))
+        self.exit
+            .known()
+            .or_else(|| self.health_cause.as_ref().map(Cause::state))
     }
 
     fn meaning_of_code(&self) -> Option<&'static str> {
-        if self.is_stopped || unhealthy(self.last) { None } else { meaning(self.last) }
+        if self.is_stopped || unhealthy(self.last) {
+            None
+        } else {
+            meaning(self.last)
+        }
     }
 
     /// The server that it needs, if that came up only after swarm had given up.
@@ -198,7 +250,9 @@ impl<'a> CrashLoop<'a> {
     }
 
     fn is_oom(&self) -> bool {
-        self.exit.container.is_some_and(|(_, exited)| exited.oom_killed)
+        self.exit
+            .container
+            .is_some_and(|(_, exited)| exited.oom_killed)
     }
 
     /// Whether the exits may end by themselves, or have ended.
@@ -207,9 +261,12 @@ impl<'a> CrashLoop<'a> {
         if self.deaths.len() < 3 && !is_killed(self.last) && !self.is_given_up() {
             return true;
         }
-        let is_steady =
-            |slot: &Slot<'_>| slot.running().is_some_and(|task| ctx.age_of(task.since) > MAX_CRASH_LIFETIME);
-        let is_from_outside = |task: &&Task| is_killed(task) && !is_explained(self.service, task, ctx);
+        let is_steady = |slot: &Slot<'_>| {
+            slot.running()
+                .is_some_and(|task| ctx.age_of(task.since) > MAX_CRASH_LIFETIME)
+        };
+        let is_from_outside =
+            |task: &&Task| is_killed(task) && !is_explained(self.service, task, ctx);
         self.deaths.iter().all(is_from_outside) && self.slots.iter().all(is_steady)
     }
 
@@ -225,12 +282,22 @@ impl<'a> CrashLoop<'a> {
             finding.known_error(cause.error());
             cause.remedy(&service.name, &service.health_test)
         } else {
-            let is_examined = ctx.snapshot.hosts.iter().any(|host| self.nodes.contains(&host.name));
+            let is_examined = ctx
+                .snapshot
+                .hosts
+                .iter()
+                .any(|host| self.nodes.contains(&host.name));
             let node = Target::manager(self.nodes.first().cloned());
-            self.exit.remedy(node, ctx).unwrap_or_else(|| remedy(service, self.last, is_examined, ctx))
+            self.exit
+                .remedy(node, ctx)
+                .unwrap_or_else(|| remedy(service, self.last, is_examined, ctx))
         };
         if is_given_up {
-            remedy.steps.push(step!("service/start-given-up", Target::AnyManager, service = service.name));
+            remedy.steps.push(step!(
+                "service/start-given-up",
+                Target::AnyManager,
+                service = service.name
+            ));
         }
         finding.remedy(or_roll_back(remedy, service, ctx));
     }
@@ -241,7 +308,10 @@ fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], ctx: &CheckCon
     if slots.iter().any(|slot| slot.running().is_some()) {
         return false;
     }
-    let last: Vec<&Task> = slots.iter().filter_map(|slot| slot.ended().next()).collect();
+    let last: Vec<&Task> = slots
+        .iter()
+        .filter_map(|slot| slot.ended().next())
+        .collect();
     let is_restarting = slots.iter().any(|slot| slot.current().is_some());
     // Tasks that fail their health check side by side say as much as one that fails it twice.
     last.iter().filter(|task| unhealthy(task)).count() > 1
@@ -263,18 +333,29 @@ fn deaths<'a>(
         } else {
             MAX_CRASH_LIFETIME.as_secs()
         };
-        exited(service, task, ctx) && life(task) <= most && ended_by(task, service, ctx) != EndedBy::Shutdown
+        exited(service, task, ctx)
+            && life(task) <= most
+            && ended_by(task, service, ctx) != EndedBy::Shutdown
     };
     // Between two exits a container may fail to start at all, for example when memory is short.
-    let deaths: Vec<&Task> = slot.ended().filter(|task| !never_started(task)).take_while(young).collect();
+    let deaths: Vec<&Task> = slot
+        .ended()
+        .filter(|task| !never_started(task))
+        .take_while(young)
+        .collect();
     if !slot.refused(ctx).is_empty() {
         return None;
     }
     // Two kills from outside are no loop, if the next task runs.
-    let fails =
-        |task: &&Task| task.state == TaskState::Failed && (slot.running().is_none() || !is_killed(task));
+    let fails = |task: &&Task| {
+        task.state == TaskState::Failed && (slot.running().is_none() || !is_killed(task))
+    };
     let fails_again = deaths.iter().all(fails);
-    let enough = if fails_again || deaths.first().is_some_and(|task| is_explained(service, task, ctx)) {
+    let enough = if fails_again
+        || deaths
+            .first()
+            .is_some_and(|task| is_explained(service, task, ctx))
+    {
         2
     } else {
         3
@@ -284,28 +365,42 @@ fn deaths<'a>(
     }
     let longest = deaths.iter().map(|task| life(task)).max().unwrap_or(0);
     // A task that outlived all before it has recovered.
-    let recovered =
-        slot.running().is_some_and(|task| seconds_since(task.since, ctx) > longest + longest / 2 + 10);
+    let recovered = slot
+        .running()
+        .is_some_and(|task| seconds_since(task.since, ctx) > longest + longest / 2 + 10);
     (!recovered).then_some(deaths)
 }
 
 /// Whether a failed health check or the memory limit ended the task.
 fn is_explained(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
-    matches!(ended_by(task, service, ctx), EndedBy::HealthCheck | EndedBy::MemoryLimit)
+    matches!(
+        ended_by(task, service, ctx),
+        EndedBy::HealthCheck | EndedBy::MemoryLimit
+    )
 }
 
 /// Whether the program itself exited, and is meant to run.
 fn exited(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
-    let has_to_run = || service.restart == RestartCondition::Any && purpose(service, ctx) == Purpose::Run;
+    let has_to_run =
+        || service.restart == RestartCondition::Any && purpose(service, ctx) == Purpose::Run;
     shows(Kind::ProgramEnded, &task.error) || (task.state == TaskState::Complete && has_to_run())
 }
 
 /// The start of the summary, and how the task ended, as it precedes "4 times".
-fn ending(service: &Service, task: &Task, nodes: &str, is_stopped: bool, is_oom: bool) -> (String, String) {
+fn ending(
+    service: &Service,
+    task: &Task,
+    nodes: &str,
+    is_stopped: bool,
+    is_oom: bool,
+) -> (String, String) {
     let name = &service.name;
     if is_stopped || unhealthy(task) {
         let how = if is_stopped { "stopped" } else { "killed" };
-        return (format!("{name}'s health check fails on {nodes}"), format!("the engine {how} its task"));
+        return (
+            format!("{name}'s health check fails on {nodes}"),
+            format!("the engine {how} its task"),
+        );
     }
     let what = match task.exit_code {
         Some(137) if service.limits.memory_bytes > 0 => {
@@ -323,7 +418,9 @@ fn ending(service: &Service, task: &Task, nodes: &str, is_stopped: bool, is_oom:
         Some(0) => format!("{name} exits by itself on {nodes}"),
         _ => format!("{name} crashes on {nodes}"),
     };
-    let how = task.exit_code.map_or_else(|| task.error.clone(), |code| format!("exit code {code}"));
+    let how = task
+        .exit_code
+        .map_or_else(|| task.error.clone(), |code| format!("exit code {code}"));
     (what, format!("{how},"))
 }
 
@@ -345,10 +442,20 @@ fn raised_mib(bytes: i64) -> i64 {
 /// Whether the command, or the default one of a base image, only reads commands from its input.
 fn is_interactive(service: &Service) -> bool {
     const PROGRAMS: &[&str] = &["sh", "bash", "ash", "python", "python3", "node"];
-    const IMAGES: &[&str] = &["alpine", "busybox", "centos", "debian", "fedora", "ubuntu", "python", "node"];
-    match service.command.iter().chain(&service.args).collect::<Vec<_>>()[..] {
+    const IMAGES: &[&str] = &[
+        "alpine", "busybox", "centos", "debian", "fedora", "ubuntu", "python", "node",
+    ];
+    match service
+        .command
+        .iter()
+        .chain(&service.args)
+        .collect::<Vec<_>>()[..]
+    {
         [] => IMAGES.contains(&swarm_facts::service::base_name(&service.image)),
-        [program] => program.rsplit('/').next().is_some_and(|name| PROGRAMS.contains(&name)),
+        [program] => program
+            .rsplit('/')
+            .next()
+            .is_some_and(|name| PROGRAMS.contains(&name)),
         _ => false,
     }
 }
@@ -363,14 +470,23 @@ fn remedy(service: &Service, task: &Task, is_examined: bool, ctx: &CheckContext<
         }
         _ if unhealthy(task) => step!("service/give-start-period", Target::AnyManager, name),
         Some(137) if service.limits.memory_bytes > 0 => {
-            let text =
-                "raise the limit, or reduce the program's memory use. Raise it again if the kills continue";
-            Step::update(name, text, [ServiceChange::MemoryLimit(raised_mib(service.limits.memory_bytes))])
+            let text = "raise the limit, or reduce the program's memory use. Raise it again if the kills continue";
+            Step::update(
+                name,
+                text,
+                [ServiceChange::MemoryLimit(raised_mib(
+                    service.limits.memory_bytes,
+                ))],
+            )
         }
         Some(132) => step!("service/change-cpu-type", Target::AnyManager, name),
-        Some(0) if is_interactive(service) => step!("service/give-terminal", Target::AnyManager, name),
+        Some(0) if is_interactive(service) => {
+            step!("service/give-terminal", Target::AnyManager, name)
+        }
         Some(0) => step!("service/stay-in-foreground", Target::AnyManager, name),
-        _ if is_examined && exit_output::exited(ctx, |ended| ended.service == service.id).is_none() => {
+        _ if is_examined
+            && exit_output::exited(ctx, |ended| ended.service == service.id).is_none() =>
+        {
             step!("service/read-missed-lines", Target::AnyManager, name)
         }
         _ if is_examined => step!("service/read-last-lines", Target::AnyManager, name),

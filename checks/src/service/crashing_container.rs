@@ -54,14 +54,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .pop()
         .filter(|start| start.as_member)
         .and_then(|start| start.started.checked_add(LOST_TASKS_REPORTED).ok());
-    for line in log.lines.iter().filter(recent).filter(|line| line.at > since_start) {
-        let Some(service) = line.fields.get("service.id") else { continue };
+    for line in log
+        .lines
+        .iter()
+        .filter(recent)
+        .filter(|line| line.at > since_start)
+    {
+        let Some(service) = line.fields.get("service.id") else {
+            continue;
+        };
         let (count, last) = by_service.entry(service).or_insert((0, line));
         *count += line.repeated;
         *last = line;
     }
     for (id, (count, last)) in by_service {
-        if count < MIN_EXITS || age(last).is_none_or(|age| age.as_secs() > MAX_LAST_EXIT_AGE.as_secs()) {
+        if count < MIN_EXITS
+            || age(last).is_none_or(|age| age.as_secs() > MAX_LAST_EXIT_AGE.as_secs())
+        {
             continue;
         }
         let container = exited(ctx, |exited| exited.service.as_str() == id);
@@ -73,16 +82,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
         let service = name_of(id, host, container.map(|(_, exited)| exited.name.as_str()));
         let quoted = if !killed && cause.is_none() {
-            container.map(|(_, exited)| exit_output(exited)).unwrap_or_default()
+            container
+                .map(|(_, exited)| exit_output(exited))
+                .unwrap_or_default()
         } else {
             String::new()
         };
-        let why = cause.as_ref().map(|cause| because(&cause.error.cause())).unwrap_or_default();
+        let why = cause
+            .as_ref()
+            .map(|cause| because(&cause.error.cause()))
+            .unwrap_or_default();
         let how = last.error().trim_start_matches("task: ");
-        let summary =
-            format!("{service} crashes on {}{why} ({how}, {count} times in 10 minutes){quoted}", host.name);
-        let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
-        finding.confidence(Confidence::Medium).also_affects(Subject::Service(service.clone()));
+        let summary = format!(
+            "{service} crashes on {}{why} ({how}, {count} times in 10 minutes){quoted}",
+            host.name
+        );
+        let finding = out.report(
+            Subject::Node(host.name.clone()),
+            summary,
+            Evidence::log(log, last),
+        );
+        finding
+            .confidence(Confidence::Medium)
+            .also_affects(Subject::Service(service.clone()));
         finding.logged_service = Some(id.into());
         finding.known_error(cause.as_ref().map(|cause| &cause.error));
         for line in last_lines(container, cause.as_ref()) {
@@ -93,7 +115,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Some(cause) => {
                 let step = cause.error.with("service", &service).step(host);
                 let ask = step.commands().is_empty().then_some(ask);
-                remedy!("service/stop-crashing", host, service).then([step]).on_claim().then(ask)
+                remedy!("service/stop-crashing", host, service)
+                    .then([step])
+                    .on_claim()
+                    .then(ask)
             }
             None => remedy!("service/stop-crashing", host, service)
                 .then([step!("service/read-container", host, id), ask]),

@@ -31,32 +31,45 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let clients = host.clients.get()?;
     super::unread_files::of_node(clients, out);
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
-        let Some(AnonymousVolume { path, source, inside }) = &client.anonymous_volume else { continue };
+        let Some(AnonymousVolume {
+            path,
+            source,
+            inside,
+        }) = &client.anonymous_volume
+        else {
+            continue;
+        };
         let service = &client.service;
         let why = inside
             .as_ref()
             .map(|above| format!(", which covers that part of the mount {above}"))
             .unwrap_or_default();
-        let summary =
-            format!("{service} loses {path} with each new task because it is an anonymous volume{why}");
+        let summary = format!(
+            "{service} loses {path} with each new task because it is an anonymous volume{why}"
+        );
         let shown = format!("{}: {source} is mounted at {path}", client.name);
         // Local volumes are side by side, in ROOT/volumes/NAME/_data. A part of the old name keeps the new one from being in use.
-        let [_, old, all] = source.rsplitn(3, '/').collect::<Vec<_>>()[..] else { continue };
+        let [_, old, all] = source.rsplitn(3, '/').collect::<Vec<_>>()[..] else {
+            continue;
+        };
         let volume = format!("{service}-{}", old.get(..6).unwrap_or(old));
         let copy = format!("{all}/{volume}/_data");
-        out.report(Subject::Service(service.clone()), summary, Evidence::value(clients, shown)).remedy(
-            remedy!(
-                "service/keep-data",
-                host,
-                service,
-                container = client.name,
-                path,
-                source,
-                copy,
-                volume,
-                mount = format!("type=volume,source={volume},target={path}")
-            ),
-        );
+        out.report(
+            Subject::Service(service.clone()),
+            summary,
+            Evidence::value(clients, shown),
+        )
+        .remedy(remedy!(
+            "service/keep-data",
+            host,
+            service,
+            container = client.name,
+            path,
+            source,
+            copy,
+            volume,
+            mount = format!("type=volume,source={volume},target={path}")
+        ));
     }
     report_lost_files(host, out);
     Ok(())
@@ -64,17 +77,26 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
 /// Files that the previous task wrote outside any volume. They are looked for only if the user asks about the service.
 fn report_lost_files(host: &Host, out: &mut Findings<'_>) {
-    let Ok(details) = host.details.get() else { return };
+    let Ok(details) = host.details.get() else {
+        return;
+    };
     for detail in details.iter() {
-        let Some(Unmounted { folder, files, container, .. }) =
-            detail.unmounted.iter().find(|written| written.is_lost)
+        let Some(Unmounted {
+            folder,
+            files,
+            container,
+            ..
+        }) = detail.unmounted.iter().find(|written| written.is_lost)
         else {
             continue;
         };
         let service = &detail.service;
         let shown = format!("files that its previous task left in {folder}: {files}");
         let volume = format!("{service}-{container}");
-        let mount = format!("source={volume},{}", swarm_catalogue::quote::field("target", folder));
+        let mount = format!(
+            "source={volume},{}",
+            swarm_catalogue::quote::field("target", folder)
+        );
         let remedy = remedy!(
             "service/rescue-files",
             host,
@@ -84,10 +106,15 @@ fn report_lost_files(host: &Host, out: &mut Findings<'_>) {
             mount,
             from = format!("{container}:{folder}/.")
         );
-        let summary =
-            format!("{service} loses {folder} with each new task because that folder is in no volume");
-        out.report(Subject::Service(service.to_owned()), summary, Evidence::value(details, shown))
-            .confidence(Confidence::Medium)
-            .remedy(remedy);
+        let summary = format!(
+            "{service} loses {folder} with each new task because that folder is in no volume"
+        );
+        out.report(
+            Subject::Service(service.to_owned()),
+            summary,
+            Evidence::value(details, shown),
+        )
+        .confidence(Confidence::Medium)
+        .remedy(remedy);
     }
 }

@@ -24,21 +24,46 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     for service in services.iter() {
-        let Some(replicas) = service.replicas.filter(|replicas| *replicas > 1) else { continue };
-        let env = service.env.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
-        let mounts = service.mounts.iter().flat_map(|mount| [mount.source.as_str(), mount.target.as_str()]);
-        let words = service.command.iter().chain(&service.args).chain(&service.hostname).map(String::as_str);
-        if service.mounts.is_empty() || !is_single_server(&service.image, env.chain(mounts).chain(words)) {
+        let Some(replicas) = service.replicas.filter(|replicas| *replicas > 1) else {
+            continue;
+        };
+        let env = service
+            .env
+            .iter()
+            .flat_map(|(name, value)| [name.as_str(), value.as_str()]);
+        let mounts = service
+            .mounts
+            .iter()
+            .flat_map(|mount| [mount.source.as_str(), mount.target.as_str()]);
+        let words = service
+            .command
+            .iter()
+            .chain(&service.args)
+            .chain(&service.hostname)
+            .map(String::as_str);
+        if service.mounts.is_empty()
+            || !is_single_server(&service.image, env.chain(mounts).chain(words))
+        {
             continue;
         }
         let name = &service.name;
         let summary = format!(
             "{name} runs {replicas} independent database servers, so each connection reaches a different one"
         );
-        let shown =
-            format!("{name}: {} with {replicas} replicas and no setting for replication", service.image);
-        out.report(Subject::Service(name.clone()), summary, Evidence::value(services, shown))
-            .remedy(remedy!("service/run-one-database", Target::AnyManager, name));
+        let shown = format!(
+            "{name}: {} with {replicas} replicas and no setting for replication",
+            service.image
+        );
+        out.report(
+            Subject::Service(name.clone()),
+            summary,
+            Evidence::value(services, shown),
+        )
+        .remedy(remedy!(
+            "service/run-one-database",
+            Target::AnyManager,
+            name
+        ));
     }
     Ok(())
 }

@@ -43,16 +43,29 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
     // A worker has neither list, and judges by service discovery.
-    let lists = [ctx.snapshot.services.get().map(drop), ctx.snapshot.tasks.get().map(drop)];
-    if let Some(gap) = lists.into_iter().filter_map(Result::err).find(|gap| gap.why.is_inconclusive()) {
+    let lists = [
+        ctx.snapshot.services.get().map(drop),
+        ctx.snapshot.tasks.get().map(drop),
+    ];
+    if let Some(gap) = lists
+        .into_iter()
+        .filter_map(Result::err)
+        .find(|gap| gap.why.is_inconclusive())
+    {
         return Err(gap);
     }
     for host in &ctx.snapshot.hosts {
-        let seen =
-            host.containers.get().and_then(|all| all.iter().try_for_each(|it| it.netns.get().map(drop)));
-        let gaps = [seen, host.networks.get().map(drop), host.apps.get().map(drop)]
-            .into_iter()
-            .filter_map(Result::err);
+        let seen = host
+            .containers
+            .get()
+            .and_then(|all| all.iter().try_for_each(|it| it.netns.get().map(drop)));
+        let gaps = [
+            seen,
+            host.networks.get().map(drop),
+            host.apps.get().map(drop),
+        ]
+        .into_iter()
+        .filter_map(Result::err);
         gaps.filter(|gap| gap.why.is_inconclusive())
             .for_each(|gap| out.inconclusive(Subject::Node(host.name.clone()), gap));
     }
@@ -63,8 +76,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         {
             out.inconclusive(Subject::workload(&to.server), gap);
         }
-        let Some(severity) = connection.severity else { continue };
-        let Some(trace) = &connection.trace(&client_services, ctx) else { continue };
+        let Some(severity) = connection.severity else {
+            continue;
+        };
+        let Some(trace) = &connection.trace(&client_services, ctx) else {
+            continue;
+        };
         let Some(fault) = &trace.fault else { continue };
         // One finding says that a server is deaf or stopped, however many clients it has.
         let (client, to) = match (fault, &trace.server) {
@@ -74,14 +91,22 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             ) => ("", server.name),
             (_, Some(server)) => (trace.client_service.name, server.name),
             (PathFailure::NoSuchName(None), None) => (
-                trace.client_service.service.and_then(Service::stack).unwrap_or(""),
+                trace
+                    .client_service
+                    .service
+                    .and_then(Service::stack)
+                    .unwrap_or(""),
                 trace.dependency.host.as_str(),
             ),
             (_, None) => (trace.client_service.name, trace.dependency.host.as_str()),
         };
         let at = *reported.entry((client, to)).or_insert(out.found.len());
         if at == out.found.len() {
-            complete(report(trace, fault, ctx, out).severity(severity), trace, ctx);
+            complete(
+                report(trace, fault, ctx, out).severity(severity),
+                trace,
+                ctx,
+            );
         } else if let Some(first) = out.found.get_mut(at)
             && client != trace.client_service.name
         {

@@ -40,18 +40,28 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let tasks = client_services
         .iter()
         .filter_map(|client_service| Some((client_service, client_service.log_source?.0)));
-    let mut tasks: Vec<_> =
-        tasks.filter(|(_, it)| !it.repeated.is_empty() || !it.errors.is_empty()).collect();
+    let mut tasks: Vec<_> = tasks
+        .filter(|(_, it)| !it.repeated.is_empty() || !it.errors.is_empty())
+        .collect();
     tasks.sort_by_key(|(client_service, client)| (client_service.name, client.repeated.is_empty()));
     tasks.dedup_by_key(|(client_service, _)| client_service.name);
-    let repeating = || tasks.iter().filter(|(_, client)| !client.repeated.is_empty());
+    let repeating = || {
+        tasks
+            .iter()
+            .filter(|(_, client)| !client.repeated.is_empty())
+    };
     let mut explained = Vec::new();
     for (client_service, client) in &tasks {
-        let Some((cause, is_repeated)) = known_error(client_service, client, ctx) else { continue };
+        let Some((cause, is_repeated)) = known_error(client_service, client, ctx) else {
+            continue;
+        };
         if !is_repeated && cause.error.is(Kind::RequestLimit) {
             // Anyone can send such a request, and the limit may be meant.
-            let summary =
-                format!("{} has turned a request away: {}", client_service.name, cause.error.cause());
+            let summary = format!(
+                "{} has turned a request away: {}",
+                client_service.name,
+                cause.error.cause()
+            );
             out.report(
                 Subject::workload(client_service.name),
                 summary,
@@ -63,7 +73,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
         let failing: Vec<_> = repeating()
-            .filter(|(other, _)| !cause.error.is(Kind::Lasting) && needs(other, client_service.name, ctx))
+            .filter(|(other, _)| {
+                !cause.error.is(Kind::Lasting) && needs(other, client_service.name, ctx)
+            })
             .collect();
         let lasts = cause.error.is(Kind::PrivateFile);
         let is_lasting = cause.error.is(Kind::Lasting);
@@ -81,7 +93,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         } else {
             ("runs, but its clients fail", logged)
         };
-        let found = client_service.service.and_then(|service| reason(&cause, service, ctx));
+        let found = client_service
+            .service
+            .and_then(|service| reason(&cause, service, ctx));
         // A server writes the same words about its clients.
         if cause.error.row.ambiguous && found.is_none() {
             continue;
@@ -90,12 +104,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let has_reason = found.is_some();
         let why = with_reason(&cause, found.as_ref().map(|it| it.clause.as_str()));
         let summary = format!("{name} {state}{}", swarm_model::phrase::because(&why));
-        let finding = out.report(Subject::Service(name.to_owned()), summary, client_service.evidence(shown));
+        let finding = out.report(
+            Subject::Service(name.to_owned()),
+            summary,
+            client_service.evidence(shown),
+        );
         finding
             .confidence(Confidence::Medium)
             .known_error(&cause.error)
             .remedy(found.map_or_else(|| remedy_for(&cause, client_service, ctx), |it| it.remedy));
-        if let Some(server) = client_service.service.and_then(|service| refusing(&cause, service, ctx)) {
+        if let Some(server) = client_service
+            .service
+            .and_then(|service| refusing(&cause, service, ctx))
+        {
             finding.needs_service(server);
         }
         // Other errors may be about single requests.
@@ -116,7 +137,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         }
         for (other, client) in failing {
-            finding.with(other.evidence(repeated(client))).severity(Severity::Error);
+            finding
+                .with(other.evidence(repeated(client)))
+                .severity(Severity::Error);
             finding.also_affects(Subject::Service(other.name.to_owned()));
             explained.push(other.name);
         }
@@ -126,7 +149,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         explained.push(name);
     }
-    let others = repeating().filter(|(it, _)| !explained.contains(&it.name) && !is_database(it, ctx));
+    let others =
+        repeating().filter(|(it, _)| !explained.contains(&it.name) && !is_database(it, ctx));
     others.for_each(|(client_service, client)| unknown_error(client_service, client, ctx, out));
     Ok(())
 }
@@ -138,12 +162,19 @@ fn follow_to_server<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) {
-    let Some(remedy) = finding.remedy.take_if(|_| relayed.is_newer_than(client_service)) else { return };
+    let Some(remedy) = finding
+        .remedy
+        .take_if(|_| relayed.is_newer_than(client_service))
+    else {
+        return;
+    };
     let (lead, server) = (relayed.lead(remedy, ctx), &relayed.server.name);
     finding.summary += &lead.clause;
-    finding
-        .remedy(lead.remedy)
-        .with_all(relayed.echo.map(|line| client_service.evidence(format!("{server}: {line}"))));
+    finding.remedy(lead.remedy).with_all(
+        relayed
+            .echo
+            .map(|line| client_service.evidence(format!("{server}: {line}"))),
+    );
     if relayed.is_certain() {
         finding.needs_service(server);
     }
@@ -153,7 +184,13 @@ fn follow_to_server<'a>(
 fn is_own(cause: &Explained<'_>) -> bool {
     matches!(
         cause.error.row.kind,
-        Some(Kind::OwnResource | Kind::Underscore | Kind::PrivateFile | Kind::ReadOnly | Kind::NoSpace)
+        Some(
+            Kind::OwnResource
+                | Kind::Underscore
+                | Kind::PrivateFile
+                | Kind::ReadOnly
+                | Kind::NoSpace
+        )
     )
 }
 
@@ -164,8 +201,10 @@ fn unknown_error<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let (name, Some(line)) = (client_service.name, client.repeated.iter().rfind(|line| is_error(line)))
-    else {
+    let (name, Some(line)) = (
+        client_service.name,
+        client.repeated.iter().rfind(|line| is_error(line)),
+    ) else {
         return;
     };
     let subject = Subject::Service(name.to_owned());
@@ -178,16 +217,27 @@ fn unknown_error<'a>(
     let has_reason = relayed.as_ref().is_some_and(|relayed| {
         relayed.is_newer_than(client_service) && relayed.lead(read_log.clone(), ctx).is_reason
     });
-    let missed = if has_reason { None } else { missed_at_start(client_service, ctx) };
+    let missed = if has_reason {
+        None
+    } else {
+        missed_at_start(client_service, ctx)
+    };
     let Some((server, failure)) = missed else {
-        let summary = format!("{name} keeps writing an error: {}", without_time(&client.whole_message(line)));
+        let summary = format!(
+            "{name} keeps writing an error: {}",
+            without_time(&client.whole_message(line))
+        );
         let finding = out.report(subject, summary, client_service.evidence(repeated(client)));
         finding.severity(Severity::Info).remedy(read_log);
         if let Some(relayed) = relayed {
             follow_to_server(finding, &relayed, client_service, ctx);
             if has_reason {
                 finding
-                    .severity(if relayed.lacks_data { Severity::Error } else { Severity::Warning })
+                    .severity(if relayed.lacks_data {
+                        Severity::Error
+                    } else {
+                        Severity::Warning
+                    })
                     .confidence(Confidence::Medium);
             }
         }
@@ -196,11 +246,20 @@ fn unknown_error<'a>(
     let summary = format!(
         "{name} started before {server} answered, and has been failing since: swarm ignores depends_on"
     );
-    out.report(subject, summary, client_service.evidence(format!("at its start: {}", failure.line)))
-        .with(client_service.evidence(repeated(client)))
-        .severity(Severity::Error)
-        .confidence(Confidence::Medium)
-        .remedy(remedy!("service/restart-client", Target::AnyManager, service = name, server));
+    out.report(
+        subject,
+        summary,
+        client_service.evidence(format!("at its start: {}", failure.line)),
+    )
+    .with(client_service.evidence(repeated(client)))
+    .severity(Severity::Error)
+    .confidence(Confidence::Medium)
+    .remedy(remedy!(
+        "service/restart-client",
+        Target::AnyManager,
+        service = name,
+        server
+    ));
 }
 
 /// A database that the task did not reach when it started. A program that tried again has written more failures.
@@ -212,15 +271,26 @@ fn missed_at_start<'a, 'c>(
     const SAME_DEPLOYMENT: SignedDuration = SignedDuration::from_secs(5);
     let (client, _) = client_service.log_source?;
     let tasks = ctx.snapshot.tasks.get().ok()?;
-    let task = tasks.iter().find(|task| task.container.as_ref() == Some(&client.container))?;
+    let task = tasks
+        .iter()
+        .find(|task| task.container.as_ref() == Some(&client.container))?;
     client_service.dependencies.iter().find_map(|dependency| {
-        let failure = dependency.failure.as_ref().filter(|failure| failure.earlier < 2)?;
+        let failure = dependency
+            .failure
+            .as_ref()
+            .filter(|failure| failure.earlier < 2)?;
         let trace = Trace::of(client_service, dependency, ctx);
         let server = trace.server.filter(|server| {
-            trace.fault.is_none() && server.service.is_some_and(|service| is_stateful(&service.image))
+            trace.fault.is_none()
+                && server
+                    .service
+                    .is_some_and(|service| is_stateful(&service.image))
         })?;
         // A server that was deployed well after the client has interrupted it, and not delayed its start.
-        let deployed = ctx.tasks_of(server.service?).filter_map(|task| task.created).min()?;
+        let deployed = ctx
+            .tasks_of(server.service?)
+            .filter_map(|task| task.created)
+            .min()?;
         if deployed.duration_since(task.since?) > SAME_DEPLOYMENT {
             return None;
         }
@@ -229,7 +299,11 @@ fn missed_at_start<'a, 'c>(
 }
 
 fn repeated(client: &Client) -> String {
-    format!("{}, three times or more, up to now: {}", client.name, client.repeated.join(" | "))
+    format!(
+        "{}, three times or more, up to now: {}",
+        client.name,
+        client.repeated.join(" | ")
+    )
 }
 
 /// A known error that the task repeats, else one about its own files or limits that it wrote at any time.
@@ -248,15 +322,28 @@ fn known_error<'a>(
             })
         })
     };
-    repeated.map(|it| (it, true)).or_else(|| Some((once()?, false)))
+    repeated
+        .map(|it| (it, true))
+        .or_else(|| Some((once()?, false)))
 }
 
 /// Its image may also be used for a client, which listens on no port.
 fn is_database(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> bool {
-    let containers = ctx.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok());
-    match containers.flat_map(|all| &all.value).find(|it| it.service_name == client_service.name) {
+    let containers = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.containers.get().ok());
+    match containers
+        .flat_map(|all| &all.value)
+        .find(|it| it.service_name == client_service.name)
+    {
         Some(it) => {
-            is_stateful(&it.image) && !it.netns.get().is_ok_and(|it| sockets(&it.listeners).next().is_none())
+            is_stateful(&it.image)
+                && !it
+                    .netns
+                    .get()
+                    .is_ok_and(|it| sockets(&it.listeners).next().is_none())
         }
         None => client_service
             .service
@@ -266,7 +353,10 @@ fn is_database(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> bo
 
 /// Whether the client connects to this other service, and gets there.
 fn needs<'a>(client: &ClientService<'a>, server: &str, ctx: &CheckContext<'a>) -> bool {
-    let mut traces = client.dependencies.iter().map(|dependency| Trace::of(client, dependency, ctx));
+    let mut traces = client
+        .dependencies
+        .iter()
+        .map(|dependency| Trace::of(client, dependency, ctx));
     client.name != server
         && traces.any(|it| it.is_clear(ctx) && it.server.is_some_and(|it| it.name == server))
 }

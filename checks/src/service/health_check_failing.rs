@@ -9,8 +9,8 @@ use swarm_model::paths::listening::{self, ListenerMismatch, deaf};
 use swarm_model::tasks::exit_output::{is_error, unhealthy};
 use swarm_model::tasks::health_output::{Cause, command_line};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, ServiceChange, Severity,
-    Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, ServiceChange,
+    Severity, Step, Subject, Target,
 };
 
 check! {
@@ -64,15 +64,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             reported.insert(failing.name);
         }
     }
-    let lists = [ctx.snapshot.services.get().map(drop), ctx.snapshot.tasks.get().map(drop)];
-    lists.into_iter().find(|list| list.as_ref().is_err_and(|gap| gap.why.is_inconclusive())).unwrap_or(Ok(()))
+    let lists = [
+        ctx.snapshot.services.get().map(drop),
+        ctx.snapshot.tasks.get().map(drop),
+    ];
+    lists
+        .into_iter()
+        .find(|list| list.as_ref().is_err_and(|gap| gap.why.is_inconclusive()))
+        .unwrap_or(Ok(()))
 }
 
-fn failing_on<'a>(host: &'a Host, ctx: &CheckContext<'a>, all: &mut Vec<Failing<'a>>) -> CheckResult {
+fn failing_on<'a>(
+    host: &'a Host,
+    ctx: &CheckContext<'a>,
+    all: &mut Vec<Failing<'a>>,
+) -> CheckResult {
     let containers = host.containers.get()?;
     for container in containers.iter().filter(|container| container.pid != 0) {
-        let Some((health, output)) =
-            container.health.as_ref().and_then(|it| Some((it, it.failure.as_ref()?)))
+        let Some((health, output)) = container
+            .health
+            .as_ref()
+            .and_then(|it| Some((it, it.failure.as_ref()?)))
         else {
             continue;
         };
@@ -87,24 +99,43 @@ fn failing_on<'a>(host: &'a Host, ctx: &CheckContext<'a>, all: &mut Vec<Failing<
             evidence: vec![
                 Evidence::value(
                     containers,
-                    format!("{}: its last health check: {}", container.name, gist(output)),
+                    format!(
+                        "{}: its last health check: {}",
+                        container.name,
+                        gist(output)
+                    ),
                 ),
                 Evidence::value(
                     netns,
-                    format!("listening in {}: {}", container.name, listening::shown(&netns.listeners)),
+                    format!(
+                        "listening in {}: {}",
+                        container.name,
+                        listening::shown(&netns.listeners)
+                    ),
                 ),
             ],
         });
     }
     let apps = host.apps.get()?;
     for exited in apps.exited.iter().filter(|it| !it.health.is_empty()) {
-        let Some(service) = ctx.service(&exited.service) else { continue };
+        let Some(service) = ctx.service(&exited.service) else {
+            continue;
+        };
         // Swarm itself says why a task that exits with an error was stopped, and `service/crash-loop` reports that.
-        let is_hidden = ctx
-            .task(&exited.task)
-            .is_some_and(|task| task.state == TaskState::Complete && task.template == service.template);
-        if is_hidden && !service.job && !ctx.tasks_of(service).any(|task| task.state == TaskState::Running) {
-            let shown = format!("{}: its last health check: {}", exited.name, gist(&exited.health));
+        let is_hidden = ctx.task(&exited.task).is_some_and(|task| {
+            task.state == TaskState::Complete && task.template == service.template
+        });
+        if is_hidden
+            && !service.job
+            && !ctx
+                .tasks_of(service)
+                .any(|task| task.state == TaskState::Running)
+        {
+            let shown = format!(
+                "{}: its last health check: {}",
+                exited.name,
+                gist(&exited.health)
+            );
             let (name, test, output) = (&service.name, &service.health_test, &exited.health);
             let evidence = vec![Evidence::value(apps, shown)];
             all.push(Failing {
@@ -123,7 +154,10 @@ fn failing_on<'a>(host: &'a Host, ctx: &CheckContext<'a>, all: &mut Vec<Failing<
 
 /// The line of an output that says most: that with the error, else the last.
 fn gist(output: &str) -> &str {
-    let mut lines = output.lines().map(str::trim).filter(|line| !line.is_empty());
+    let mut lines = output
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty());
     lines
         .clone()
         .find(|line| has_failure(line, Error::Refused))
@@ -134,41 +168,67 @@ fn gist(output: &str) -> &str {
 
 /// The address of the container itself that the health check connects to: as it is written, and the port.
 fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
-    let texts = failing.test.iter().map(String::as_str).chain([failing.output]);
-    let words =
-        texts.flat_map(|text| text.split(|char: char| char.is_whitespace() || "\"'`(),;".contains(char)));
-    let is_local =
-        |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|addr| addr.is_loopback());
-    words.filter_map(host_and_port).find_map(|(host, port)| is_local(host).then_some((host, port?)))
+    let texts = failing
+        .test
+        .iter()
+        .map(String::as_str)
+        .chain([failing.output]);
+    let words = texts.flat_map(|text| {
+        text.split(|char: char| char.is_whitespace() || "\"'`(),;".contains(char))
+    });
+    let is_local = |host: &str| {
+        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|addr| addr.is_loopback())
+    };
+    words
+        .filter_map(host_and_port)
+        .find_map(|(host, port)| is_local(host).then_some((host, port?)))
 }
 
 /// Whether something was reported.
 fn judge(failing: &Failing<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> bool {
-    let Failing { name, service, output, streak, listeners, .. } = failing;
+    let Failing {
+        name,
+        service,
+        output,
+        streak,
+        listeners,
+        ..
+    } = failing;
     let refused = has_failure(output, Error::Refused);
     let tried: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
     let target = local_target(failing);
-    let why = target.zip(*listeners).and_then(|((_, port), listeners)| deaf(listeners, &tried, port));
-    let killed =
-        service.iter().flat_map(|service| ctx.tasks_of(service)).filter(|task| unhealthy(task)).count();
+    let why = target
+        .zip(*listeners)
+        .and_then(|((_, port), listeners)| deaf(listeners, &tried, port));
+    let killed = service
+        .iter()
+        .flat_map(|service| ctx.tasks_of(service))
+        .filter(|task| unhealthy(task))
+        .count();
     let lasts = streak.is_none_or(|streak| streak >= 2);
     let tasks = || service.iter().flat_map(|service| ctx.tasks_of(service));
     // One task was stopped for it, the next one fails too, and none serves.
-    let is_down = killed > 0 && *streak > Some(0) && tasks().all(|task| task.state != TaskState::Running);
+    let is_down =
+        killed > 0 && *streak > Some(0) && tasks().all(|task| task.state != TaskState::Running);
     let (mut sure, mut is_explained) = (true, true);
     let (state, remedy) = match (target, why, Cause::of(output)) {
         (Some((host, port)), Some(why @ ListenerMismatch::Elsewhere(_)), _) => {
-            let program = listeners.map(|it| listening::owner(it, port)).unwrap_or_default();
+            let program = listeners
+                .map(|it| listening::owner(it, port))
+                .unwrap_or_default();
             let state = format!("it connects to {host}:{port}, but the program listens {why}");
             let remedy = listening::listen_everywhere(name, *service, program, port, ctx);
             // A program that listens at one address of its container has it from its hostname.
             let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());
-            let is_own =
-                matches!(&why, ListenerMismatch::Elsewhere(addrs) if !addrs.iter().any(IpAddr::is_loopback));
+            let is_own = matches!(&why, ListenerMismatch::Elsewhere(addrs) if !addrs.iter().any(IpAddr::is_loopback));
             let expands = !command_line(failing.test).contains('\'');
             (
                 state,
-                if lacks_command && is_own && expands { edited(failing, host, "$HOSTNAME") } else { remedy },
+                if lacks_command && is_own && expands {
+                    edited(failing, host, "$HOSTNAME")
+                } else {
+                    remedy
+                },
             )
         }
         (Some((host, port)), Some(ListenerMismatch::OtherPorts(ports)), _)
@@ -184,10 +244,15 @@ fn judge(failing: &Failing<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
             } else {
                 host.to_owned()
             };
-            (state, edited(failing, &written, &format!("127.0.0.1:{own}")))
+            (
+                state,
+                edited(failing, &written, &format!("127.0.0.1:{own}")),
+            )
         }
         // A socket accepts the address, so the check tried only the other family.
-        (Some(("localhost", port)), None, _) if refused && listeners.is_some() && (lasts || killed > 0) => {
+        (Some(("localhost", port)), None, _)
+            if refused && listeners.is_some() && (lasts || killed > 0) =>
+        {
             let state = format!(
                 "localhost is ::1 in the container, but the program listens on port {port} only over IPv4"
             );
@@ -204,29 +269,51 @@ fn judge(failing: &Failing<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
                 .filter(|it| ["node", "bun"].contains(it))
                 .unwrap_or_default();
             let state = format!("nothing accepts its connection to {host}:{port}");
-            (state, listening::listen_everywhere(name, *service, program, port, ctx))
+            (
+                state,
+                listening::listen_everywhere(name, *service, program, port, ctx),
+            )
         }
-        (_, _, Some(cause @ Cause::Missing(_))) => (cause.state(), cause.remedy(name, failing.test)),
+        (_, _, Some(cause @ Cause::Missing(_))) => {
+            (cause.state(), cause.remedy(name, failing.test))
+        }
         (_, _, Some(cause @ Cause::Slow(_))) if lasts || killed > 0 => {
             (sure, is_explained) = (streak.is_none() || is_down, false);
             (cause.state(), cause.remedy(name, failing.test))
         }
         _ if lasts || is_down => {
             (sure, is_explained) = (streak.is_none() || is_down, false);
-            (gist(output).to_owned(), remedy!("service/pass-health-check", Target::AnyManager, name))
+            (
+                gist(output).to_owned(),
+                remedy!("service/pass-health-check", Target::AnyManager, name),
+            )
         }
         _ => return false,
     };
-    let [first, more @ ..] = failing.evidence.as_slice() else { return false };
-    let link = if state == gist(output) { ":" } else { " because" };
+    let [first, more @ ..] = failing.evidence.as_slice() else {
+        return false;
+    };
+    let link = if state == gist(output) {
+        ":"
+    } else {
+        " because"
+    };
     let summary = format!("the health check of {name} fails{link} {state}");
     let finding = out.report(Subject::Service((*name).to_owned()), summary, first.clone());
-    more.iter().cloned().fold(&mut *finding, Finding::with).remedy(remedy);
+    more.iter()
+        .cloned()
+        .fold(&mut *finding, Finding::with)
+        .remedy(remedy);
     if !is_explained {
-        finding.role = Role { shows: &[Condition::Healthy], ..Role::NONE };
+        finding.role = Role {
+            shows: &[Condition::Healthy],
+            ..Role::NONE
+        };
     }
     if !sure {
-        finding.severity(Severity::Warning).confidence(Confidence::Medium);
+        finding
+            .severity(Severity::Warning)
+            .confidence(Confidence::Medium);
     }
     true
 }
@@ -234,7 +321,18 @@ fn judge(failing: &Failing<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
 /// The health check with one part replaced.
 fn edited(failing: &Failing<'_>, old: &str, new: &str) -> Remedy {
     let command = command_line(failing.test);
-    let change = command.contains(old).then(|| ServiceChange::HealthCommand(command.replace(old, new)));
-    let step = Step::update(failing.name, format!("let it connect to {new}"), Vec::from_iter(change));
-    remedy!("service/correct-health-check", Target::AnyManager, service = failing.name).then([step])
+    let change = command
+        .contains(old)
+        .then(|| ServiceChange::HealthCommand(command.replace(old, new)));
+    let step = Step::update(
+        failing.name,
+        format!("let it connect to {new}"),
+        Vec::from_iter(change),
+    );
+    remedy!(
+        "service/correct-health-check",
+        Target::AnyManager,
+        service = failing.name
+    )
+    .then([step])
 }

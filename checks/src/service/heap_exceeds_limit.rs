@@ -1,5 +1,7 @@
 use swarm_model::apps::workload::java_heap;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Subject, Target,
+};
 
 check! {
     /// The Java heap of a service is as large as its memory limit.
@@ -24,9 +26,13 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     for service in services.iter() {
-        let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let env = service
+            .env
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
         let limit = service.limits.memory_bytes;
-        let Some((variable, heap)) = java_heap(env).filter(|(_, heap)| limit > 0 && *heap >= limit) else {
+        let Some((variable, heap)) = java_heap(env).filter(|(_, heap)| limit > 0 && *heap >= limit)
+        else {
             continue;
         };
         let mib = |bytes: i64| bytes >> 20;
@@ -39,10 +45,24 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let shown = format!(
             "{}: {variable}={}, memory limit {limit} bytes",
             service.name,
-            service.env.get(variable).map(String::as_str).unwrap_or_default()
+            service
+                .env
+                .get(variable)
+                .map(String::as_str)
+                .unwrap_or_default()
         );
-        out.report(Subject::Service(service.name.clone()), summary, Evidence::value(services, shown)).remedy(
-            remedy!("service/fit-heap", Target::AnyManager, service = service.name).then([Step::update(
+        out.report(
+            Subject::Service(service.name.clone()),
+            summary,
+            Evidence::value(services, shown),
+        )
+        .remedy(
+            remedy!(
+                "service/fit-heap",
+                Target::AnyManager,
+                service = service.name
+            )
+            .then([Step::update(
                 &service.name,
                 "raise the memory limit to one and a half times the heap",
                 [ServiceChange::MemoryLimit(mib(heap) * 3 / 2)],

@@ -7,7 +7,9 @@ use swarm_model::phrase::{because, join_names};
 use swarm_model::remedies::roll_back::reverts;
 use swarm_model::remedy::shell_quote;
 use swarm_model::tasks::task_slots::{lacks_image, nodes_of, slots};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
+};
 
 check! {
     /// Nodes do not have the image of a service and cannot pull it.
@@ -35,7 +37,8 @@ check! {
 }
 
 /// What to do where the engine logged no error about the registry.
-const UNKNOWN: &str = "correct the image name, or send the registry login to the nodes with the update";
+const UNKNOWN: &str =
+    "correct the image name, or send the registry login to the nodes with the update";
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
@@ -45,33 +48,60 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let refused: Vec<&Task> = slots(service, ctx)
             .iter()
             .flat_map(|slot| {
-                slot.current().filter(|task| is_stalled(task)).into_iter().chain(slot.refused(ctx))
+                slot.current()
+                    .filter(|task| is_stalled(task))
+                    .into_iter()
+                    .chain(slot.refused(ctx))
             })
             .filter(|t| lacks_image(t))
             .collect();
         let is_served = refused.is_empty();
-        let refused = if is_served { passed_over(service, ctx) } else { refused };
-        let Some(first) = refused.first() else { continue };
+        let refused = if is_served {
+            passed_over(service, ctx)
+        } else {
+            refused
+        };
+        let Some(first) = refused.first() else {
+            continue;
+        };
         let nodes = nodes_of(refused.iter().copied(), ctx);
         // What the task was created with; the service may have been rolled back since.
-        let image = if first.image.is_empty() { &service.image } else { &first.image };
-        let short = image.split_once('@').map_or(image.as_str(), |(name, _)| name);
+        let image = if first.image.is_empty() {
+            &service.image
+        } else {
+            &first.image
+        };
+        let short = image
+            .split_once('@')
+            .map_or(image.as_str(), |(name, _)| name);
         let log = pull_errors(&refused, ctx);
-        let texts =
-            refused.iter().map(|task| task.error.as_str()).chain(log.iter().map(|(_, error)| error.as_str()));
+        let texts = refused
+            .iter()
+            .map(|task| task.error.as_str())
+            .chain(log.iter().map(|(_, error)| error.as_str()));
         let reason = reason(short, &texts.collect::<Vec<_>>(), ctx);
         let verb = if nodes.len() == 1 { "does" } else { "do" };
-        let why = reason.as_ref().map(|reason| because(&reason.cause())).unwrap_or_default();
+        let why = reason
+            .as_ref()
+            .map(|reason| because(&reason.cause()))
+            .unwrap_or_default();
         let stalled = refused.iter().any(|task| is_stalled(task));
-        let stall = if stalled { " (the task stays preparing)" } else { "" };
+        let stall = if stalled {
+            " (the task stays preparing)"
+        } else {
+            ""
+        };
         let summary = format!(
             "{} {verb} not have image {short} of {} and cannot pull it{why}{stall}",
             join_names(&nodes),
             service.name
         );
         let shown = format!("task {}: {}: {}", first.id, first.state, first.error);
-        let finding =
-            out.report(Subject::Service(service.name.clone()), summary, Evidence::value(tasks, shown));
+        let finding = out.report(
+            Subject::Service(service.name.clone()),
+            summary,
+            Evidence::value(tasks, shown),
+        );
         finding.on_nodes(nodes.clone()).known_error(&reason);
         if is_served {
             finding.severity(Severity::Warning);
@@ -81,42 +111,83 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         let holders = running_elsewhere(service, ctx);
         if !holders.is_empty() {
-            let shown = format!("tasks of {} run from this image on {}", service.name, join_names(&holders));
+            let shown = format!(
+                "tasks of {} run from this image on {}",
+                service.name,
+                join_names(&holders)
+            );
             finding.with(Evidence::value(tasks, shown));
         }
         // A name without a registry or an owner that cannot be pulled is that of a local build.
         let is_local = !short.contains('/') && *image == service.image && !stalled;
-        let is_new = service.previous_image.as_ref().is_none_or(|old| old == image);
-        let builder = holders
-            .first()
-            .cloned()
-            .or_else(|| ctx.manager().filter(|manager| is_new && !nodes.contains(manager)));
+        let is_new = service
+            .previous_image
+            .as_ref()
+            .is_none_or(|old| old == image);
+        let builder = holders.first().cloned().or_else(|| {
+            ctx.manager()
+                .filter(|manager| is_new && !nodes.contains(manager))
+        });
         let pushed = own_registry(services).map(|port| push(short, port, service, holders.first()));
         if let Some(remedy) = pushed.or_else(|| Some(copy(short, &builder?, &nodes, ctx)))
             && is_local
         {
-            let spread = step!("service/spread-again", Target::AnyManager, service = service.name);
+            let spread = step!(
+                "service/spread-again",
+                Target::AnyManager,
+                service = service.name
+            );
             finding.remedy(remedy.then(is_served.then_some(spread)));
             continue;
         }
-        let node = nodes.into_iter().next().map_or(Target::AnyManager, Target::Node);
+        let node = nodes
+            .into_iter()
+            .next()
+            .map_or(Target::AnyManager, Target::Node);
         // The engine gives an image from a registry its digest, and Docker Hub asks for no login for a name without an owner.
-        let is_refused = reason.as_ref().is_none_or(|reason| reason.row.id == "pull/denied");
+        let is_refused = reason
+            .as_ref()
+            .is_none_or(|reason| reason.row.id == "pull/denied");
         if is_local && is_new && is_refused && short == image {
-            finding.remedy(remedy!("service/build-image", node, image = short, name = name_and_tag(short).0));
+            finding.remedy(remedy!(
+                "service/build-image",
+                node,
+                image = short,
+                name = name_and_tag(short).0
+            ));
             continue;
         }
-        let (text, service_name) =
-            (reason.as_ref().map_or_else(|| UNKNOWN.to_owned(), ErrorMatch::remedy), &service.name);
+        let (text, service_name) = (
+            reason
+                .as_ref()
+                .map_or_else(|| UNKNOWN.to_owned(), ErrorMatch::remedy),
+            &service.name,
+        );
         let mut remedy = if stalled {
-            remedy!("service/pull-image-again", node, image = short, service_name, text)
+            remedy!(
+                "service/pull-image-again",
+                node,
+                image = short,
+                service_name,
+                text
+            )
         } else {
-            remedy!("service/pull-image", node, image = short, service_name, text)
+            remedy!(
+                "service/pull-image",
+                node,
+                image = short,
+                service_name,
+                text
+            )
         };
-        remedy.asked_way =
-            Some(Box::new(step!("service/use-other-image", Target::AnyManager, service = service_name)));
+        remedy.asked_way = Some(Box::new(step!(
+            "service/use-other-image",
+            Target::AnyManager,
+            service = service_name
+        )));
         let runs = |old: &&String| {
-            ctx.tasks_of(service).any(|task| task.state == TaskState::Running && task.image == **old)
+            ctx.tasks_of(service)
+                .any(|task| task.state == TaskState::Running && task.image == **old)
         };
         if let Some(old) = service
             .previous_image
@@ -143,22 +214,34 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// The recent rejections on nodes that have run no task of the service since. Its replicas crowd on the other nodes.
 fn passed_over<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
-    let rejected = || ctx.tasks_of(service).filter(|it| it.template == service.template && lacks_image(it));
+    let rejected = || {
+        ctx.tasks_of(service)
+            .filter(|it| it.template == service.template && lacks_image(it))
+    };
     let is_last = |task: &&Task| {
-        let mut there = ctx.tasks_of(service).filter(|it| it.node == task.node && !lacks_image(it));
+        let mut there = ctx
+            .tasks_of(service)
+            .filter(|it| it.node == task.node && !lacks_image(it));
         ctx.age_of(task.since) <= freshness::EVENT
             && there.all(|it| it.created < task.created && it.state != TaskState::Running)
     };
     let is_running = ctx
         .tasks_of(service)
         .any(|task| task.state == TaskState::Running && task.template == service.template);
-    if is_running && service.replicas > Some(1) { rejected().filter(is_last).collect() } else { Vec::new() }
+    if is_running && service.replicas > Some(1) {
+        rejected().filter(is_last).collect()
+    } else {
+        Vec::new()
+    }
 }
 
 /// The reason that says most about the errors of an image.
 fn reason(image: &str, errors: &[&str], ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
     let Some(known) = ctx.errors.find_among(ErrorSource::Pull, errors) else {
-        let row = ErrorSource::Pull.rows().iter().find(|row| row.when == Some(When::LocalRegistry))?;
+        let row = ErrorSource::Pull
+            .rows()
+            .iter()
+            .find(|row| row.when == Some(When::LocalRegistry))?;
         return is_on_each_node(image).then(|| ErrorMatch::of(row, ""));
     };
     Some(
@@ -187,7 +270,8 @@ fn pull_errors(refused: &[&Task], ctx: &CheckContext<'_>) -> Vec<(Evidence, Stri
         let Ok(log) = host.log.get() else { continue };
         let of_task = |id: &String| refused.iter().any(|task| id == task.id.as_str());
         let pull = log.lines.iter().rev().find(|line| {
-            line.message == "pulling image failed" && line.fields.get("task.id").is_some_and(of_task)
+            line.message == "pulling image failed"
+                && line.fields.get("task.id").is_some_and(of_task)
         });
         if let Some(line) = pull {
             let error = line.fields.get("error").cloned().unwrap_or_default();
@@ -204,23 +288,37 @@ fn pull_errors(refused: &[&Task], ctx: &CheckContext<'_>) -> Vec<(Evidence, Stri
 /// The nodes on which tasks of the service run from the same image.
 fn running_elsewhere(service: &Service, ctx: &CheckContext<'_>) -> Vec<NodeName> {
     let runs = |task: &&Task| {
-        task.state == TaskState::Running && task.desired == TaskState::Running && task.image == service.image
+        task.state == TaskState::Running
+            && task.desired == TaskState::Running
+            && task.image == service.image
     };
     nodes_of(ctx.tasks_of(service).filter(runs), ctx)
 }
 
 /// The port at which each node reaches a registry that runs in the swarm.
 fn own_registry(services: &[Service]) -> Option<u16> {
-    let registries = services.iter().filter(|it| swarm_facts::service::base_name(&it.image) == "registry");
-    let mut ports =
-        registries.flat_map(|it| it.ports.iter().filter(|port| port.ingress || it.replicas.is_none()));
+    let registries = services
+        .iter()
+        .filter(|it| swarm_facts::service::base_name(&it.image) == "registry");
+    let mut ports = registries.flat_map(|it| {
+        it.ports
+            .iter()
+            .filter(|port| port.ingress || it.replicas.is_none())
+    });
     ports.next().map(|port| port.published)
 }
 
 /// Names the image with the address of that registry.
 fn push(image: &str, port: u16, service: &Service, holder: Option<&NodeName>) -> Remedy {
     let new = format!("127.0.0.1:{port}/{image}");
-    remedy!("service/push-image", Target::manager(holder.cloned()), image, port, new, service = service.name)
+    remedy!(
+        "service/push-image",
+        Target::manager(holder.cloned()),
+        image,
+        port,
+        new,
+        service = service.name
+    )
 }
 
 /// Copies an image from the node that has it.
@@ -228,8 +326,13 @@ fn copy(image: &str, from: &NodeName, to: &[NodeName], ctx: &CheckContext<'_>) -
     let nodes = ctx.snapshot.nodes.items().iter();
     let targets = nodes.filter(|node| to.contains(&node.name));
     let load = |node: &Node| {
-        let host = node.addr.map_or_else(|| shell_quote(node.name.as_str()), |addr| addr.to_string());
-        format!("docker save {} | ssh {host} docker load", shell_quote(image))
+        let host = node
+            .addr
+            .map_or_else(|| shell_quote(node.name.as_str()), |addr| addr.to_string());
+        format!(
+            "docker save {} | ssh {host} docker load",
+            shell_quote(image)
+        )
     };
     remedy!("service/copy-image", from, image, to = join_names(to)).running(targets.map(load))
 }

@@ -4,7 +4,9 @@ use swarm_facts::connection::sockets;
 use swarm_facts::service::is_meant;
 use swarm_facts::usage::Resource;
 use swarm_facts::{Gap, Host};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Role, Severity, Subject, freshness};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Role, Severity, Subject, freshness,
+};
 
 check! {
     /// A running task is at its limit of processes, open files or CPU time, or has filled /dev/shm or another tmpfs.
@@ -34,13 +36,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for usage in all.iter() {
         let name = &usage.service;
         if let Some(why) = usage.unread.clone() {
-            out.inconclusive(Subject::Service(name.clone()), Gap { source: all.source.clone(), why });
+            out.inconclusive(
+                Subject::Service(name.clone()),
+                Gap {
+                    source: all.source.clone(),
+                    why,
+                },
+            );
         }
-        for gauge in usage
-            .gauges
-            .iter()
-            .filter(|gauge| gauge.is_reached() || gauge.resource == Resource::Memory && gauge.was_reached())
-        {
+        for gauge in usage.gauges.iter().filter(|gauge| {
+            gauge.is_reached() || gauge.resource == Resource::Memory && gauge.was_reached()
+        }) {
             let summary = format!("{name} {}", state(gauge));
             if !reported.insert(summary.clone()) {
                 continue;
@@ -50,7 +56,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 summary,
                 Evidence::value(all, describe_gauge(gauge)),
             );
-            finding.on_nodes([host.name.clone()]).remedy(raise(name, gauge));
+            finding
+                .on_nodes([host.name.clone()])
+                .remedy(raise(name, gauge));
             if matches!(gauge.resource, Resource::Cpu | Resource::Memory) {
                 finding.severity(Severity::Info).role = Role::NONE;
             } else if usage.is_overloaded || does_damage(name, &gauge.resource, host, ctx) {
@@ -65,11 +73,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn does_damage(name: &str, resource: &Resource, host: &Host, ctx: &CheckContext<'_>) -> bool {
     host.clients.items().iter().any(|client| {
         if client.service == name {
-            let accepts_nothing = *resource == Resource::Files && sockets(&client.listeners).next().is_some();
+            let accepts_nothing =
+                *resource == Resource::Files && sockets(&client.listeners).next().is_some();
             return accepts_nothing || !client.repeated.is_empty();
         }
-        let to_service = client.dependencies.iter().filter(|server| is_meant(&server.host, name));
+        let to_service = client
+            .dependencies
+            .iter()
+            .filter(|server| is_meant(&server.host, name));
         let mut failures = to_service.filter_map(|server| server.failure.as_ref());
-        failures.any(|failure| failure.earlier >= 2 && ctx.age_of(failure.at) <= freshness::CONTINUOUS)
+        failures
+            .any(|failure| failure.earlier >= 2 && ctx.age_of(failure.at) <= freshness::CONTINUOUS)
     })
 }

@@ -35,7 +35,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let now = log.now(ctx.snapshot.taken);
     let mut failures: BTreeMap<String, (u32, &Line, String)> = BTreeMap::new();
     for line in &log.lines {
-        let recent = line.at.is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
+        let recent = line
+            .at
+            .is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
         if let Some((driver, error)) = failure(line)
             && recent
         {
@@ -45,23 +47,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     for (driver, (count, line, error)) in failures {
-        let present =
-            line.at.is_some_and(|at| now.duration_since(at).as_secs() <= MAX_LAST_FAILURE_AGE.as_secs());
+        let present = line
+            .at
+            .is_some_and(|at| now.duration_since(at).as_secs() <= MAX_LAST_FAILURE_AGE.as_secs());
         if log.shows_less(count, MIN_FAILURES) || !present {
             continue;
         }
-        let summary =
-            format!("the log driver {driver} on {} could not deliver {count} messages: {error}", host.name);
+        let summary = format!(
+            "the log driver {driver} on {} could not deliver {count} messages: {error}",
+            host.name
+        );
         // The line itself quotes what the container wrote.
         let mut evidence = Evidence::log(log, line);
         if let Evidence::Line { text, .. } = &mut evidence {
             *text = format!("{driver}: {error}");
         }
-        out.report(Subject::Node(host.name.clone()), summary, evidence).counts_lines(error).remedy(remedy!(
-            "service/restore-log-server",
-            host,
-            driver
-        ));
+        out.report(Subject::Node(host.name.clone()), summary, evidence)
+            .counts_lines(error)
+            .remedy(remedy!("service/restore-log-server", host, driver));
     }
     Ok(())
 }
@@ -69,9 +72,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// The driver and its error, in a line about a message that could not be delivered: `Failed to log msg "..." for logger
 /// gelf: ...`, or from 20.10 on `Error writing log message` with the fields `driver` and `error`.
 fn failure(line: &Line) -> Option<(String, String)> {
-    let plain = |text: &str| text.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
+    let plain = |text: &str| {
+        text.chars()
+            .all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
+    };
     let (driver, error) = if line.message.starts_with("Failed to log msg ") {
-        let (driver, error) = line.message.rsplit_once(" for logger ")?.1.split_once(": ")?;
+        let (driver, error) = line
+            .message
+            .rsplit_once(" for logger ")?
+            .1
+            .split_once(": ")?;
         (driver.to_owned(), error.to_owned())
     } else if line.message == "Error writing log message" {
         (line.fields.get("driver")?.clone(), line.error().to_owned())

@@ -8,7 +8,8 @@ use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
 use swarm_model::placement::{is_open, satisfies};
 use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{
-    CheckContext, Confidence, Evidence, Findings, Repair, ServiceChange, Severity, Step, Target, shell_quote,
+    CheckContext, Confidence, Evidence, Findings, Repair, ServiceChange, Severity, Step, Target,
+    shell_quote,
 };
 
 /// How often a node has to have rejected a task, and how recently, once swarm has placed that task elsewhere.
@@ -23,36 +24,64 @@ pub(super) fn report_avoided_node(
     out: &mut Findings<'_>,
 ) {
     let in_state = |state| {
-        ctx.tasks_of(service).filter(move |task| task.state == state && task.template == service.template)
+        ctx.tasks_of(service)
+            .filter(move |task| task.state == state && task.template == service.template)
     };
-    let Some(oldest) = in_state(TaskState::Running).min_by_key(|task| task.since) else { return };
+    let Some(oldest) = in_state(TaskState::Running).min_by_key(|task| task.since) else {
+        return;
+    };
     // Before any task ran, the folder may have been missing everywhere, and may have been made everywhere since.
     let rejected: Vec<&Task> = in_state(TaskState::Rejected)
         .filter(|task| task.since > oldest.since && ctx.age_of(task.since) < MAX_REJECTION_AGE)
         .collect();
-    let Some(last) = rejected.iter().max_by_key(|task| task.since) else { return };
-    let Some(node) = ctx.snapshot.nodes.items().iter().find(|node| last.node.as_ref() == Some(&node.id))
+    let Some(last) = rejected.iter().max_by_key(|task| task.since) else {
+        return;
+    };
+    let Some(node) = ctx
+        .snapshot
+        .nodes
+        .items()
+        .iter()
+        .find(|node| last.node.as_ref() == Some(&node.id))
     else {
         return;
     };
-    let is_avoided = rejected.iter().filter(|task| task.node == last.node).count() >= MIN_REJECTIONS
+    let is_avoided = rejected
+        .iter()
+        .filter(|task| task.node == last.node)
+        .count()
+        >= MIN_REJECTIONS
         && in_state(TaskState::Running).all(|task| task.node != last.node);
     if !is_avoided || !is_open(node) || !satisfies(&service.placement.constraints, node) {
         return;
     }
     let error = ctx.errors.find(ErrorSource::TaskStart, &last.error);
-    let Some(folders) = error.and_then(|error| MissingFolders::find(&error, service)) else { return };
+    let Some(folders) = error.and_then(|error| MissingFolders::find(&error, service)) else {
+        return;
+    };
     let summary = format!(
         "{} cannot fail over to {}, which rejected its tasks because {} was missing",
         service.name, node.name, folders.paths[0]
     );
-    let steps = folders.steps(std::slice::from_ref(&node.name), nodes_of([oldest], ctx).first());
-    out.report(service, summary, Evidence::value(tasks, format!("task {}: {}", last.id, last.error)))
-        .severity(Severity::Warning)
-        .confidence(Confidence::Medium)
-        .remedy(
-            remedy!("service/run-where-folder-is", Target::AnyManager, service = service.name).then(steps),
-        );
+    let steps = folders.steps(
+        std::slice::from_ref(&node.name),
+        nodes_of([oldest], ctx).first(),
+    );
+    out.report(
+        service,
+        summary,
+        Evidence::value(tasks, format!("task {}: {}", last.id, last.error)),
+    )
+    .severity(Severity::Warning)
+    .confidence(Confidence::Medium)
+    .remedy(
+        remedy!(
+            "service/run-where-folder-is",
+            Target::AnyManager,
+            service = service.name
+        )
+        .then(steps),
+    );
 }
 
 pub(super) struct MissingFolders<'a> {
@@ -67,15 +96,23 @@ impl<'a> MissingFolders<'a> {
             return None;
         }
         let missing = mount_of(error, service)?.source.as_str();
-        let parent = Path::new(missing).parent().filter(|parent| parent.components().count() > 2);
-        let sources =
-            service.mounts.iter().filter(|mount| mount.kind == "bind").map(|mount| mount.source.as_str());
+        let parent = Path::new(missing)
+            .parent()
+            .filter(|parent| parent.components().count() > 2);
+        let sources = service
+            .mounts
+            .iter()
+            .filter(|mount| mount.kind == "bind")
+            .map(|mount| mount.source.as_str());
         let beside = sources.filter(|path| {
             *path != missing
                 && is_folder(path)
                 && parent.is_some_and(|parent| Path::new(path).starts_with(parent))
         });
-        Some(Self { service, paths: std::iter::once(missing).chain(beside).collect() })
+        Some(Self {
+            service,
+            paths: std::iter::once(missing).chain(beside).collect(),
+        })
     }
 
     /// `holder` is a node on which the service runs. An empty folder is no copy of the one that it has there.
@@ -85,7 +122,12 @@ impl<'a> MissingFolders<'a> {
             None if self.needs_content() => nodes
                 .iter()
                 .map(|node| {
-                    step!("service/fill-folder", node, path = self.paths[0], name = self.service.name)
+                    step!(
+                        "service/fill-folder",
+                        node,
+                        path = self.paths[0],
+                        name = self.service.name
+                    )
                 })
                 .collect(),
             None => nodes.iter().map(|node| self.create(node)).collect(),
@@ -103,13 +145,21 @@ impl<'a> MissingFolders<'a> {
 
     fn create(&self, node: &NodeName) -> Step {
         step!("service/create-folder", node)
-            .running(self.paths.iter().map(|path| format!("mkdir -p {}", shell_quote(path))))
-            .offering(self.paths.iter().map(|path| Repair::CreateFolder { path: (*path).to_owned() }))
+            .running(
+                self.paths
+                    .iter()
+                    .map(|path| format!("mkdir -p {}", shell_quote(path))),
+            )
+            .offering(self.paths.iter().map(|path| Repair::CreateFolder {
+                path: (*path).to_owned(),
+            }))
     }
 
     fn copy_or_pin(&self, nodes: &[NodeName], holder: &NodeName) -> Vec<Step> {
         let (name, path) = (&self.service.name, self.paths[0]);
-        let copies = nodes.iter().map(|node| step!("service/copy-folder", node, path, holder));
+        let copies = nodes
+            .iter()
+            .map(|node| step!("service/copy-folder", node, path, holder));
         match self.service.replicas {
             // Each task of a global service keeps the data of its own node.
             None if !self.needs_content() => nodes.iter().map(|node| self.create(node)).collect(),
@@ -127,11 +177,15 @@ impl<'a> MissingFolders<'a> {
     }
 
     fn can_share_a_node(&self) -> bool {
-        self.service.placement.max_replicas == 0 && self.service.ports.iter().all(|port| port.ingress)
+        self.service.placement.max_replicas == 0
+            && self.service.ports.iter().all(|port| port.ingress)
     }
 }
 
 /// Whether a path does not look like that of a file.
 fn is_folder(path: &str) -> bool {
-    !path.rsplit('/').next().is_some_and(|name| name.contains('.') || name.ends_with("file"))
+    !path
+        .rsplit('/')
+        .next()
+        .is_some_and(|name| name.contains('.') || name.ends_with("file"))
 }

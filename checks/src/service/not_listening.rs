@@ -37,8 +37,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     client_services.dedup_by_key(|client_service| client_service.name);
     for client_service in &client_services {
         // `service/error-repeated` has a program that tries again.
-        let halted =
-            client_service.container.filter(|(it, _)| it.silent_since.is_some() && it.repeated.is_empty());
+        let halted = client_service
+            .container
+            .filter(|(it, _)| it.silent_since.is_some() && it.repeated.is_empty());
         if let Some((client, _)) = halted {
             judge(client_service, client, ctx, out);
         }
@@ -54,39 +55,79 @@ fn judge<'a>(
 ) {
     let (name, service) = (client_service.name, client_service.service);
     let cause = explained(&client.errors, Writer::Running, ctx.errors);
-    let found = cause.as_ref().zip(service).and_then(|(cause, service)| reason(cause, service, ctx));
+    let found = cause
+        .as_ref()
+        .zip(service)
+        .and_then(|(cause, service)| reason(cause, service, ctx));
     let clause = found.as_ref().map(|it| it.clause.as_str());
     let why = match (&cause, last_error(&client.errors)) {
         (Some(cause), _) => format!(": {}", with_reason(cause, clause)),
         // After a failed connection, `service/dependency-unreachable` knows more than an unknown error says.
         (None, Some(line))
-            if client_service.dependencies.iter().all(|dependency| dependency.failure.is_none()) =>
+            if client_service
+                .dependencies
+                .iter()
+                .all(|dependency| dependency.failure.is_none()) =>
         {
             format!("; its last error: {line}")
         }
         (None, _) => return,
     };
     let silent = seconds_since(client.silent_since, ctx);
-    let shown = format!("{}: no TCP socket, and no output for {silent} s", client.name);
+    let shown = format!(
+        "{}: no TCP socket, and no output for {silent} s",
+        client.name
+    );
     let summary = format!("{name} is running but has opened no port{why}");
-    let finding = out.report(Subject::Service(name.to_owned()), summary, client_service.evidence(shown));
-    let line = cause.as_ref().map(|cause| cause.line).or(client.errors.last().map(String::as_str));
+    let finding = out.report(
+        Subject::Service(name.to_owned()),
+        summary,
+        client_service.evidence(shown),
+    );
+    let line = cause
+        .as_ref()
+        .map(|cause| cause.line)
+        .or(client.errors.last().map(String::as_str));
     finding.with(client_service.evidence(format!("its log: {}", line.unwrap_or_default())));
-    finding.confidence(Confidence::Medium).known_error(cause.as_ref().map(|cause| &cause.error));
-    if let Some(server) = cause.as_ref().zip(service).and_then(|(cause, it)| refusing(cause, it, ctx)) {
+    finding
+        .confidence(Confidence::Medium)
+        .known_error(cause.as_ref().map(|cause| &cause.error));
+    if let Some(server) = cause
+        .as_ref()
+        .zip(service)
+        .and_then(|(cause, it)| refusing(cause, it, ctx))
+    {
         finding.needs_service(server);
     }
     if found.is_none() {
-        finding.depth = if cause.is_some() { Depth::Meaning } else { Depth::Symptom };
+        finding.depth = if cause.is_some() {
+            Depth::Meaning
+        } else {
+            Depth::Symptom
+        };
     }
     let of_cause = || {
-        Some(cause.as_ref()?.remedy(format!("Let {name} start"), name, service, client_service.node(), ctx))
+        Some(cause.as_ref()?.remedy(
+            format!("Let {name} start"),
+            name,
+            service,
+            client_service.node(),
+            ctx,
+        ))
     };
     let remedy = found
         .map(|it| it.remedy)
         .or_else(|| correct_file(&client.errors, service?, &client_service.node()))
         .or_else(of_cause)
         .unwrap_or_else(|| remedy!("service/read-output", Target::AnyManager, name))
-        .then([step!("service/start-halted", Target::AnyManager, service = name)]);
-    finding.remedy(service.into_iter().fold(remedy, |remedy, it| or_roll_back(remedy, it, ctx)));
+        .then([step!(
+            "service/start-halted",
+            Target::AnyManager,
+            service = name
+        )]);
+    finding.remedy(
+        service
+            .into_iter()
+            .fold(remedy, |remedy, it| or_roll_back(remedy, it, ctx)),
+    );
 }

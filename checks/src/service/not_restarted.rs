@@ -37,8 +37,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
-    for service in services.iter().filter(|service| !service.job && service.has_restart_limit()) {
-        let is_short = service.replicas.is_none_or(|wanted| (slots(service, ctx).len() as u64) < wanted);
+    for service in services
+        .iter()
+        .filter(|service| !service.job && service.has_restart_limit())
+    {
+        let is_short = service
+            .replicas
+            .is_none_or(|wanted| (slots(service, ctx).len() as u64) < wanted);
         let is_wanted = |task: &&Task| {
             let needs_it = |node| has_to_run(service, node) && task.node.as_ref() == Some(&node.id);
             service.replicas.is_some() || nodes.iter().any(needs_it)
@@ -55,21 +60,40 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .filter(is_wanted)
             .filter(|task| is_needed || was_meant_to_go_on(service, task, ctx))
             .find_map(|task| Some((task, Reason::of(service, task)?)));
-        let Some((task, reason)) = found else { continue };
+        let Some((task, reason)) = found else {
+            continue;
+        };
         let name = &service.name;
-        let how = if task.state == TaskState::Complete { "exited with code 0" } else { "was shut down" };
+        let how = if task.state == TaskState::Complete {
+            "exited with code 0"
+        } else {
+            "was shut down"
+        };
         let policy = reason.describe(service);
         let summary = format!("a task of {name} {how} and is not replaced because {policy}");
         let ago = seconds_since(task.since, ctx);
-        let last = format!("task {}: {} for {ago} s, and the last one of its slot", task.id, task.state);
+        let last = format!(
+            "task {}: {} for {ago} s, and the last one of its slot",
+            task.id, task.state
+        );
         let condition = service.restart;
-        let configured =
-            format!("{name}: restart condition {condition}, max attempts {}", service.restart_attempts);
-        let finding = out.report(Subject::Service(name.clone()), summary, Evidence::value(tasks, last));
-        finding.with(Evidence::value(services, configured)).on_nodes(nodes_of([task], ctx));
+        let configured = format!(
+            "{name}: restart condition {condition}, max attempts {}",
+            service.restart_attempts
+        );
+        let finding = out.report(
+            Subject::Service(name.clone()),
+            summary,
+            Evidence::value(tasks, last),
+        );
+        finding
+            .with(Evidence::value(services, configured))
+            .on_nodes(nodes_of([task], ctx));
         let may_be_job = !is_needed && task.state == TaskState::Complete;
         if may_be_job {
-            finding.severity(Severity::Warning).confidence(Confidence::Medium);
+            finding
+                .severity(Severity::Warning)
+                .confidence(Confidence::Medium);
         }
         finding.remedy(without_limit(service).not_automatic(may_be_job));
     }
@@ -87,7 +111,9 @@ impl Reason {
     fn of(service: &Service, last: &Task) -> Option<Self> {
         match service.restart {
             RestartCondition::None => Some(Self::Condition),
-            RestartCondition::OnFailure if last.state == TaskState::Complete => Some(Self::Condition),
+            RestartCondition::OnFailure if last.state == TaskState::Complete => {
+                Some(Self::Condition)
+            }
             _ => (service.restart_attempts > 0).then_some(Self::Attempts),
         }
     }
@@ -96,7 +122,10 @@ impl Reason {
         match self {
             Self::Condition => format!("its restart condition is {}", service.restart),
             Self::Attempts => {
-                format!("its restart attempts are used up (max_attempts {})", service.restart_attempts)
+                format!(
+                    "its restart attempts are used up (max_attempts {})",
+                    service.restart_attempts
+                )
             }
         }
     }

@@ -4,7 +4,9 @@ use swarm_facts::join_progress::since_start;
 use swarm_facts::{Gap, Host};
 use swarm_model::networks::mesh_ports::{Certainty, PortHolder, PortInMesh, mesh_ports};
 use swarm_model::port_option::{added_at, free_port, replace};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target,
+};
 
 check! {
     /// A published port hides a program that listens on the same port of the node.
@@ -42,20 +44,32 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for port in ports.iter().filter(|port| !port.is_unpublished(host)) {
         // An engine that shows no socket for the port has lost it to the program, whose protocol it has then.
         let hidden = listeners.iter().find(|listener| {
-            let has_protocol = listener.protocol == port.protocol || port.certainty == Certainty::Assumed;
+            let has_protocol =
+                listener.protocol == port.protocol || port.certainty == Certainty::Assumed;
             listener.port == port.published && has_protocol && is_program(listener)
         });
         let Some(listener) = hidden else { continue };
-        let Owner::Process { pid, name } = &listener.owner else { continue };
-        let port = &PortInMesh { protocol: listener.protocol, ..*port };
+        let Owner::Process { pid, name } = &listener.owner else {
+            continue;
+        };
+        let port = &PortInMesh {
+            protocol: listener.protocol,
+            ..*port
+        };
         let service = port.service;
         let summary = format!(
             "{name} (pid {pid}) on {} listens on {}/{}, but connections from outside go to {service}, which publishes it",
             host.name, port.published, port.protocol
         );
-        let shown = format!("{name} (pid {pid}) listens on {}:{}", listener.addr, listener.port);
-        let finding =
-            out.report(Subject::Service(service.to_owned()), summary, Evidence::value(listeners, shown));
+        let shown = format!(
+            "{name} (pid {pid}) listens on {}:{}",
+            listener.addr, listener.port
+        );
+        let finding = out.report(
+            Subject::Service(service.to_owned()),
+            summary,
+            Evidence::value(listeners, shown),
+        );
         finding
             .with(Evidence::value(
                 networks,
@@ -73,20 +87,35 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 fn publish_another_port(port: &PortInMesh<'_>, ports: &[PortInMesh<'_>]) -> Remedy {
     let free = free_port(port.published, ports.iter().map(|port| port.published));
-    let all: Vec<_> =
-        ports.iter().filter(|other| other.service == port.service).map(PortInMesh::specified).collect();
+    let all: Vec<_> = ports
+        .iter()
+        .filter(|other| other.service == port.service)
+        .map(PortInMesh::specified)
+        .collect();
     let old = port.specified();
     let commands = replace(port.service, &old, Some(added_at(&old, free)), &all);
-    remedy!("service/publish-another-port", Target::AnyManager, service = port.service).running(commands)
+    remedy!(
+        "service/publish-another-port",
+        Target::AnyManager,
+        service = port.service
+    )
+    .running(commands)
 }
 
 /// Where the sockets cannot be read, as without root, the engine's log names the ports on which it could not listen itself:
 /// `failed to create proxy for port 8080: listen tcp :8080: bind: address already in use`.
-fn by_the_log(host: &Host, ports: &[PortInMesh<'_>], gap: Gap, out: &mut Findings<'_>) -> CheckResult {
+fn by_the_log(
+    host: &Host,
+    ports: &[PortInMesh<'_>],
+    gap: Gap,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
     let mut taken = BTreeMap::new();
     for line in since_start(log) {
-        let rest = line.message.strip_prefix("failed to create proxy for port ");
+        let rest = line
+            .message
+            .strip_prefix("failed to create proxy for port ");
         let port = rest
             .filter(|rest| rest.ends_with("address already in use"))
             .and_then(|rest| rest.split_once(':'));
@@ -96,7 +125,9 @@ fn by_the_log(host: &Host, ports: &[PortInMesh<'_>], gap: Gap, out: &mut Finding
     }
     let mut found = false;
     for port in ports {
-        let Some(line) = taken.get(&port.published) else { continue };
+        let Some(line) = taken.get(&port.published) else {
+            continue;
+        };
         found = true;
         let service = port.service;
         let summary = format!(
@@ -104,10 +135,17 @@ fn by_the_log(host: &Host, ports: &[PortInMesh<'_>], gap: Gap, out: &mut Finding
             host.name, port.published, port.protocol
         );
         let mut remedy = publish_another_port(port, ports);
-        remedy.steps.insert(0, step!("service/find-listener", host, port = port.published));
-        out.report(Subject::Service(service.to_owned()), summary, Evidence::log(log, line))
-            .also_affects(Subject::Node(host.name.clone()))
-            .remedy(remedy);
+        remedy.steps.insert(
+            0,
+            step!("service/find-listener", host, port = port.published),
+        );
+        out.report(
+            Subject::Service(service.to_owned()),
+            summary,
+            Evidence::log(log, line),
+        )
+        .also_affects(Subject::Node(host.name.clone()))
+        .remedy(remedy);
     }
     if found { Ok(()) } else { Err(gap) }
 }

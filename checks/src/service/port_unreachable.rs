@@ -11,8 +11,8 @@ use swarm_model::paths::startup::SET_UP_TIME;
 use swarm_model::phrase::join_names;
 use swarm_model::vitals::{Health, Part, PortFailure, TriedPort};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Flow, Role, ServiceChange,
-    Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Flow, Role,
+    ServiceChange, Severity, Step, Subject, Target,
 };
 
 check! {
@@ -43,7 +43,9 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let Some(manager) = ctx.snapshot.hosts.first() else { return Ok(()) };
+    let Some(manager) = ctx.snapshot.hosts.first() else {
+        return Ok(());
+    };
     report_plain_proxy(manager, ctx, out);
     if services.iter().all(|service| service.ports.is_empty()) {
         return Ok(());
@@ -56,9 +58,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for TriedPort { vital, failure } in ctx.port_vitals() {
         // `service/target-port-closed` has seen more.
         let is_explained = |failure: &PortFailure| {
-            failure.is_seen_inside && !matches!(failure.mismatch, None | Some(ListenerMismatch::Silent))
+            failure.is_seen_inside
+                && !matches!(failure.mismatch, None | Some(ListenerMismatch::Silent))
         };
-        if failure.as_ref().is_some_and(|failure| is_explained(failure) || !reported.insert(&failure.service))
+        if failure
+            .as_ref()
+            .is_some_and(|failure| is_explained(failure) || !reported.insert(&failure.service))
         {
             continue;
         }
@@ -76,29 +81,44 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn report_plain_proxy(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Option<()> {
     let all = host.port_probes.get().ok()?;
     let should_accept = |probe: &PortProbe| {
-        let (client, _) =
-            ClientService::called(&probe.service, ctx).filter(ClientService::is_plain)?.container?;
+        let (client, _) = ClientService::called(&probe.service, ctx)
+            .filter(ClientService::is_plain)?
+            .container?;
         let inside = *client.published.get(&probe.addr.port())?;
         Some(
             ctx.age_of(client.started) >= SET_UP_TIME
                 && deaf(&client.listeners, &[probe.addr.ip()], inside).is_none(),
         )
     };
-    let mut failed =
-        all.iter().filter(|probe| probe.outcome != Outcome::Open && !probe.outcome.is_untested());
-    let PortProbe { service: name, addr, outcome, .. } =
-        failed.find(|probe| should_accept(probe) == Some(true))?;
+    let mut failed = all
+        .iter()
+        .filter(|probe| probe.outcome != Outcome::Open && !probe.outcome.is_untested());
+    let PortProbe {
+        service: name,
+        addr,
+        outcome,
+        ..
+    } = failed.find(|probe| should_accept(probe) == Some(true))?;
     let (port, subject) = (addr.port(), Subject::workload(name));
-    let summary = format!("port {port} of the container {name} accepts no connection on {}", host.name);
+    let summary = format!(
+        "port {port} of the container {name} accepts no connection on {}",
+        host.name
+    );
     // Without a rule that explains it, the port may be closed only to this node.
     let Some(rule) = diverted(host, *addr) else {
         out.inconclusive(
             subject,
-            all.undecidable(format!("{summary}, so it is unknown whether clients reach it")),
+            all.undecidable(format!(
+                "{summary}, so it is unknown whether clients reach it"
+            )),
         );
         return None;
     };
-    let finding = out.report(subject, summary, Evidence::value(all, format!("{addr}: {outcome}")));
+    let finding = out.report(
+        subject,
+        summary,
+        Evidence::value(all, format!("{addr}: {outcome}")),
+    );
     finding.role = Role::showing(&[Condition::Entrance]);
     rule.complete(finding.on_nodes([host.name.clone()]).about(Flow::tcp(port)));
     Some(())
@@ -111,14 +131,25 @@ fn report(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let (Some(service), Some(first)) = (ctx.service(&failure.service), failure.probes.first()) else {
+    let (Some(service), Some(first)) = (ctx.service(&failure.service), failure.probes.first())
+    else {
         return;
     };
     let (name, port, nodes) = (&service.name, &failure.port, failure.nodes());
-    let verb = if failure.is_refused { "refuses connections" } else { "does not answer" };
-    let summary = format!("port {} of {name} {verb} on {}", port.published, join_names(&nodes));
-    let shown = |probe: &PortProbe| Evidence::value(probes, format!("{}: {}", probe.addr, probe.outcome));
-    let Some(finding) = out.report_all(service, summary, failure.probes.iter().take(3).map(shown)) else {
+    let verb = if failure.is_refused {
+        "refuses connections"
+    } else {
+        "does not answer"
+    };
+    let summary = format!(
+        "port {} of {name} {verb} on {}",
+        port.published,
+        join_names(&nodes)
+    );
+    let shown =
+        |probe: &PortProbe| Evidence::value(probes, format!("{}: {}", probe.addr, probe.outcome));
+    let Some(finding) = out.report_all(service, summary, failure.probes.iter().take(3).map(shown))
+    else {
         return;
     };
     finding.severity(match health {
@@ -127,9 +158,19 @@ fn report(
         _ => Severity::Info,
     });
     // It stands for all ports of the service.
-    finding.doubts.extend(service.ports.iter().map(|port| Part::tcp_port(name, port.published)));
+    finding.doubts.extend(
+        service
+            .ports
+            .iter()
+            .map(|port| Part::tcp_port(name, port.published)),
+    );
     // The managers go on listing a node as Ready for some seconds after its engine has stopped.
-    if ctx.snapshot.hosts.first().is_some_and(|prober| !nodes.contains(&&prober.name)) {
+    if ctx
+        .snapshot
+        .hosts
+        .first()
+        .is_some_and(|prober| !nodes.contains(&&prober.name))
+    {
         finding.rests_on(Condition::Peer);
     }
     if !port.ingress {
@@ -143,7 +184,12 @@ fn report(
     finding.remedy(if ctx.is_examined(&first.node) {
         remedy!("paths/examine-port", &first.node, port = port.published)
     } else {
-        remedy!("paths/examine-published-port", &first.node, port = port.published, service = name)
+        remedy!(
+            "paths/examine-published-port",
+            &first.node,
+            port = port.published,
+            service = name
+        )
     });
     if let Some(mismatch) = &failure.mismatch {
         add_reason(finding, mismatch, service, port, ctx);
@@ -158,20 +204,37 @@ fn add_reason(
     ctx: &CheckContext<'_>,
 ) {
     let name = &service.name;
-    finding.summary +=
-        &format!(" because it leads to port {}, and the program listens {reason}", port.target);
+    finding.summary += &format!(
+        " because it leads to port {}, and the program listens {reason}",
+        port.target
+    );
     let remedy = match reason {
-        ListenerMismatch::Elsewhere(_) => listen_everywhere(name, Some(service), "", port.target, ctx),
-        ListenerMismatch::Silent => remedy!("paths/read-server-output", Target::AnyManager, server = name),
+        ListenerMismatch::Elsewhere(_) => {
+            listen_everywhere(name, Some(service), "", port.target, ctx)
+        }
+        ListenerMismatch::Silent => remedy!(
+            "paths/read-server-output",
+            Target::AnyManager,
+            server = name
+        ),
         ListenerMismatch::OtherPorts(ports) => {
             name_port_setting(finding, service, ports);
-            let change = ports.first().map(|to| ServiceChange::retarget(port, *to, &service.ports));
-            let step =
-                Step::update(name, "publish the port on which the program listens", Vec::from_iter(change));
+            let change = ports
+                .first()
+                .map(|to| ServiceChange::retarget(port, *to, &service.ports));
+            let step = Step::update(
+                name,
+                "publish the port on which the program listens",
+                Vec::from_iter(change),
+            );
             // Only the output of the program names that port.
-            remedy!("service/align-published-port", Target::AnyManager, service = name)
-                .then([step])
-                .on_claim()
+            remedy!(
+                "service/align-published-port",
+                Target::AnyManager,
+                service = name
+            )
+            .then([step])
+            .on_claim()
         }
     };
     finding.remedy(remedy);

@@ -8,7 +8,8 @@ use swarm_model::settling::Settling;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{nodes_of, seconds_since, slots};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, ServiceChange, Step, Subject, Target,
+    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, ServiceChange, Step, Subject,
+    Target,
 };
 
 check! {
@@ -52,10 +53,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let stuck: Vec<&Task> = state.stuck().iter().filter_map(|id| ctx.task(id)).collect();
         let Some(first) = stuck.first() else { continue };
         let (wanted, running, slots) = (state.wanted, state.running.len(), slots(service, ctx));
-        let failed =
-            || slots.iter().filter(|slot| slot.running().is_none()).find_map(|slot| slot.ended().next());
+        let failed = || {
+            slots
+                .iter()
+                .filter(|slot| slot.running().is_none())
+                .find_map(|slot| slot.ended().next())
+        };
         let at = nodes_of(stuck.iter().copied(), ctx);
-        let place = if at.is_empty() { String::new() } else { format!(" on {}", join_names(&at)) };
+        let place = if at.is_empty() {
+            String::new()
+        } else {
+            format!(" on {}", join_names(&at))
+        };
         let unallocated = if first.state == TaskState::New {
             Unallocated::find(service, first, services, ctx)
         } else {
@@ -76,12 +85,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                     "its last task exited and the next waits for a restart delay of {delay} s{place} ({})",
                     last.error
                 ),
-                _ => standing(service, first, wanted - running, &place, unallocated.as_ref()),
+                _ => standing(
+                    service,
+                    first,
+                    wanted - running,
+                    &place,
+                    unallocated.as_ref()
+                ),
             }
         );
         let shown = |task: &Task| {
-            let error = if task.error.is_empty() { &task.message } else { &task.error };
-            format!("task {}: {} for {} s: {error}", task.id, task.state, seconds_since(task.since, ctx))
+            let error = if task.error.is_empty() {
+                &task.message
+            } else {
+                &task.error
+            };
+            format!(
+                "task {}: {} for {} s: {error}",
+                task.id,
+                task.state,
+                seconds_since(task.since, ctx)
+            )
         };
         let subject = Subject::Service(service.name.clone());
         let finding = out.report(subject, summary, Evidence::value(tasks, shown(first)));
@@ -98,8 +122,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         exit.show(finding, ctx);
         let general = remedy(service, first, at.first().cloned());
-        let of_cause =
-            if ended.is_empty() { None } else { exit.remedy(Target::manager(at.first().cloned()), ctx) };
+        let of_cause = if ended.is_empty() {
+            None
+        } else {
+            exit.remedy(Target::manager(at.first().cloned()), ctx)
+        };
         finding.remedy(match (&unallocated, of_cause) {
             (Some(reason), _) => reason.remedy(service),
             (None, Some(of_cause)) => of_cause.then(general.steps),
@@ -118,21 +145,33 @@ fn standing(
     unallocated: Option<&Unallocated<'_>>,
 ) -> String {
     let error = &task.error;
-    let (is, has) = if missing == 1 { ("is", "has") } else { ("are", "have") };
+    let (is, has) = if missing == 1 {
+        ("is", "has")
+    } else {
+        ("are", "have")
+    };
     match &task.state {
         TaskState::New => {
             let why = "the managers have not allocated a network address".to_owned();
-            format!("{} ({missing} {is} new)", unallocated.map_or(why, Unallocated::describe))
+            format!(
+                "{} ({missing} {is} new)",
+                unallocated.map_or(why, Unallocated::describe)
+            )
         }
         TaskState::Pending => format!("{missing} {is} pending{place}: {error}"),
         TaskState::Assigned | TaskState::Accepted => {
             format!("{missing} {is} assigned{place} but not yet accepted")
         }
         TaskState::Preparing => format!("{missing} {is} stuck preparing{place}"),
-        TaskState::Starting => format!("{missing} {has} started{place} but the health check does not pass"),
+        TaskState::Starting => {
+            format!("{missing} {has} started{place} but the health check does not pass")
+        }
         TaskState::Failed | TaskState::Rejected => {
-            let who =
-                if service.has_restart_limit() { "the restart policy starts" } else { "swarm has started" };
+            let who = if service.has_restart_limit() {
+                "the restart policy starts"
+            } else {
+                "swarm has started"
+            };
             format!("{missing} {has} exited{place} and {who} no replacement ({error})")
         }
         other => format!("{missing} {is} {other}{place}"),
@@ -155,7 +194,11 @@ fn remedy(service: &Service, task: &Task, node: Option<swarm_facts::NodeName>) -
             }
             RestartCondition::OnFailure | RestartCondition::Any if service.restart_attempts > 0 => {
                 let text = "its restart attempts (max_attempts) are used up: fix what made it exit, then start it again without that limit";
-                Step::update(name, text, [ServiceChange::AttemptsUnlimited, ServiceChange::Force])
+                Step::update(
+                    name,
+                    text,
+                    [ServiceChange::AttemptsUnlimited, ServiceChange::Force],
+                )
             }
             _ => step!("service/start-again", Target::AnyManager, name),
         },

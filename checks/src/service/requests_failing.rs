@@ -58,14 +58,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .iter()
         .filter(|client_service| !client_service.is_plain() || client_service.is_proxy())
     {
-        let Some((client, _)) = logger.log_source else { continue };
+        let Some((client, _)) = logger.log_source else {
+            continue;
+        };
         for requests in &client.requests {
             if requests.streak < 2 || ctx.age_of(requests.at) > MAX_REQUEST_AGE {
                 continue;
             }
-            let Some(route) = follow(requests, logger, &client_services, ctx) else { continue };
+            let Some(route) = follow(requests, logger, &client_services, ctx) else {
+                continue;
+            };
             if !are_mostly_bad(&route)
-                || route.servers.iter().any(|server| is_being_deployed(server, requests, ctx))
+                || route
+                    .servers
+                    .iter()
+                    .any(|server| is_being_deployed(server, requests, ctx))
             {
                 continue;
             }
@@ -83,17 +90,33 @@ fn have_failed(requests: &Requests) -> bool {
 }
 
 fn symptom(requests: &Requests) -> Symptom {
-    if have_failed(requests) && requests.status != GATEWAY_TIMEOUT { Symptom::Error } else { Symptom::Delay }
+    if have_failed(requests) && requests.status != GATEWAY_TIMEOUT {
+        Symptom::Error
+    } else {
+        Symptom::Delay
+    }
 }
 
 fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
-    let Requests { total, failed, slow, streak, omits_successes, .. } = *route.requests;
-    let is_confirmed =
-        have_failed(route.requests) && !omits_successes && (failed == total || repeats_error(route.culprit));
+    let Requests {
+        total,
+        failed,
+        slow,
+        streak,
+        omits_successes,
+        ..
+    } = *route.requests;
+    let is_confirmed = have_failed(route.requests)
+        && !omits_successes
+        && (failed == total || repeats_error(route.culprit));
     if is_confirmed && streak.min(failed) >= MIN_CONFIRMED_FAILURES {
         return true;
     }
-    let bad = if have_failed(route.requests) { failed } else { slow };
+    let bad = if have_failed(route.requests) {
+        failed
+    } else {
+        slow
+    };
     bad >= MIN_BAD_REQUESTS && (streak >= MIN_BAD_REQUESTS || bad * 2 > total)
 }
 
@@ -113,7 +136,13 @@ fn follow<'a, 'c>(
     if let Some(service) = culprit.service {
         servers.push(Server::of(service, &[], ctx));
     }
-    Some(BadRoute { requests, logger, chain, culprit, servers })
+    Some(BadRoute {
+        requests,
+        logger,
+        chain,
+        culprit,
+        servers,
+    })
 }
 
 /// Finds the service that got the requests. Returns `None` if a proxy has several sites and nothing points to one of them.
@@ -126,21 +155,30 @@ fn backend<'a, 'c>(
     if !logger.is_proxy() {
         return Some(logger);
     }
-    let as_caller =
-        |server: Server<'_>| client_services.iter().find(|client_service| client_service.name == server.name);
+    let as_caller = |server: Server<'_>| {
+        client_services
+            .iter()
+            .find(|client_service| client_service.name == server.name)
+    };
     if let Some(addr) = requests.upstream
         && let Some(upstream) = Server::behind(&addr.to_string(), logger, ctx).and_then(as_caller)
     {
         return Some(upstream);
     }
-    let backends: Vec<_> = servers(logger, ctx).into_iter().filter_map(as_caller).collect();
+    let backends: Vec<_> = servers(logger, ctx)
+        .into_iter()
+        .filter_map(as_caller)
+        .collect();
     // A proxy makes the other errors itself, but it only passes on a 500.
     if let [only] = backends[..]
         && requests.status == INTERNAL_SERVER_ERROR
     {
         return Some(only);
     }
-    if let Some(backend) = backends.iter().find(|backend| logs_route(backend, &requests.route)) {
+    if let Some(backend) = backends
+        .iter()
+        .find(|backend| logs_route(backend, &requests.route))
+    {
         return Some(backend);
     }
     if symptom(requests) == Symptom::Delay
@@ -150,17 +188,29 @@ fn backend<'a, 'c>(
     }
     // If the proxy logs no error itself, the only backend that does is the best lead for a 500.
     let is_passed_on = requests.status == INTERNAL_SERVER_ERROR && !repeats_error(logger);
-    let mut failing = backends.into_iter().filter(|backend| repeats_error(backend));
-    failing.next().filter(|first| is_passed_on && failing.all(|other| other.name == first.name))
+    let mut failing = backends
+        .into_iter()
+        .filter(|backend| repeats_error(backend));
+    failing
+        .next()
+        .filter(|first| is_passed_on && failing.all(|other| other.name == first.name))
 }
 
 fn repeats_error(service: &ClientService<'_>) -> bool {
-    service.log_source.is_some_and(|(client, _)| !client.repeated.is_empty())
+    service
+        .log_source
+        .is_some_and(|(client, _)| !client.repeated.is_empty())
 }
 
 fn logs_route(service: &ClientService<'_>, route: &str) -> bool {
-    let Some((client, _)) = service.log_source else { return false };
-    if client.requests.iter().any(|requests| requests.route == route) {
+    let Some((client, _)) = service.log_source else {
+        return false;
+    };
+    if client
+        .requests
+        .iter()
+        .any(|requests| requests.route == route)
+    {
         return true;
     }
     // The route `/` is part of almost any error.
@@ -168,7 +218,10 @@ fn logs_route(service: &ClientService<'_>, route: &str) -> bool {
 }
 
 fn is_being_deployed(server: &Server<'_>, requests: &Requests, ctx: &CheckContext<'_>) -> bool {
-    if server.service.is_some_and(|service| service.update_state().is_in_progress()) {
+    if server
+        .service
+        .is_some_and(|service| service.update_state().is_in_progress())
+    {
         return true;
     }
     let request_age = seconds_since(requests.at, ctx);
@@ -180,11 +233,27 @@ fn is_being_deployed(server: &Server<'_>, requests: &Requests, ctx: &CheckContex
 }
 
 fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
-    let BadRoute { requests, logger, culprit, .. } = *bad;
-    let Requests { route, total, failed, slow, status, .. } = requests;
+    let BadRoute {
+        requests,
+        logger,
+        culprit,
+        ..
+    } = *bad;
+    let Requests {
+        route,
+        total,
+        failed,
+        slow,
+        status,
+        ..
+    } = requests;
     let service = |name: &str| Subject::Service(name.to_owned());
 
-    let outcome = if have_failed(requests) { format!("fail with {status}") } else { "are slow".to_owned() };
+    let outcome = if have_failed(requests) {
+        format!("fail with {status}")
+    } else {
+        "are slow".to_owned()
+    };
     let summary = format!("requests for {route} {outcome} at {}", culprit.name);
     let counts = format!(
         "the access log of {}: of the last {total} requests for {route}, {failed} failed and {slow} were slow",
@@ -193,7 +262,10 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
     let (summary, counts) = if requests.omits_successes {
         (
             format!("some {summary}"),
-            format!("{} logs no successful requests; {failed} for {route} failed", logger.name),
+            format!(
+                "{} logs no successful requests; {failed} for {route} failed",
+                logger.name
+            ),
         )
     } else {
         (summary, counts)
@@ -202,7 +274,9 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
     for client_service in &bad.chain {
         finding.also_affects(service(client_service.name));
     }
-    finding.also_affects(service(logger.name)).needs_service(culprit.name);
+    finding
+        .also_affects(service(logger.name))
+        .needs_service(culprit.name);
     for server in &bad.servers {
         finding.also_affects(service(server.name));
         finding.on_nodes(server.instances.iter().filter_map(|task| task.node.clone()));
@@ -211,7 +285,11 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
     let hypothesis = lead(culprit, symptom(requests), ctx);
     if !have_failed(requests) {
         // Long polling and downloads are slow too.
-        finding.severity(if hypothesis.is_reason { Severity::Warning } else { Severity::Info });
+        finding.severity(if hypothesis.is_reason {
+            Severity::Warning
+        } else {
+            Severity::Info
+        });
     } else if requests.omits_successes {
         finding.severity(Severity::Warning);
     }

@@ -49,17 +49,28 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     });
     let mut names = BTreeSet::new();
     proxies.retain(|proxy| proxy.routing().is_some() && names.insert(proxy.name));
-    let routes = proxies.iter().filter_map(ClientService::routing).flat_map(|table| &table.routes);
-    let served: BTreeSet<_> =
-        routes.filter(|route| route.is_loaded != Some(false)).map(requests_of).collect();
+    let routes = proxies
+        .iter()
+        .filter_map(ClientService::routing)
+        .flat_map(|table| &table.routes);
+    let served: BTreeSet<_> = routes
+        .filter(|route| route.is_loaded != Some(false))
+        .map(requests_of)
+        .collect();
 
     for proxy in &proxies {
-        let Some(table) = proxy.routing() else { continue };
+        let Some(table) = proxy.routing() else {
+            continue;
+        };
         if let Some(why) = table.unread.clone() {
             out.inconclusive(Subject::workload(proxy.name), proxy.gap(why));
         }
         let mut missing = Vec::new();
-        for route in table.routes.iter().filter(|route| route.is_loaded == Some(false)) {
+        for route in table
+            .routes
+            .iter()
+            .filter(|route| route.is_loaded == Some(false))
+        {
             match is_due(route, proxy, ctx) {
                 _ if served.contains(&requests_of(route)) => {}
                 Some(true) => missing.push(route),
@@ -75,11 +86,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         obstacles::report_all(&missing, table, proxy, ctx, out);
         missing.retain(|route| route.obstacle.is_none());
-        let (in_files, others): (Vec<&Route>, Vec<&Route>) =
-            missing.into_iter().partition(|route| route.file.is_some() && route.errors.is_empty());
+        let (in_files, others): (Vec<&Route>, Vec<&Route>) = missing
+            .into_iter()
+            .partition(|route| route.file.is_some() && route.errors.is_empty());
         report_files(&in_files, table, proxy, ctx, out);
         let mut reported = BTreeSet::new();
-        for route in others.into_iter().filter(|route| reported.insert(workload_of(route, proxy, ctx))) {
+        for route in others
+            .into_iter()
+            .filter(|route| reported.insert(workload_of(route, proxy, ctx)))
+        {
             report_rejected(route, proxy, ctx, out);
         }
         without_tls::report_all(table, proxy, ctx, out);
@@ -98,7 +113,10 @@ fn requests_of(route: &Route) -> (&[String], &str, bool) {
 /// Whether the proxy has had the time to load a route. `None` for the route of a service without tasks, which no one misses.
 fn is_due<'a>(route: &'a Route, proxy: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<bool> {
     let (name, age) = (workload_of(route, proxy, ctx), ctx.age_of(route.changed));
-    let Some(service) = ctx.services_called(name).find(|service| service.name == name) else {
+    let Some(service) = ctx
+        .services_called(name)
+        .find(|service| service.name == name)
+    else {
         return Some(age >= LOAD_GRACE);
     };
     if service.replicas == Some(0) {
@@ -107,7 +125,11 @@ fn is_due<'a>(route: &'a Route, proxy: &ClientService<'a>, ctx: &CheckContext<'a
     if route.owner.is_none() || !route.errors.is_empty() || route.obstacle.is_some() {
         return Some(age >= LOAD_GRACE);
     }
-    let oldest = Server::of(service, &[], ctx).instances.iter().filter_map(|task| task.age).max()?;
+    let oldest = Server::of(service, &[], ctx)
+        .instances
+        .iter()
+        .filter_map(|task| task.age)
+        .max()?;
     Some(age.as_secs().min(oldest) >= POLL_GRACE.as_secs())
 }
 
@@ -121,10 +143,17 @@ fn report_files<'a>(
 ) {
     let name = proxy.name;
     // Traefik does not log that a file has been mended.
-    let error = if !missing.is_empty() || table.unread.is_some() { table.errors.first() } else { None };
+    let error = if !missing.is_empty() || table.unread.is_some() {
+        table.errors.first()
+    } else {
+        None
+    };
     let (summary, remedy) = match (error, missing.first(), proxy.container) {
         (Some(error), ..) => (
-            format!("{name} cannot load its route files: {}", without_time(error)),
+            format!(
+                "{name} cannot load its route files: {}",
+                without_time(error)
+            ),
             remedy!("paths/correct-route-files", proxy.node(), name),
         ),
         (None, Some(route), Some((client, node))) if table.proxy != Proxy::Traefik => {
@@ -133,16 +162,30 @@ fn report_files<'a>(
                 Proxy::Caddy => "caddy reload --config /etc/caddy/Caddyfile",
                 _ => "nginx -s reload",
             };
-            let remedy = remedy!("paths/reload-proxy", node, name, container = client.name, shell_reload);
-            (format!("{name} has not read {path} since that file changed"), remedy)
+            let remedy = remedy!(
+                "paths/reload-proxy",
+                node,
+                name,
+                container = client.name,
+                shell_reload
+            );
+            (
+                format!("{name} has not read {path} since that file changed"),
+                remedy,
+            )
         }
         (None, Some(route), _) => return report_rejected(route, proxy, ctx, out),
         (None, None, _) => return,
     };
-    let shown = error.cloned().into_iter().chain(missing.iter().take(3).map(|route| declaration(route)));
-    let Some(finding) =
-        out.report_all(Subject::workload(name), summary, shown.map(|text| proxy.evidence(text)))
-    else {
+    let shown = error
+        .cloned()
+        .into_iter()
+        .chain(missing.iter().take(3).map(|route| declaration(route)));
+    let Some(finding) = out.report_all(
+        Subject::workload(name),
+        summary,
+        shown.map(|text| proxy.evidence(text)),
+    ) else {
         return;
     };
     finding.leads_to = missing
@@ -169,13 +212,21 @@ fn report_rejected<'a>(
         let advice = format!("read in the log of {name} why it skips the route, and correct that");
         let remedy = remedy!("paths/correct-route", proxy.node(), route, advice, place);
         let summary = format!("{name} has not loaded the route {route} in {place}");
-        report(route, summary, remedy, proxy, ctx, out).confidence(Confidence::Medium).needs_service(name);
+        report(route, summary, remedy, proxy, ctx, out)
+            .confidence(Confidence::Medium)
+            .needs_service(name);
         return;
     };
-    let remedy =
-        remedy!("paths/correct-route", proxy.node(), route, advice = "correct what the error names", place);
+    let remedy = remedy!(
+        "paths/correct-route",
+        proxy.node(),
+        route,
+        advice = "correct what the error names",
+        place
+    );
     let summary = format!("{name} rejects the route {route}: {}", without_time(reason));
-    report(route, summary, remedy, proxy, ctx, out).with(proxy.evidence(format!("{name}: {reason}")));
+    report(route, summary, remedy, proxy, ctx, out)
+        .with(proxy.evidence(format!("{name}: {reason}")));
 }
 
 fn report<'a, 'f>(
@@ -188,9 +239,17 @@ fn report<'a, 'f>(
 ) -> &'f mut Finding {
     let workload = Subject::workload(workload_of(route, proxy, ctx));
     let in_panel = Platform::with_proxy(proxy.name).map(|platform| {
-        step!("paths/change-in-panel", Target::AnyManager, platform = format!("{platform:?}"))
+        step!(
+            "paths/change-in-panel",
+            Target::AnyManager,
+            platform = format!("{platform:?}")
+        )
     });
-    let finding = out.report(workload.clone(), summary, proxy.evidence(declaration(route)));
+    let finding = out.report(
+        workload.clone(),
+        summary,
+        proxy.evidence(declaration(route)),
+    );
     finding.leads_to.push(workload);
     finding.remedy(remedy.then(in_panel))
 }

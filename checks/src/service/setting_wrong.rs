@@ -26,8 +26,12 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let running = services.iter().filter(|service| service.replicas != Some(0));
-    let all: Vec<_> = running.map(|service| Workload::running(service, ctx)).collect();
+    let running = services
+        .iter()
+        .filter(|service| service.replicas != Some(0));
+    let all: Vec<_> = running
+        .map(|service| Workload::running(service, ctx))
+        .collect();
     for (service, (rule, severity)) in all.iter().flat_map(|it| RULES.map(|rule| (it, rule))) {
         let name = service.name.value;
         for flaw in rule(service, &all) {
@@ -43,11 +47,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 options,
             );
             shown
-                .fold(out.report(Subject::Service(name.to_owned()), flaw.summary, first), Finding::with)
+                .fold(
+                    out.report(Subject::Service(name.to_owned()), flaw.summary, first),
+                    Finding::with,
+                )
                 .severity(severity)
                 .confidence(flaw.confidence)
                 .remedy(
-                    remedy!("shared/with-task-restart", Target::AnyManager, title = flaw.title).then([step]),
+                    remedy!(
+                        "shared/with-task-restart",
+                        Target::AnyManager,
+                        title = flaw.title
+                    )
+                    .then([step]),
                 );
         }
     }

@@ -17,7 +17,11 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
     let commands = error.row.commands.iter().flat_map(|command| {
         let with = |name: &str, value: String| error.clone().with(name, value).command(command);
         if has_placeholder(command, "each_network") {
-            service.networks.iter().map(|id| with("each_network", id.to_string())).collect()
+            service
+                .networks
+                .iter()
+                .map(|id| with("each_network", id.to_string()))
+                .collect()
         } else if has_placeholder(command, "each_bind") {
             let access = |mount: &Mount| if mount.read_only { ",readonly" } else { "" };
             let option = |mount: &Mount| {
@@ -35,7 +39,11 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
                 .map(|mount| with("each_bind", option(mount)))
                 .collect()
         } else if has_placeholder(command, "each_port") {
-            service.ports.iter().map(|port| with("each_port", port_option::removed(port))).collect()
+            service
+                .ports
+                .iter()
+                .map(|port| with("each_port", port_option::removed(port)))
+                .collect()
         } else if let Some(option) = split_unprinted(service)
             && has_placeholder(command, "command_line")
         {
@@ -44,13 +52,19 @@ pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) ->
             && error.is(Kind::NoCopy)
         {
             vec![
-                update_command(format!("--mount-add {}", shell_quote(&without_copy(mount))), &service.name)
-                    .into(),
+                update_command(
+                    format!("--mount-add {}", shell_quote(&without_copy(mount))),
+                    &service.name,
+                )
+                .into(),
             ]
         } else if let Some(file) = mounted_program(&error, service)
             && error.is(Kind::NotExecutable)
         {
-            make_executable(&file, service).into_iter().map(Into::into).collect()
+            make_executable(&file, service)
+                .into_iter()
+                .map(Into::into)
+                .collect()
         } else {
             vec![error.command(command)]
         }
@@ -67,12 +81,29 @@ pub(super) fn mount_of<'a>(error: &ErrorMatch, service: &'a Service) -> Option<&
 }
 
 /// The value of `--mount-add`, which is a line of CSV.
-fn without_copy(Mount { source, target, driver, options, read_only, .. }: &Mount) -> String {
+fn without_copy(
+    Mount {
+        source,
+        target,
+        driver,
+        options,
+        read_only,
+        ..
+    }: &Mount,
+) -> String {
     let driver = (!driver.is_empty()).then(|| format!("volume-driver={driver}"));
-    let options = options.iter().map(|(name, value)| field("volume-opt", &format!("{name}={value}")));
-    let fields = driver.into_iter().chain(options).chain(read_only.then(|| "readonly".to_owned()));
+    let options = options
+        .iter()
+        .map(|(name, value)| field("volume-opt", &format!("{name}={value}")));
+    let fields = driver
+        .into_iter()
+        .chain(options)
+        .chain(read_only.then(|| "readonly".to_owned()));
     let fields: String = fields.map(|it| format!(",{it}")).collect();
-    format!("type=volume,source={source},{},volume-nocopy=true{fields}", field("target", target))
+    format!(
+        "type=volume,source={source},{},volume-nocopy=true{fields}",
+        field("target", target)
+    )
 }
 
 /// The program that an error names. Only a file in a bind mount is on the node; the same path outside it is another file.
@@ -83,9 +114,16 @@ fn mounted_program<'a>(error: &ErrorMatch, service: &'a Service) -> Option<Mount
 
 /// Adds the placeholders that the specification fills.
 fn with_values(error: ErrorMatch, service: &Service) -> ErrorMatch {
-    let source = error.value("volume").or(error.value("path")).unwrap_or_default();
+    let source = error
+        .value("volume")
+        .or(error.value("path"))
+        .unwrap_or_default();
     let mount = mount_of(&error, service);
-    let config = format!("{}-{}", service.name, source.rsplit('/').next().unwrap_or_default());
+    let config = format!(
+        "{}-{}",
+        service.name,
+        source.rsplit('/').next().unwrap_or_default()
+    );
     let program = mounted_program(&error, service)
         .map_or_else(|| "FILE".to_owned(), |file| file.under(&file.mount.source));
     let (option, words) = if service.command.is_empty() {
@@ -94,12 +132,19 @@ fn with_values(error: ErrorMatch, service: &Service) -> ErrorMatch {
         ("--entrypoint", &service.command)
     };
     // The client splits the value of both options into words.
-    let line =
-        words.iter().enumerate().map(|(at, word)| if at == 0 { word.clone() } else { quote_word(word) });
+    let line = words.iter().enumerate().map(|(at, word)| {
+        if at == 0 {
+            word.clone()
+        } else {
+            quote_word(word)
+        }
+    });
     let error = if words.is_empty() {
         error
     } else {
-        error.with("command_option", option).with("command_line", line.collect::<Vec<_>>().join(" "))
+        error
+            .with("command_option", option)
+            .with("command_line", line.collect::<Vec<_>>().join(" "))
     };
     error
         .with("service", &service.name)

@@ -23,35 +23,55 @@ pub(super) fn add_stuck_task(
     if finding.on_nodes.iter().any(|node| !ctx.is_examined(node))
         && let Some(remedy) = &mut finding.remedy
     {
-        remedy.steps.insert(1, step!("service/see-full-disk", Target::AnyManager));
+        remedy
+            .steps
+            .insert(1, step!("service/see-full-disk", Target::AnyManager));
     }
     let is_stuck = |task: &&Task| {
         matches!(task.state, TaskState::Assigned | TaskState::Accepted)
             && ctx.age_of(task.since) > ACCEPT_TIMEOUT
             && refused.iter().any(|other| other.node == task.node)
     };
-    let Some(stuck) = slots(service, ctx).iter().filter_map(|slot| slot.current()).find(is_stuck) else {
+    let Some(stuck) = slots(service, ctx)
+        .iter()
+        .filter_map(|slot| slot.current())
+        .find(is_stuck)
+    else {
         return;
     };
     let (name, seconds) = (&service.name, ctx.age_of(stuck.since).as_secs());
-    finding.with(Evidence::value(tasks, format!("the next task has stayed {} for {seconds} s", stuck.state)));
+    finding.with(Evidence::value(
+        tasks,
+        format!("the next task has stayed {} for {seconds} s", stuck.state),
+    ));
     let replace = step!("service/replace-stuck-task", Target::AnyManager, name);
 
     let is_on_one_node = refused.iter().all(|task| task.node == stuck.node);
     let mut hosts = ctx.snapshot.hosts.iter();
-    let host = hosts.find(|host| host.info.peek().map(|info| &info.swarm.node_id) == stuck.node.as_ref());
+    let host =
+        hosts.find(|host| host.info.peek().map(|info| &info.swarm.node_id) == stuck.node.as_ref());
     if is_on_one_node
         && let Some(host) = host
         && let Some(room) = free_space(host, ctx)
     {
-        finding.summary =
-            format!("{} has free disk space again, but a task of {name} is still stuck there", host.name);
+        finding.summary = format!(
+            "{} has free disk space again, but a task of {name} is still stuck there",
+            host.name
+        );
         finding.known_error = None;
         finding.rests_on.clear();
-        finding.with(room).remedy(remedy!("service/let-start", Target::AnyManager, service = name));
+        finding.with(room).remedy(remedy!(
+            "service/let-start",
+            Target::AnyManager,
+            service = name
+        ));
     }
     if let Some(remedy) = &mut finding.remedy {
-        let before_alternatives = remedy.steps.iter().take_while(|step| !step.is_alternative()).count();
+        let before_alternatives = remedy
+            .steps
+            .iter()
+            .take_while(|step| !step.is_alternative())
+            .count();
         remedy.steps.insert(before_alternatives, replace);
     }
 }

@@ -6,11 +6,14 @@ use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 use swarm_facts::{Host, Sourced};
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
-use swarm_model::paths::listening::{ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets};
+use swarm_model::paths::listening::{
+    ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets,
+};
 use swarm_model::paths::startup::start_time;
 use swarm_model::port_option::ports_of;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step,
+    Subject, Target,
 };
 
 check! {
@@ -47,19 +50,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let in_mesh = mesh_ports(host, ctx.known_services())?;
     let mut reported = BTreeSet::new();
     for container in &containers.value {
-        let attachment =
-            container.attachments.iter().find(|it| Some(&it.network) == ingress.map(|it| &it.id));
+        let attachment = container
+            .attachments
+            .iter()
+            .find(|it| Some(&it.network) == ingress.map(|it| &it.id));
         let mesh_addr = attachment.and_then(|attachment| attachment.addr);
-        let of_mesh =
-            in_mesh.iter().filter(|port| mesh_addr.is_some() && port.service == container.service_name);
-        let ports: Vec<_> =
-            of_mesh.map(PortInMesh::specified).chain(container.ports.iter().cloned()).collect();
+        let of_mesh = in_mesh
+            .iter()
+            .filter(|port| mesh_addr.is_some() && port.service == container.service_name);
+        let ports: Vec<_> = of_mesh
+            .map(PortInMesh::specified)
+            .chain(container.ports.iter().cloned())
+            .collect();
         for port in &ports {
             // All tasks of a service behave alike, so one finding covers them.
             let key = (&container.service_name, port.published, port.target);
             match container.netns.get() {
                 Ok(netns) if !reported.contains(&key) => {
-                    let addr = if port.ingress { mesh_addr } else { gateway_address(container, netns) };
+                    let addr = if port.ingress {
+                        mesh_addr
+                    } else {
+                        gateway_address(container, netns)
+                    };
                     let Some(addr) = addr else { continue };
                     if !may_open_on_demand(port, &ports, netns, addr)
                         && judge(container, netns, addr, port, ctx, out)
@@ -73,10 +85,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     let on_overlay = |attachment: &Attachment| {
-        networks.iter().any(|all| all.id == attachment.network && all.driver == "overlay")
+        networks
+            .iter()
+            .any(|all| all.id == attachment.network && all.driver == "overlay")
     };
     for clients in host.clients.get().iter() {
-        for client in clients.iter().filter(|client| client.attachments.iter().any(on_overlay)) {
+        for client in clients
+            .iter()
+            .filter(|client| client.attachments.iter().any(on_overlay))
+        {
             judge_plain(host, client, clients, out);
         }
     }
@@ -85,7 +102,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Whether it is a UDP port or part of a range, of a task that serves another published port. Media and FTP servers open such
 /// ports for each session.
-fn may_open_on_demand(port: &PublishedPort, all: &[PublishedPort], netns: &Netns, addr: IpAddr) -> bool {
+fn may_open_on_demand(
+    port: &PublishedPort,
+    all: &[PublishedPort],
+    netns: &Netns,
+    addr: IpAddr,
+) -> bool {
     let mismatch = |port: &PublishedPort| deaf(&netns.listeners, &[addr], port.target);
     if matches!(mismatch(port), None | Some(ListenerMismatch::Elsewhere(_))) {
         return false;
@@ -98,18 +120,41 @@ fn may_open_on_demand(port: &PublishedPort, all: &[PublishedPort], netns: &Netns
 }
 
 /// A container outside any service, such as the proxy of a panel, none of whose published ports leads to one of its sockets.
-fn judge_plain(host: &Host, client: &Client, clients: &Sourced<Vec<Client>>, out: &mut Findings<'_>) {
-    let own: BTreeSet<u16> =
-        sockets(&client.listeners).filter(|it| it.addr.is_unspecified()).map(|it| it.port).collect();
-    let is_served = |target: &u16| client.listeners.iter().any(|listener| listener.port == *target);
+fn judge_plain(
+    host: &Host,
+    client: &Client,
+    clients: &Sourced<Vec<Client>>,
+    out: &mut Findings<'_>,
+) {
+    let own: BTreeSet<u16> = sockets(&client.listeners)
+        .filter(|it| it.addr.is_unspecified())
+        .map(|it| it.port)
+        .collect();
+    let is_served = |target: &u16| {
+        client
+            .listeners
+            .iter()
+            .any(|listener| listener.port == *target)
+    };
     if own.is_empty() || client.published.is_empty() || client.published.values().any(is_served) {
         return;
     }
     let (name, own) = (&client.name, list(&Vec::from_iter(own)));
-    let ports = list(&client.published.iter().map(|(from, to)| format!("{from}:{to}")).collect::<Vec<_>>());
+    let ports = list(
+        &client
+            .published
+            .iter()
+            .map(|(from, to)| format!("{from}:{to}"))
+            .collect::<Vec<_>>(),
+    );
     let summary = format!("the container {name} publishes {ports} but listens on {own} instead");
-    let evidence = Evidence::value(clients, format!("listening in {name}: {}", shown(&client.listeners)));
-    let finding = out.report(host, summary, evidence).confidence(Confidence::Medium);
+    let evidence = Evidence::value(
+        clients,
+        format!("listening in {name}: {}", shown(&client.listeners)),
+    );
+    let finding = out
+        .report(host, summary, evidence)
+        .confidence(Confidence::Medium);
     finding.leads_to.push(Subject::workload(name));
     // No visitor reaches the sites of a proxy then.
     if client.routing.is_none() {
@@ -120,15 +165,29 @@ fn judge_plain(host: &Host, client: &Client, clients: &Sourced<Vec<Client>>, out
 
 /// The address to which a port in host mode leads: that on docker_gwbridge, which is no attachment, else that on the bridge.
 fn gateway_address(container: &Container, netns: &Netns) -> Option<IpAddr> {
-    let own = netns.interfaces.iter().flat_map(|interface| &interface.addresses).map(|it| it.addr);
+    let own = netns
+        .interfaces
+        .iter()
+        .flat_map(|interface| &interface.addresses)
+        .map(|it| it.addr);
     let own = own.filter(|addr| addr.is_ipv4() && !addr.is_loopback());
-    own.min_by_key(|addr| container.attachments.iter().any(|attachment| attachment.addr == Some(*addr)))
+    own.min_by_key(|addr| {
+        container
+            .attachments
+            .iter()
+            .any(|attachment| attachment.addr == Some(*addr))
+    })
 }
 
 fn has_failed_to_connect(container: &Container, ctx: &CheckContext<'_>) -> bool {
-    let clients = ctx.snapshot.hosts.iter().flat_map(|host| host.clients.items());
-    let mut own =
-        clients.filter(|client| client.name == container.name).flat_map(|client| &client.dependencies);
+    let clients = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.clients.items());
+    let mut own = clients
+        .filter(|client| client.name == container.name)
+        .flat_map(|client| &client.dependencies);
     own.any(|dependency| dependency.failure.is_some())
 }
 
@@ -141,38 +200,76 @@ fn judge(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let (service, PublishedPort { published, target, .. }) = (&container.service_name, port);
+    let (
+        service,
+        PublishedPort {
+            published, target, ..
+        },
+    ) = (&container.service_name, port);
     let name = &container.name;
-    let specification = || ctx.snapshot.services.get().ok().and_then(|_| ctx.service(&container.service));
+    let specification = || {
+        ctx.snapshot
+            .services
+            .get()
+            .ok()
+            .and_then(|_| ctx.service(&container.service))
+    };
     // A proxy in host mode may publish a port that it does not use yet, such as 443 before it has a certificate.
-    let serves_another =
-        container.ports.iter().any(|other| deaf(&netns.listeners, &[addr], other.target).is_none());
+    let serves_another = container
+        .ports
+        .iter()
+        .any(|other| deaf(&netns.listeners, &[addr], other.target).is_none());
     let why = deaf(&netns.listeners, &[addr], *target);
-    let severity = if why == Some(ListenerMismatch::Silent) { Severity::Warning } else { Severity::Error };
+    let severity = if why == Some(ListenerMismatch::Silent) {
+        Severity::Warning
+    } else {
+        Severity::Error
+    };
     let (instead, confidence, remedy) = match why {
         None => return false,
-        Some(ListenerMismatch::Silent) if ctx.age_of(container.created) < start_time(&container.image) => {
+        Some(ListenerMismatch::Silent)
+            if ctx.age_of(container.created) < start_time(&container.image) =>
+        {
             return false;
         }
         // `service/dependency-unreachable` names the server that it waits for.
         Some(ListenerMismatch::Silent) if has_failed_to_connect(container, ctx) => return false,
         Some(ListenerMismatch::Silent) => {
-            let remedy = remedy!("paths/read-server-output", Target::AnyManager, server = service);
-            ("listens on no port that others can reach".to_owned(), Confidence::Medium, remedy)
+            let remedy = remedy!(
+                "paths/read-server-output",
+                Target::AnyManager,
+                server = service
+            );
+            (
+                "listens on no port that others can reach".to_owned(),
+                Confidence::Medium,
+                remedy,
+            )
         }
         Some(ListenerMismatch::OtherPorts(ports))
             if !port.ingress
                 && serves_another
-                && ports.iter().all(|own| container.ports.iter().any(|port| port.target == *own)) =>
+                && ports
+                    .iter()
+                    .all(|own| container.ports.iter().any(|port| port.target == *own)) =>
         {
             return false;
         }
         Some(ListenerMismatch::OtherPorts(ports)) => {
             // Of several ports, one that nothing is published to is the likely one.
-            let is_taken =
-                |own: &u16| specification().is_some_and(|it| it.ports.iter().any(|port| port.target == *own));
-            let to = ports.iter().copied().min_by_key(is_taken).unwrap_or(*target);
-            let all = if port.ingress { ports_of(service, ctx) } else { container.ports.clone() };
+            let is_taken = |own: &u16| {
+                specification().is_some_and(|it| it.ports.iter().any(|port| port.target == *own))
+            };
+            let to = ports
+                .iter()
+                .copied()
+                .min_by_key(is_taken)
+                .unwrap_or(*target);
+            let all = if port.ingress {
+                ports_of(service, ctx)
+            } else {
+                container.ports.clone()
+            };
             let change = ServiceChange::retarget(port, to, &all);
             let text = "point the published port at the port that the program listens on";
             let step = Step::update(
@@ -188,10 +285,15 @@ fn judge(
         }
         Some(ListenerMismatch::Elsewhere(addrs)) => {
             let by = if port.ingress { "the mesh" } else { "the node" };
-            let of_nifi =
-                || super::nifi_interfaces::listen_by_interface(container, netns, *target, out.meta, ctx);
-            let remedy =
-                (!addrs.iter().any(IpAddr::is_loopback)).then(of_nifi).flatten().unwrap_or_else(|| {
+            let of_nifi = || {
+                super::nifi_interfaces::listen_by_interface(
+                    container, netns, *target, out.meta, ctx,
+                )
+            };
+            let remedy = (!addrs.iter().any(IpAddr::is_loopback))
+                .then(of_nifi)
+                .flatten()
+                .unwrap_or_else(|| {
                     listen_everywhere(
                         service,
                         specification(),
@@ -201,7 +303,10 @@ fn judge(
                     )
                 });
             (
-                format!("listens only on {} and {by} delivers to {addr}", list(&addrs)),
+                format!(
+                    "listens only on {} and {by} delivers to {addr}",
+                    list(&addrs)
+                ),
                 Confidence::High,
                 remedy,
             )
@@ -210,8 +315,14 @@ fn judge(
     let summary = format!(
         "port {published} of {service} is forwarded to container port {target}, but its task {instead}"
     );
-    let all = netns.listeners.iter().map(|l| format!("{}/{}", SocketAddr::new(l.addr, l.port), l.protocol));
-    let evidence = Evidence::value(netns, format!("listening in {name}: {}", list(&all.collect::<Vec<_>>())));
+    let all = netns
+        .listeners
+        .iter()
+        .map(|l| format!("{}/{}", SocketAddr::new(l.addr, l.port), l.protocol));
+    let evidence = Evidence::value(
+        netns,
+        format!("listening in {name}: {}", list(&all.collect::<Vec<_>>())),
+    );
     out.report(Subject::Service(service.clone()), summary, evidence)
         .severity(severity)
         .confidence(confidence)
@@ -220,5 +331,9 @@ fn judge(
 }
 
 fn list<T: ToString>(items: &[T]) -> String {
-    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    items
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(", ")
 }

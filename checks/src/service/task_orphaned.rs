@@ -40,10 +40,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     let services = ctx.snapshot.services.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
-    for service in services.iter().filter(|service| service.replicas.is_some() && !service.job) {
+    for service in services
+        .iter()
+        .filter(|service| service.replicas.is_some() && !service.job)
+    {
         for old in ctx.tasks_of(service).filter(|task| is_unwanted(task)) {
-            let on_open_node = nodes.iter().any(|node| old.node.as_ref() == Some(&node.id) && is_open(node));
-            let Some(new) = ctx.tasks_of(service).find(|new| replaces(new, old, service, ctx)) else {
+            let on_open_node = nodes
+                .iter()
+                .any(|node| old.node.as_ref() == Some(&node.id) && is_open(node));
+            let Some(new) = ctx
+                .tasks_of(service)
+                .find(|new| replaces(new, old, service, ctx))
+            else {
                 continue;
             };
             if on_open_node {
@@ -52,7 +60,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
     }
     // A node that was examined earlier or later may have run tasks that the managers did not know then.
-    for host in ctx.snapshot.hosts.iter().filter(|host| taken_at_once(host, ctx)) {
+    for host in ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter(|host| taken_at_once(host, ctx))
+    {
         let containers = match host.containers.get() {
             Ok(containers) => containers,
             Err(gap) => {
@@ -69,7 +82,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 }
         };
         for container in containers.iter().filter(unknown) {
-            report_unknown(host, container, ctx.task(&container.task), containers, tasks, out);
+            report_unknown(
+                host,
+                container,
+                ctx.task(&container.task),
+                containers,
+                tasks,
+                out,
+            );
         }
     }
     Ok(())
@@ -105,21 +125,41 @@ fn report_replaced(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let place = |task: &Task| nodes_of([task], ctx).into_iter().next().unwrap_or_else(|| "a node".into());
+    let place = |task: &Task| {
+        nodes_of([task], ctx)
+            .into_iter()
+            .next()
+            .unwrap_or_else(|| "a node".into())
+    };
     let (old_node, new_node) = (place(old), place(new));
     let summary = format!(
         "slot {} of {} runs twice: its old task on {old_node} did not stop, and its new one runs on {new_node}",
         old.slot, service.name
     );
     let shown = |task: &Task| {
-        format!("task {} on {}: {}, desired {}", task.id, place(task), task.state, task.desired)
+        format!(
+            "task {} on {}: {}, desired {}",
+            task.id,
+            place(task),
+            task.state,
+            task.desired
+        )
     };
-    out.report(Subject::Service(service.name.clone()), summary, Evidence::value(tasks, shown(old)))
-        .with(Evidence::value(tasks, shown(new)))
-        .confidence(Confidence::Medium)
-        .on_nodes([old_node.clone()])
-        .also_affects(Subject::Node(old_node.clone()))
-        .remedy(remedy!("service/stop-old-task", old_node, service = service.name, task = old.id));
+    out.report(
+        Subject::Service(service.name.clone()),
+        summary,
+        Evidence::value(tasks, shown(old)),
+    )
+    .with(Evidence::value(tasks, shown(new)))
+    .confidence(Confidence::Medium)
+    .on_nodes([old_node.clone()])
+    .also_affects(Subject::Node(old_node.clone()))
+    .remedy(remedy!(
+        "service/stop-old-task",
+        old_node,
+        service = service.name,
+        task = old.id
+    ));
 }
 
 fn report_unknown(
@@ -148,9 +188,13 @@ fn report_unknown(
     };
     let id: String = container.id.as_str().chars().take(12).collect();
     let shown = format!("container {id}: task {}, running", container.task);
-    out.report(Subject::Node(host.name.clone()), summary, Evidence::value(containers, shown))
-        .with(of_task)
-        .also_affects(Subject::Service(container.service_name.clone()))
-        .severity(Severity::Warning)
-        .remedy(remedy!("service/remove-container", host, id, service));
+    out.report(
+        Subject::Node(host.name.clone()),
+        summary,
+        Evidence::value(containers, shown),
+    )
+    .with(of_task)
+    .also_affects(Subject::Service(container.service_name.clone()))
+    .severity(Severity::Warning)
+    .remedy(remedy!("service/remove-container", host, id, service));
 }

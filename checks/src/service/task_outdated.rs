@@ -28,7 +28,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     super::unread_files::of_node(clients, out);
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
         let (name, node) = (&client.service, &host.name);
-        let (summary, shown, advice) = match (&client.replaced_image, client.replaced_mounts.first()) {
+        let (summary, shown, advice) = match (
+            &client.replaced_image,
+            client.replaced_mounts.first(),
+        ) {
             (Some(image), _) => (
                 format!(
                     "{name} still runs an earlier build of {image}: a deployment with the same tag replaces no task"

@@ -48,27 +48,42 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let slots = slots(service, ctx);
         let refused = slots.iter().flat_map(|slot| {
             let all = slot.refused(ctx);
-            all.clone().into_iter().filter(move |task| !lacks_image(task) && !is_superseded(task, &all))
+            all.clone()
+                .into_iter()
+                .filter(move |task| !lacks_image(task) && !is_superseded(task, &all))
         });
         let mut by_state: BTreeMap<String, (ErrorMatch, Vec<&Task>)> = BTreeMap::new();
         for task in refused {
-            let Some(failure) = ctx.errors.find(ErrorSource::TaskStart, &task.error) else { continue };
+            let Some(failure) = ctx.errors.find(ErrorSource::TaskStart, &task.error) else {
+                continue;
+            };
             // A mount may be what has the program on the other nodes.
             let is_local = service.mounts.is_empty() && twin_elsewhere(task, tasks).is_some();
-            let failure = failure.when(When::RunsElsewhere, is_local).when(When::Snap, is_on_snap(task, ctx));
+            let failure = failure
+                .when(When::RunsElsewhere, is_local)
+                .when(When::Snap, is_on_snap(task, ctx));
             let is_changed = has_other_device(service, &failure, &task.error);
             let failure = failure.when(When::OtherDevice, is_changed);
-            by_state.entry(failure.cause()).or_insert_with(|| (failure, Vec::new())).1.push(task);
+            by_state
+                .entry(failure.cause())
+                .or_insert_with(|| (failure, Vec::new()))
+                .1
+                .push(task);
         }
         // The most frequent reason makes the summary; the others are evidence.
-        let Some((state, (failure, most))) = by_state.iter().max_by_key(|(_, (_, tasks))| tasks.len()) else {
+        let Some((state, (failure, most))) =
+            by_state.iter().max_by_key(|(_, (_, tasks))| tasks.len())
+        else {
             report_avoided_node(service, tasks, ctx, out);
             continue;
         };
         if failure.is(Kind::EachNode) {
             let nodes = nodes_of(most.iter().copied(), ctx);
             let commands = start_step(failure, service, Target::AnyManager).commands();
-            of_nodes.entry((state.clone(), nodes, commands)).or_default().push(out.found.len());
+            of_nodes
+                .entry((state.clone(), nodes, commands))
+                .or_default()
+                .push(out.found.len());
         }
         let others = by_state.iter().filter(|(other, _)| *other != state);
         let others = others.filter_map(|(_, (_, tasks))| tasks.first().copied());
@@ -95,29 +110,49 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// Whether the node mounts a volume from another path or server than the service names.
 fn has_other_device(service: &Service, failure: &ErrorMatch, error: &str) -> bool {
-    let mount = service.mounts.iter().find(|mount| Some(mount.source.as_str()) == failure.value("volume"));
-    let Some(options) = mount.map(|mount| &mount.options) else { return false };
-    let server = options.get("o").and_then(|all| all.split(',').find(|it| it.starts_with("addr=")));
+    let mount = service
+        .mounts
+        .iter()
+        .find(|mount| Some(mount.source.as_str()) == failure.value("volume"));
+    let Some(options) = mount.map(|mount| &mount.options) else {
+        return false;
+    };
+    let server = options
+        .get("o")
+        .and_then(|all| all.split(',').find(|it| it.starts_with("addr=")));
     // The engine resolves a name before it mounts.
-    let is_address =
-        |it: &&str| it["addr=".len()..].parse::<std::net::IpAddr>().is_ok() && error.contains("addr=");
-    let device = options.get("device").filter(|it| it.starts_with(['/', ':']) && error.contains("mount "));
+    let is_address = |it: &&str| {
+        it["addr=".len()..].parse::<std::net::IpAddr>().is_ok() && error.contains("addr=")
+    };
+    let device = options
+        .get("device")
+        .filter(|it| it.starts_with(['/', ':']) && error.contains("mount "));
     device.is_some_and(|device| {
         !device.starts_with("//") && !error.contains(&format!("{device}:")) && error.contains(":/")
-    }) || server.filter(is_address).is_some_and(|server| !error.contains(server))
+    }) || server
+        .filter(is_address)
+        .is_some_and(|server| !error.contains(server))
 }
 
 /// Whether the node of the task was examined, and its engine is a snap.
 fn is_on_snap(task: &Task, ctx: &CheckContext<'_>) -> bool {
-    let mut engines = ctx.snapshot.hosts.iter().filter_map(|host| host.info.get().ok());
+    let mut engines = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.info.get().ok());
     engines.any(|info| info.is_snap() && task.node.as_ref() == Some(&info.swarm.node_id))
 }
 
 /// A task with the same specification that runs on another node.
 fn twin_elsewhere<'a>(task: &Task, tasks: &'a [Task]) -> Option<&'a Task> {
     let template = task.template.as_ref()?;
-    let is_twin = |other: &&Task| other.service == task.service && other.template.as_ref() == Some(template);
-    tasks.iter().filter(is_twin).find(|other| other.state == TaskState::Running && other.node != task.node)
+    let is_twin =
+        |other: &&Task| other.service == task.service && other.template.as_ref() == Some(template);
+    tasks
+        .iter()
+        .filter(is_twin)
+        .find(|other| other.state == TaskState::Running && other.node != task.node)
 }
 
 fn report<'a>(
@@ -130,34 +165,63 @@ fn report<'a>(
     out: &mut Findings<'_>,
 ) {
     let nodes = nodes_of(refused.iter().copied(), ctx);
-    let place = if nodes.is_empty() { "the nodes".to_owned() } else { join_names(&nodes) };
-    let holder = failure.value("port").and_then(|port| Holder::find(port.parse().ok()?, &nodes, ctx));
-    let state = holder.as_ref().map_or_else(|| failure.cause(), Holder::state);
+    let place = if nodes.is_empty() {
+        "the nodes".to_owned()
+    } else {
+        join_names(&nodes)
+    };
+    let holder = failure
+        .value("port")
+        .and_then(|port| Holder::find(port.parse().ok()?, &nodes, ctx));
+    let state = holder
+        .as_ref()
+        .map_or_else(|| failure.cause(), Holder::state);
     let is_quoted = failure.claim("error").is_some();
-    let why = if is_quoted { format!(": {state}") } else { because(&state) };
+    let why = if is_quoted {
+        format!(": {state}")
+    } else {
+        because(&state)
+    };
     let summary = format!("{place} cannot start {}{why}", service.name);
     let shown = |task: &Task| {
         Evidence::value(
             tasks,
-            format!("task {}: {} while {}: {}", task.id, task.state, task.message, task.error),
+            format!(
+                "task {}: {} while {}: {}",
+                task.id, task.state, task.message, task.error
+            ),
         )
     };
     let Some(first) = refused.first() else { return };
-    let finding = out.report(Subject::Service(service.name.clone()), summary, shown(first));
+    let finding = out.report(
+        Subject::Service(service.name.clone()),
+        summary,
+        shown(first),
+    );
     for other in others {
         finding.with(shown(other));
     }
     finding.on_nodes(nodes.iter().cloned()).known_error(failure);
-    finding.depth = if is_quoted { Depth::Symptom } else { Depth::Meaning };
-    let of_node =
-        ctx.errors.matching(ErrorSource::TaskStart, &first.error).filter(|row| row.condition.is_some());
+    finding.depth = if is_quoted {
+        Depth::Symptom
+    } else {
+        Depth::Meaning
+    };
+    let of_node = ctx
+        .errors
+        .matching(ErrorSource::TaskStart, &first.error)
+        .filter(|row| row.condition.is_some());
     finding.rests_on_those_of(of_node.take(1));
     let twin_nodes = nodes_of(twin_elsewhere(first, tasks), ctx);
     match holder {
-        Some(holder) => finding.with(holder.evidence()).remedy(holder.remedy(service)),
-        None => {
-            finding.remedy(or_roll_back(remedy(failure, service, &nodes, twin_nodes.first()), service, ctx))
-        }
+        Some(holder) => finding
+            .with(holder.evidence())
+            .remedy(holder.remedy(service)),
+        None => finding.remedy(or_roll_back(
+            remedy(failure, service, &nodes, twin_nodes.first()),
+            service,
+            ctx,
+        )),
     };
     add_stuck_task(finding, service, refused, tasks, ctx);
 }
@@ -168,13 +232,23 @@ fn remedy(
     nodes: &[NodeName],
     twin_node: Option<&NodeName>,
 ) -> Remedy {
-    let nodes = &nodes[..nodes.len().min(if failure.is(Kind::EachNode) { NODES } else { 1 })];
+    let nodes = &nodes[..nodes
+        .len()
+        .min(if failure.is(Kind::EachNode) { NODES } else { 1 })];
     let mut steps = match MissingFolders::find(failure, service) {
         Some(folders) => folders.steps(nodes, twin_node),
-        None => nodes.iter().map(|node| start_step(failure, service, node.into())).collect(),
+        None => nodes
+            .iter()
+            .map(|node| start_step(failure, service, node.into()))
+            .collect(),
     };
     if steps.is_empty() {
         steps.push(start_step(failure, service, Target::AnyManager));
     }
-    remedy!("service/let-start", Target::AnyManager, service = service.name).then(steps)
+    remedy!(
+        "service/let-start",
+        Target::AnyManager,
+        service = service.name
+    )
+    .then(steps)
 }

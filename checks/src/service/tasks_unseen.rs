@@ -38,27 +38,49 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let reads_swarm =
-        |service: &Service| Traefik::find(service, ctx)?.provider().map(|provider| provider.swarm);
-    let has_swarm_provider = services.iter().any(|service| reads_swarm(service) == Some(true));
-    for service in services.iter().filter(|service| service.replicas != Some(0)) {
+    let reads_swarm = |service: &Service| {
+        Traefik::find(service, ctx)?
+            .provider()
+            .map(|provider| provider.swarm)
+    };
+    let has_swarm_provider = services
+        .iter()
+        .any(|service| reads_swarm(service) == Some(true));
+    for service in services
+        .iter()
+        .filter(|service| service.replicas != Some(0))
+    {
         match base_name(&service.image) {
             "prometheus" => {
                 static_targets(service, ctx, out);
                 super::unread_files::of_service(&service.name, ctx, out);
-                let gaps = ctx.snapshot.hosts.iter().filter_map(|host| host.clients.get().err());
+                let gaps = ctx
+                    .snapshot
+                    .hosts
+                    .iter()
+                    .filter_map(|host| host.clients.get().err());
                 gaps.for_each(|gap| out.inconclusive(Subject::Service(service.name.clone()), gap));
             }
             "nginx-proxy" => {
-                let routed = services.iter().filter(|service| service.env.contains_key("VIRTUAL_HOST"));
+                let routed = services
+                    .iter()
+                    .filter(|service| service.env.contains_key("VIRTUAL_HOST"));
                 routed.for_each(|it| out_of_reach(service, it, services, ctx, out));
                 names_are_known(ctx)?;
             }
             "traefik" if !has_swarm_provider && reads_swarm(service) == Some(false) => {
                 let asks = |service: &&Service| {
-                    is_routed(service.container_labels.iter().map(|(k, v)| (k.as_str(), v.as_str())))
+                    is_routed(
+                        service
+                            .container_labels
+                            .iter()
+                            .map(|(k, v)| (k.as_str(), v.as_str())),
+                    )
                 };
-                services.iter().filter(asks).for_each(|it| out_of_reach(service, it, services, ctx, out));
+                services
+                    .iter()
+                    .filter(asks)
+                    .for_each(|it| out_of_reach(service, it, services, ctx, out));
                 names_are_known(ctx)?;
             }
             _ => {}
@@ -76,8 +98,13 @@ fn out_of_reach<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let nodes =
-        |of| Server::of(of, &[], ctx).instances.into_iter().filter_map(|it| it.node).collect::<BTreeSet<_>>();
+    let nodes = |of| {
+        Server::of(of, &[], ctx)
+            .instances
+            .into_iter()
+            .filter_map(|it| it.node)
+            .collect::<BTreeSet<_>>()
+    };
     let (own, of_proxy) = (nodes(service), nodes(proxy));
     let Some(node) = of_proxy.first() else { return };
     if own.is_empty() || service.id == proxy.id {
@@ -86,15 +113,27 @@ fn out_of_reach<'a>(
     let (name, by) = (&service.name, &proxy.name);
     let (mut reasons, mut changes) = (Vec::new(), Vec::new());
     if own.is_disjoint(&of_proxy) {
-        let holder = ctx.snapshot.nodes.get().ok().and_then(|all| all.iter().find(|it| it.name == *node));
+        let holder = ctx
+            .snapshot
+            .nodes
+            .get()
+            .ok()
+            .and_then(|all| all.iter().find(|it| it.name == *node));
         reasons.push(format!(
             "sees only the containers of {node}, and {name} runs on {}",
             join_names(&Vec::from_iter(&own))
         ));
         changes = constrain(service, format!("node.hostname=={node}"), holder.as_slice());
     }
-    let is_shared = proxy.networks.iter().any(|id| service.networks.contains(id));
-    let network = if is_shared { None } else { proxy.networks.first().map(|id| network_name(id, ctx)) };
+    let is_shared = proxy
+        .networks
+        .iter()
+        .any(|id| service.networks.contains(id));
+    let network = if is_shared {
+        None
+    } else {
+        proxy.networks.first().map(|id| network_name(id, ctx))
+    };
     if let Some(network) = network.filter(|name| name != "host") {
         reasons.push(format!("shares no network with {name}"));
         changes.push(ServiceChange::Network(network));
@@ -102,9 +141,18 @@ fn out_of_reach<'a>(
     if reasons.is_empty() {
         return;
     }
-    let step = Step::update(name, format!("give it the node and a network of {by}"), changes);
-    let shown =
-        Evidence::value(services, format!("{by}: {}, on {node}; {name} asks it for a route", proxy.image));
+    let step = Step::update(
+        name,
+        format!("give it the node and a network of {by}"),
+        changes,
+    );
+    let shown = Evidence::value(
+        services,
+        format!(
+            "{by}: {}, on {node}; {name} asks it for a route",
+            proxy.image
+        ),
+    );
     out.report(
         Subject::Service(name.clone()),
         format!("{by} has no route to {name}: it {}", reasons.join("; it ")),
@@ -115,15 +163,25 @@ fn out_of_reach<'a>(
 
 /// Reports the static targets of a Prometheus behind which several tasks run.
 fn static_targets<'a>(prometheus: &'a Service, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
-    let Some(client_service) = ClientService::called(&prometheus.name, ctx) else { return };
-    for target in client_service.dependencies.iter().filter(|dependency| dependency.is_polled()) {
+    let Some(client_service) = ClientService::called(&prometheus.name, ctx) else {
+        return;
+    };
+    for target in client_service
+        .dependencies
+        .iter()
+        .filter(|dependency| dependency.is_polled())
+    {
         let server = Server::behind(&target.host, &client_service, ctx)
             .filter(|it| it.instances.len() > 1 && it.network.is_some());
-        let (Some(server), Origin::File { at, .. }, Some(port)) = (server, &target.origin, target.port)
+        let (Some(server), Origin::File { at, .. }, Some(port)) =
+            (server, &target.origin, target.port)
         else {
             continue;
         };
-        let (name, host) = (client_service.name, target.host.trim_start_matches("tasks."));
+        let (name, host) = (
+            client_service.name,
+            target.host.trim_start_matches("tasks."),
+        );
         let summary = format!(
             "{name} scrapes {target} as one target, and so sees one of the {} tasks of {} at a time",
             server.instances.len(),

@@ -12,7 +12,9 @@ use swarm_model::apps::traefik::{
 };
 use swarm_model::networks::network_names::{names_are_known, network_name};
 use swarm_model::service_value::ServiceValue;
-use swarm_model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Step, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Step, Subject, Target,
+};
 
 check! {
     /// A service asks Traefik for a route, and Traefik cannot serve it.
@@ -43,7 +45,11 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let networks_of = |service: &Service| -> Vec<String> {
-        service.networks.iter().map(|id| network_name(id, ctx)).collect()
+        service
+            .networks
+            .iter()
+            .map(|id| network_name(id, ctx))
+            .collect()
     };
     let mut proxies = Vec::new();
     let mut by_containers = false;
@@ -66,7 +72,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                     });
                 }
                 by_containers |= provider.both;
-                let ports = proxy.service.iter().flat_map(|service| &service.ports).map(|port| port.ingress);
+                let ports = proxy
+                    .service
+                    .iter()
+                    .flat_map(|service| &service.ports)
+                    .map(|port| port.ingress);
                 proxies.push(Proxy::new(provider, proxy.networks(ctx), ports));
             }
             Some(_) => by_containers = true,
@@ -80,27 +90,52 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         return Ok(());
     }
     let (named, defined) = (names_are_known(ctx), Defined::find(&all, services));
-    for service in services.iter().filter(|service| service.replicas != Some(0)) {
-        let labels = service.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let on_containers =
-            service.container_labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    for service in services
+        .iter()
+        .filter(|service| service.replicas != Some(0))
+    {
+        let labels = service
+            .labels
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
+        let on_containers = service
+            .container_labels
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
         let found = if proxies.is_empty() {
             flaw_without_swarm(labels, on_containers)
         } else {
-            let is_seen = by_containers && !all.iter().all(|proxy| proxy.is_apart_from(service, ctx));
-            let unseen = if is_seen { Vec::new() } else { on_containers.collect() };
-            flaw(labels.clone(), unseen.into_iter()).or_else(|| proxy_flaw(labels.clone(), &proxies)).or_else(
-                || {
+            let is_seen =
+                by_containers && !all.iter().all(|proxy| proxy.is_apart_from(service, ctx));
+            let unseen = if is_seen {
+                Vec::new()
+            } else {
+                on_containers.collect()
+            };
+            flaw(labels.clone(), unseen.into_iter())
+                .or_else(|| proxy_flaw(labels.clone(), &proxies))
+                .or_else(|| {
                     // Traefik may also pick the address on the ingress network, which takes only published ports.
                     let mut networks = networks_of(service);
-                    networks
-                        .extend(service.ports.iter().any(|port| port.ingress).then(|| "ingress".to_owned()));
-                    named.as_ref().ok().and_then(|()| network_flaw(labels, &networks, &proxies))
-                },
-            )
+                    networks.extend(
+                        service
+                            .ports
+                            .iter()
+                            .any(|port| port.ingress)
+                            .then(|| "ingress".to_owned()),
+                    );
+                    named
+                        .as_ref()
+                        .ok()
+                        .and_then(|()| network_flaw(labels, &networks, &proxies))
+                })
         };
         let Some(found) = found else {
-            if !proxies.is_empty() && !defined.as_ref().is_some_and(|it| it.report(service, services, out)) {
+            if !proxies.is_empty()
+                && !defined
+                    .as_ref()
+                    .is_some_and(|it| it.report(service, services, out))
+            {
                 closed_port(service, ctx, out).unwrap_or_else(|gap| {
                     out.inconclusive(Subject::Service(service.name.clone()), gap);
                 });
@@ -108,8 +143,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
         let name = &service.name;
-        let shown =
-            format!("{name}: networks {}; labels {}", networks_of(service).join(", "), shown_labels(service));
+        let shown = format!(
+            "{name}: networks {}; labels {}",
+            networks_of(service).join(", "),
+            shown_labels(service)
+        );
         let finding = out.report(
             Subject::Service(name.clone()),
             format!("{name} {}", found.text()),
@@ -135,17 +173,23 @@ fn on_host(services: &Sourced<Vec<Service>>, ctx: &CheckContext<'_>, out: &mut F
     };
     // A port that is bound to one address must not become public.
     let public = host.listeners.items().iter().filter(|socket| {
-        traefik_pid(socket) == Some(pid) && socket.addr.is_unspecified() && socket.protocol == Protocol::Tcp
+        traefik_pid(socket) == Some(pid)
+            && socket.addr.is_unspecified()
+            && socket.protocol == Protocol::Tcp
     });
-    let mut ports: Vec<String> =
-        public.map(|socket| format!("-p mode=host,published={0},target={0}", socket.port)).collect();
+    let mut ports: Vec<String> = public
+        .map(|socket| format!("-p mode=host,published={0},target={0}", socket.port))
+        .collect();
     ports.dedup();
     // A file of Traefik may lead to a published port.
     for service in services.iter().filter(|service| {
         service.traefik_port().is_some() && service.ports.is_empty() && service.replicas != Some(0)
     }) {
-        let Some(network) =
-            service.networks.first().map(|id| network_name(id, ctx)).filter(|name| name != "host")
+        let Some(network) = service
+            .networks
+            .first()
+            .map(|id| network_name(id, ctx))
+            .filter(|name| name != "host")
         else {
             continue;
         };
@@ -156,7 +200,10 @@ fn on_host(services: &Sourced<Vec<Service>>, ctx: &CheckContext<'_>, out: &mut F
         out.report(
             service,
             summary,
-            Evidence::value(services, format!("{name}: labels {}", shown_labels(service))),
+            Evidence::value(
+                services,
+                format!("{name}: labels {}", shown_labels(service)),
+            ),
         )
         .also_affects(host)
         .confidence(Confidence::Medium)
@@ -190,44 +237,80 @@ fn report_option(
     let name = &proxy.name;
     let option = wrong.name.split('=').next().unwrap_or_default();
     // Its tasks show whether it exits, and `service/crash-loop` why. On the network of its node it reaches the loopback address.
-    let is_on_host = proxy.networks.iter().any(|id| network_name(id, ctx) == "host");
+    let is_on_host = proxy
+        .networks
+        .iter()
+        .any(|id| network_name(id, ctx) == "host");
     if !option.ends_with("endpoint") || (is_on_host && !wrong.name.ends_with(":2377")) {
         return;
     }
-    let is_option =
-        |word: &str| word.trim_start_matches('-').to_ascii_lowercase().starts_with(&format!("{option}="));
+    let is_option = |word: &str| {
+        word.trim_start_matches('-')
+            .to_ascii_lowercase()
+            .starts_with(&format!("{option}="))
+    };
     let corrected = |word: &String| {
-        if is_option(word) { format!("--{option}=unix://{SOCKET}") } else { quote_word(word) }
+        if is_option(word) {
+            format!("--{option}=unix://{SOCKET}")
+        } else {
+            quote_word(word)
+        }
     };
     let args = with_joined_values(&proxy.args);
     let line = args.iter().map(corrected).collect::<Vec<_>>().join(" ");
     let change = if args.iter().any(|word| is_option(word)) {
         ServiceValue::Arguments.option(proxy, &line)
     } else {
-        Some(format!("--env-add TRAEFIK_{}=unix://{SOCKET}", option.replace('.', "_").to_ascii_uppercase()))
+        Some(format!(
+            "--env-add TRAEFIK_{}=unix://{SOCKET}",
+            option.replace('.', "_").to_ascii_uppercase()
+        ))
     };
-    let mount =
-        format!(" --mount-add type=bind,src={SOCKET},dst={SOCKET},ro --constraint-add node.role==manager");
-    let mount = if proxy.mounts_engine_socket() { "" } else { &mount };
-    let options = if file.is_none() { change.map(|change| change + mount) } else { None };
+    let mount = format!(
+        " --mount-add type=bind,src={SOCKET},dst={SOCKET},ro --constraint-add node.role==manager"
+    );
+    let mount = if proxy.mounts_engine_socket() {
+        ""
+    } else {
+        &mount
+    };
+    let options = if file.is_none() {
+        change.map(|change| change + mount)
+    } else {
+        None
+    };
     let summary = format!("{name} is configured with {}, {}", wrong.name, wrong.effect);
     let step = Step::update_by_hand(
         name,
         format!("{}, in {}", wrong.fix, file.unwrap_or("the stack file too")),
         options,
     )
-    .with_effect(if mount.is_empty() { Effect::RestartsTasks } else { Effect::GrantsAccess });
+    .with_effect(if mount.is_empty() {
+        Effect::RestartsTasks
+    } else {
+        Effect::GrantsAccess
+    });
     out.report(
         Subject::Service(name.clone()),
         summary,
         Evidence::value(services, format!("{name}: {}", wrong.name)),
     )
-    .remedy(remedy!("service/correct-traefik-option", Target::AnyManager, option, name).then([step]));
+    .remedy(
+        remedy!(
+            "service/correct-traefik-option",
+            Target::AnyManager,
+            option,
+            name
+        )
+        .then([step]),
+    );
 }
 
 /// Its labels for Traefik.
 fn shown_labels(service: &Service) -> String {
     let labels = service.labels.iter().chain(&service.container_labels);
     let own = labels.filter(|(name, _)| name.starts_with("traefik."));
-    own.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(", ")
+    own.map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }

@@ -14,22 +14,38 @@ use swarm_model::{
 };
 
 /// Reports a Traefik that reads services from the socket of a worker.
-pub(super) fn on_worker(proxy: &Service, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    if !proxy.mounts.iter().any(|mount| mount.source.ends_with("/run/docker.sock")) {
+pub(super) fn on_worker(
+    proxy: &Service,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    if !proxy
+        .mounts
+        .iter()
+        .any(|mount| mount.source.ends_with("/run/docker.sock"))
+    {
         return Ok(());
     }
     let (tasks, nodes) = (ctx.snapshot.tasks.get()?, ctx.snapshot.nodes.get()?);
     let mut running = tasks.iter().filter(|task| {
-        task.service == proxy.id && task.state == TaskState::Running && task.desired == TaskState::Running
+        task.service == proxy.id
+            && task.state == TaskState::Running
+            && task.desired == TaskState::Running
     });
     let worker = running.find_map(|task| {
-        nodes.iter().find(|node| !node.wants_manager && task.node.as_ref() == Some(&node.id))
+        nodes
+            .iter()
+            .find(|node| !node.wants_manager && task.node.as_ref() == Some(&node.id))
     });
     let Some(worker) = worker else { return Ok(()) };
     let (name, node) = (&proxy.name, &worker.name);
     let managers: Vec<_> = nodes.iter().filter(|node| node.wants_manager).collect();
     let changes = constrain(proxy, "node.role==manager".into(), &managers);
-    let step = Step::update(name, "add the constraint and remove any that excludes managers", changes);
+    let step = Step::update(
+        name,
+        "add the constraint and remove any that excludes managers",
+        changes,
+    );
     let summary = format!(
         "{name} runs Traefik on worker {node}, which cannot list services: that task has no routes from labels"
     );
@@ -44,39 +60,66 @@ pub(super) fn on_worker(proxy: &Service, ctx: &CheckContext<'_>, out: &mut Findi
 }
 
 /// Reports a service of which no examined task listens on the port in its label, while one listens on another port.
-pub(super) fn closed_port(service: &Service, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some((label, port)) = service.traefik_port() else { return Ok(()) };
+pub(super) fn closed_port(
+    service: &Service,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let Some((label, port)) = service.traefik_port() else {
+        return Ok(());
+    };
     let mut found = None;
     for host in &ctx.snapshot.hosts {
-        for container in host.containers.get()?.iter().filter(|container| container.service == service.id) {
+        for container in host
+            .containers
+            .get()?
+            .iter()
+            .filter(|container| container.service == service.id)
+        {
             let netns = container.netns.get()?;
             if netns.listeners.iter().any(|listener| listener.port == port) {
                 return Ok(());
             }
-            let reachable = netns
-                .listeners
-                .iter()
-                .filter(|listener| listener.protocol == Protocol::Tcp && !listener.addr.is_loopback());
-            let open: BTreeSet<String> = reachable.map(|listener| listener.port.to_string()).collect();
+            let reachable = netns.listeners.iter().filter(|listener| {
+                listener.protocol == Protocol::Tcp && !listener.addr.is_loopback()
+            });
+            let open: BTreeSet<String> = reachable
+                .map(|listener| listener.port.to_string())
+                .collect();
             if !open.is_empty() {
                 found = Some((container, netns, Vec::from_iter(open)));
             }
         }
     }
-    let Some((container, netns, open)) = found else { return Ok(()) };
-    let task = ctx.snapshot.tasks.get()?.iter().find(|task| task.id == container.task);
-    let time = time_to_open(&service.image, port, Some(&ListenerMismatch::OtherPorts(Vec::new())));
+    let Some((container, netns, open)) = found else {
+        return Ok(());
+    };
+    let task = ctx
+        .snapshot
+        .tasks
+        .get()?
+        .iter()
+        .find(|task| task.id == container.task);
+    let time = time_to_open(
+        &service.image,
+        port,
+        Some(&ListenerMismatch::OtherPorts(Vec::new())),
+    );
     if task.is_none_or(|task| task.state != TaskState::Running || ctx.age_of(task.since) < time) {
         return Ok(());
     }
     let (name, list) = (&service.name, join_names(&open));
-    let summary =
-        format!("Traefik connects to port {port} of {name}, and its task listens on {list} instead");
+    let summary = format!(
+        "Traefik connects to port {port} of {name}, and its task listens on {list} instead"
+    );
     let change = match open.as_slice() {
         [only] => vec![ServiceChange::Label(label.to_owned(), only.clone())],
         _ => Vec::new(),
     };
-    let labelled = Evidence::value(ctx.snapshot.services.get()?, format!("{name}: {label}={port}"));
+    let labelled = Evidence::value(
+        ctx.snapshot.services.get()?,
+        format!("{name}: {label}={port}"),
+    );
     let finding = out.report(Subject::Service(name.clone()), summary, labelled);
     super::serving::name_port_setting(
         finding,
@@ -84,7 +127,10 @@ pub(super) fn closed_port(service: &Service, ctx: &CheckContext<'_>, out: &mut F
         &Vec::from_iter(open.iter().filter_map(|port| port.parse().ok())),
     );
     finding
-        .with(Evidence::value(netns, format!("listening in {}: {list}", container.name)))
+        .with(Evidence::value(
+            netns,
+            format!("listening in {}: {list}", container.name),
+        ))
         .confidence(Confidence::Medium)
         .remedy(set_labels(
             name,

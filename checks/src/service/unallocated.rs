@@ -13,11 +13,22 @@ const PORT_IN_USE: &str = "requested bit is already allocated";
 pub(super) enum Unallocated<'a> {
     /// Another service has a port of the routing mesh that it wants. The managers refuse a taken port, but not that of one of
     /// two services that are created at the same moment.
-    PortTaken { port: &'a PublishedPort, holder: &'a Service, services: &'a Sourced<Vec<Service>> },
+    PortTaken {
+        port: &'a PublishedPort,
+        holder: &'a Service,
+        services: &'a Sourced<Vec<Service>>,
+    },
     /// The leader logged an error.
-    Logged { error: &'a str, line: &'a Line, log: &'a Sourced<Log> },
+    Logged {
+        error: &'a str,
+        line: &'a Line,
+        log: &'a Sourced<Log>,
+    },
     /// The leader counts the address of a task as used by something else (moby#31377).
-    AddressInUse { line: &'a Line, log: &'a Sourced<Log> },
+    AddressInUse {
+        line: &'a Line,
+        log: &'a Sourced<Log>,
+    },
 }
 
 impl<'a> Unallocated<'a> {
@@ -36,7 +47,8 @@ impl<'a> Unallocated<'a> {
     fn address_in_use(task: &Task, ctx: &'a CheckContext<'_>) -> Option<Self> {
         let of_task = format!("for task {} ", task.id);
         let is_conflict = |line: &&Line| {
-            line.error().ends_with("IPAM: Address already in use") && line.error().contains(&of_task)
+            line.error().ends_with("IPAM: Address already in use")
+                && line.error().contains(&of_task)
         };
         ctx.snapshot.hosts.iter().find_map(|host| {
             let log = host.log.get().ok()?;
@@ -47,13 +59,26 @@ impl<'a> Unallocated<'a> {
 
     fn port_taken(service: &'a Service, services: &'a Sourced<Vec<Service>>) -> Option<Self> {
         let is_same = |one: &PublishedPort, other: &PublishedPort| {
-            one.ingress && other.ingress && (one.published, one.protocol) == (other.published, other.protocol)
+            one.ingress
+                && other.ingress
+                && (one.published, one.protocol) == (other.published, other.protocol)
         };
-        let has = |one: &Service, port: &PublishedPort| one.ports.iter().any(|own| is_same(own, port));
-        let lacking = service.wanted_ports.iter().filter(|port| port.published != 0 && !has(service, port));
+        let has =
+            |one: &Service, port: &PublishedPort| one.ports.iter().any(|own| is_same(own, port));
+        let lacking = service
+            .wanted_ports
+            .iter()
+            .filter(|port| port.published != 0 && !has(service, port));
         for port in lacking {
-            if let Some(holder) = services.iter().find(|other| other.id != service.id && has(other, port)) {
-                return Some(Self::PortTaken { port, holder, services });
+            if let Some(holder) = services
+                .iter()
+                .find(|other| other.id != service.id && has(other, port))
+            {
+                return Some(Self::PortTaken {
+                    port,
+                    holder,
+                    services,
+                });
             }
         }
         None
@@ -62,10 +87,22 @@ impl<'a> Unallocated<'a> {
     /// The leader logs the error once, at level error, and each further attempt with `debug` only.
     fn logged(service: &Service, ctx: &'a CheckContext<'_>) -> Option<Self> {
         let message = format!("Failed allocation for service {}", service.id);
-        let logs = ctx.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
+        let logs = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.log.get().ok());
         logs.into_iter().find_map(|log| {
-            let line = log.lines.iter().rev().find(|line| line.message == message)?;
-            Some(Self::Logged { error: line.fields.get("error")?, line, log })
+            let line = log
+                .lines
+                .iter()
+                .rev()
+                .find(|line| line.message == message)?;
+            Some(Self::Logged {
+                error: line.fields.get("error")?,
+                line,
+                log,
+            })
         })
     }
 
@@ -82,7 +119,9 @@ impl<'a> Unallocated<'a> {
             Self::Logged { .. } if self.finds_no_address() => {
                 "the leader finds no free address for its VIP".to_owned()
             }
-            Self::Logged { error: PORT_IN_USE, .. } => "one of its published ports is in use".to_owned(),
+            Self::Logged {
+                error: PORT_IN_USE, ..
+            } => "one of its published ports is in use".to_owned(),
             Self::Logged { error, .. } => format!("the leader cannot allocate it: {error}"),
             Self::AddressInUse { .. } => {
                 "the leader counts the address of the task as already in use".to_owned()
@@ -93,7 +132,11 @@ impl<'a> Unallocated<'a> {
     /// Adds what shows the reason.
     pub(super) fn show(&self, finding: &mut Finding) {
         match self {
-            Self::PortTaken { port, holder, services } => {
+            Self::PortTaken {
+                port,
+                holder,
+                services,
+            } => {
                 let shown = format!("{} publishes port {}", holder.name, port.published);
                 finding
                     .with(Evidence::value(services, shown))
@@ -108,10 +151,18 @@ impl<'a> Unallocated<'a> {
     pub(super) fn remedy(&self, service: &Service) -> Remedy {
         let name = &service.name;
         match self {
-            Self::PortTaken { port, holder, services } => {
+            Self::PortTaken {
+                port,
+                holder,
+                services,
+            } => {
                 let free = port_option::free_port(port.published, port_option::published(services));
-                let commands =
-                    port_option::replace(name, port, Some(port_option::added_at(port, free)), &service.ports);
+                let commands = port_option::replace(
+                    name,
+                    port,
+                    Some(port_option::added_at(port, free)),
+                    &service.ports,
+                );
                 remedy!(
                     "service/move-port",
                     Target::AnyManager,
@@ -124,11 +175,17 @@ impl<'a> Unallocated<'a> {
             Self::Logged { .. } if self.finds_no_address() => {
                 remedy!("service/recount-addresses", Target::AnyManager)
             }
-            Self::Logged { error: PORT_IN_USE, .. } => {
+            Self::Logged {
+                error: PORT_IN_USE, ..
+            } => {
                 remedy!("service/compare-ports", Target::AnyManager, name)
             }
             Self::AddressInUse { .. } => {
-                remedy!("service/renew-addresses", Target::AnyManager, service = name)
+                remedy!(
+                    "service/renew-addresses",
+                    Target::AnyManager,
+                    service = name
+                )
             }
             Self::Logged { .. } => remedy!("service/correct-networks", Target::AnyManager, name),
         }

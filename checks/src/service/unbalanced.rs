@@ -37,21 +37,32 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let running: Vec<&Task> = own()
             .filter(|task| task.state == TaskState::Running && task.desired == TaskState::Running)
             .collect();
-        let Some(first) = running.first() else { continue };
+        let Some(first) = running.first() else {
+            continue;
+        };
         if running.len() <= 1 {
             continue;
         }
         let together = running.iter().all(|task| task.node == first.node);
-        let settled = running.iter().all(|task| ctx.age_of(task.since) > MIN_TASK_AGE)
+        let settled = running
+            .iter()
+            .all(|task| ctx.age_of(task.since) > MIN_TASK_AGE)
             && ctx.age_of(service.updated) > MIN_TASK_AGE;
         if !together || !settled {
             continue;
         }
-        let Some(node) = nodes.iter().find(|node| first.node.as_ref() == Some(&node.id)) else { continue };
+        let Some(node) = nodes
+            .iter()
+            .find(|node| first.node.as_ref() == Some(&node.id))
+        else {
+            continue;
+        };
         let free: Vec<&Node> = nodes
             .iter()
             .filter(|other| {
-                other.id != node.id && is_open(other) && satisfies(&service.placement.constraints, other)
+                other.id != node.id
+                    && is_open(other)
+                    && satisfies(&service.placement.constraints, other)
             })
             .filter(|other| other.platform == node.platform)
             .collect();
@@ -59,12 +70,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
         let names: Vec<&str> = free.iter().take(8).map(|node| node.name.as_str()).collect();
-        let all = if running.len() == 2 { "both".to_owned() } else { format!("all {}", running.len()) };
+        let all = if running.len() == 2 {
+            "both".to_owned()
+        } else {
+            format!("all {}", running.len())
+        };
         let summary = format!("{all} tasks of {} run on {}", service.name, node.name);
         let shown = format!("{} running tasks on {}", running.len(), node.name);
-        out.report(Subject::Service(service.name.clone()), summary, Evidence::value(tasks, shown))
-            .with(Evidence::value(nodes, format!("nodes that could run a task: {}", names.join(", "))))
-            .remedy(remedy!("service/spread-tasks", Target::AnyManager, service = service.name));
+        out.report(
+            Subject::Service(service.name.clone()),
+            summary,
+            Evidence::value(tasks, shown),
+        )
+        .with(Evidence::value(
+            nodes,
+            format!("nodes that could run a task: {}", names.join(", ")),
+        ))
+        .remedy(remedy!(
+            "service/spread-tasks",
+            Target::AnyManager,
+            service = service.name
+        ));
     }
     Ok(())
 }

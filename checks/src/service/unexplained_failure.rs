@@ -27,11 +27,14 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    for vital in ctx.workload_vitals().filter(|vital| vital.health == Health::Broken) {
+    for vital in ctx
+        .workload_vitals()
+        .filter(|vital| vital.health == Health::Broken)
+    {
         let name = match &vital.part {
-            Part::Service(name) | Part::Port { workload: name, .. } | Part::Member { service: name, .. } => {
-                name
-            }
+            Part::Service(name)
+            | Part::Port { workload: name, .. }
+            | Part::Member { service: name, .. } => name,
             Part::Route(to) | Part::Dependency(to) => &to.server,
             _ => {
                 restate(vital, out);
@@ -39,7 +42,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         };
         let finding = restate(vital, out);
-        match ClientService::called(name, ctx).map(|workload| lead(&workload, Symptom::Error, ctx)) {
+        match ClientService::called(name, ctx).map(|workload| lead(&workload, Symptom::Error, ctx))
+        {
             Some(hypothesis) => hypothesis.complete(finding),
             None if ctx.service_meant(name).is_some() => {
                 finding.remedy(remedy!("service/read-output", Target::AnyManager, name));

@@ -11,7 +11,12 @@ pub(super) fn of_node(clients: &Sourced<Vec<Client>>, out: &mut Findings<'_>) {
 
 /// For the tasks of one service on all examined nodes.
 pub(super) fn of_service(name: &str, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    for clients in ctx.snapshot.hosts.iter().filter_map(|host| host.clients.get().ok()) {
+    for clients in ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.clients.get().ok())
+    {
         note(clients, &|service| service == name, out);
     }
 }
@@ -22,7 +27,10 @@ fn note(clients: &Sourced<Vec<Client>>, is_judged: &dyn Fn(&str) -> bool, out: &
         if let Some(why) = why.cloned().filter(GapReason::is_inconclusive) {
             out.inconclusive(
                 Subject::Service(client.service.clone()),
-                Gap { source: clients.source.clone(), why },
+                Gap {
+                    source: clients.source.clone(),
+                    why,
+                },
             );
         }
     }

@@ -45,9 +45,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             report_global(service, services, nodes, tasks, ctx, out);
         }
         let slots = slots(service, ctx);
-        let waiting: Vec<&Task> =
-            slots.iter().filter_map(|slot| slot.current()).filter(|t| waits(t, ctx)).collect();
-        let Some(first) = waiting.first() else { continue };
+        let waiting: Vec<&Task> = slots
+            .iter()
+            .filter_map(|slot| slot.current())
+            .filter(|t| waits(t, ctx))
+            .collect();
+        let Some(first) = waiting.first() else {
+            continue;
+        };
         let scheduling = Scheduling {
             service,
             nodes,
@@ -60,7 +65,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let what = if waiting.len() == slots.len() {
             service.name.clone()
         } else {
-            format!("{} of {} tasks of {}", waiting.len(), slots.len(), service.name)
+            format!(
+                "{} of {} tasks of {}",
+                waiting.len(),
+                slots.len(),
+                service.name
+            )
         };
         let summary = format!("{what} cannot be scheduled because {}", diagnosis.reason);
         let shown = format!(
@@ -69,17 +79,25 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             seconds_since(first.created, ctx),
             first.error
         );
-        let finding =
-            out.report(Subject::Service(service.name.clone()), summary, Evidence::value(tasks, shown));
+        let finding = out.report(
+            Subject::Service(service.name.clone()),
+            summary,
+            Evidence::value(tasks, shown),
+        );
         if !service.placement.constraints.is_empty() {
-            let shown = format!("{}: constraints {}", service.name, service.placement.constraints.join(", "));
+            let shown = format!(
+                "{}: constraints {}",
+                service.name,
+                service.placement.constraints.join(", ")
+            );
             finding.with(Evidence::value(services, shown));
         }
         for shown in std::mem::take(&mut diagnosis.nodes) {
             finding.with(Evidence::value(nodes, shown));
         }
-        let closed =
-            nodes.iter().filter(|node| satisfies(&service.placement.constraints, node) && !is_open(node));
+        let closed = nodes
+            .iter()
+            .filter(|node| satisfies(&service.placement.constraints, node) && !is_open(node));
         finding.on_nodes(closed.map(|node| node.name.clone()));
         let remedy = diagnosis.remedy(service);
         let began_with_update = shows(Kind::NoResources, &first.error)
@@ -107,10 +125,16 @@ fn report_global(
     out: &mut Findings<'_>,
 ) {
     let constraints = &service.placement.constraints;
-    let fit: Vec<&Node> = nodes.iter().filter(|node| satisfies(constraints, node)).collect();
-    let is_swarm_drained =
-        nodes.iter().all(|node| node.availability == Availability::Drain || node.state == NodeState::Down)
-            && nodes.iter().any(|node| node.availability == Availability::Drain);
+    let fit: Vec<&Node> = nodes
+        .iter()
+        .filter(|node| satisfies(constraints, node))
+        .collect();
+    let is_swarm_drained = nodes
+        .iter()
+        .all(|node| node.availability == Availability::Drain || node.state == NodeState::Down)
+        && nodes
+            .iter()
+            .any(|node| node.availability == Availability::Drain);
     if constraints.is_empty() && !is_swarm_drained || fit.iter().any(|node| is_open(node)) {
         return;
     }
@@ -122,15 +146,24 @@ fn report_global(
         manager: Target::manager(ctx.manager()),
         data_node: data_node(service, nodes, ctx),
     };
-    let mut diagnosis = if fit.is_empty() { scheduling.constraints() } else { scheduling.closed(&fit) };
-    let summary =
-        format!("the global service {} cannot be scheduled because {}", service.name, diagnosis.reason);
+    let mut diagnosis = if fit.is_empty() {
+        scheduling.constraints()
+    } else {
+        scheduling.closed(&fit)
+    };
+    let summary = format!(
+        "the global service {} cannot be scheduled because {}",
+        service.name, diagnosis.reason
+    );
     let shown = match &constraints[..] {
         [] => format!("{}: global", service.name),
         all => format!("{}: global, constraints {}", service.name, all.join(", ")),
     };
-    let finding =
-        out.report(Subject::Service(service.name.clone()), summary, Evidence::value(services, shown));
+    let finding = out.report(
+        Subject::Service(service.name.clone()),
+        summary,
+        Evidence::value(services, shown),
+    );
     if fit.is_empty() || !is_swarm_drained {
         finding.severity(Severity::Warning);
     }
@@ -143,17 +176,29 @@ fn report_global(
 
 /// The node that has the local volume of a service: the only one on which it was seen, or the only node of the swarm.
 fn data_node<'a>(service: &Service, nodes: &'a [Node], ctx: &CheckContext<'_>) -> Option<&'a Node> {
-    let mount = service.mounts.iter().find(|mount| mount.is_local_volume())?;
+    let mount = service
+        .mounts
+        .iter()
+        .find(|mount| mount.is_local_volume())?;
     let mut holders = Vec::new();
     for host in &ctx.snapshot.hosts {
-        let has_volume = host.volumes.peek().map(|all| all.iter().any(|volume| volume.name == mount.source));
+        let has_volume = host
+            .volumes
+            .peek()
+            .map(|all| all.iter().any(|volume| volume.name == mount.source));
         if has_volume.unwrap_or(nodes.len() == 1) {
-            holders.extend(nodes.iter().find(|node| node.name == host.name && is_open(node)));
+            holders.extend(
+                nodes
+                    .iter()
+                    .find(|node| node.name == host.name && is_open(node)),
+            );
         }
     }
     only(holders)
 }
 
 fn waits(task: &Task, ctx: &CheckContext<'_>) -> bool {
-    task.state == TaskState::Pending && !task.error.is_empty() && ctx.age_of(task.created) >= SCHEDULING_GRACE
+    task.state == TaskState::Pending
+        && !task.error.is_empty()
+        && ctx.age_of(task.created) >= SCHEDULING_GRACE
 }

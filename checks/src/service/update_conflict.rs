@@ -29,35 +29,52 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let mut refusals = BTreeMap::new();
-    for refused in refused_requests(log).filter(|refused| is_no_older(refused.at, now, freshness::RECENT)) {
+    for refused in
+        refused_requests(log).filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
+    {
         if refused.reason.contains("update out of sequence") {
-            let (count, last) = refusals.entry(refused.request).or_insert((0_u32, refused.line));
+            let (count, last) = refusals
+                .entry(refused.request)
+                .or_insert((0_u32, refused.line));
             *count += refused.line.repeated;
             *last = refused.line;
         }
     }
     for (request, (count, line)) in refusals {
-        let object = request.trim_start_matches("POST /").trim_end_matches("/update").to_owned();
-        let times = if count == 1 { "1 update".to_owned() } else { format!("{count} updates") };
+        let object = request
+            .trim_start_matches("POST /")
+            .trim_end_matches("/update")
+            .to_owned();
+        let times = if count == 1 {
+            "1 update".to_owned()
+        } else {
+            format!("{count} updates")
+        };
         let verb = if count == 1 { "was" } else { "were" };
-        let summary =
-            format!("{times} of {object} {verb} refused because the object had changed since it was read");
+        let summary = format!(
+            "{times} of {object} {verb} refused because the object had changed since it was read"
+        );
         let id = object.rsplit('/').next().unwrap_or_default();
         if object.starts_with("services/") && is_over(id, line, ctx) {
             continue;
         }
-        out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, line)).remedy(remedy!(
-            "service/repeat-update",
-            Target::AnyManager,
-            id
-        ));
+        out.report(
+            Subject::Node(host.name.clone()),
+            summary,
+            Evidence::log(log, line),
+        )
+        .remedy(remedy!("service/repeat-update", Target::AnyManager, id));
     }
     Ok(())
 }
 
 /// Whether the service was updated since.
 fn is_over(id: &str, refusal: &Line, ctx: &CheckContext<'_>) -> bool {
-    let Ok(services) = ctx.snapshot.services.get() else { return false };
-    let service = services.iter().find(|service| service.id.as_str() == id || service.name == id);
+    let Ok(services) = ctx.snapshot.services.get() else {
+        return false;
+    };
+    let service = services
+        .iter()
+        .find(|service| service.id.as_str() == id || service.name == id);
     service.is_some_and(|service| service.updated > refusal.at)
 }

@@ -42,7 +42,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
     for service in services.iter() {
-        let Some(update) = &service.update else { continue };
+        let Some(update) = &service.update else {
+            continue;
+        };
         let update_state = service.update_state();
         let paused = ctx.state_of(service).version == Version::Paused;
         let rolled_back = update_state.is_rollback() && !update_state.is_paused();
@@ -55,9 +57,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         let what = match update_state {
             UpdateState::Paused
-                if ctx
-                    .tasks_of(service)
-                    .any(|task| task.state == TaskState::Running && task.template != service.template) =>
+                if ctx.tasks_of(service).any(|task| {
+                    task.state == TaskState::Running && task.template != service.template
+                }) =>
             {
                 "is paused, so old and new tasks run side by side"
             }
@@ -69,46 +71,85 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let container = failed
             .filter(|task| !is_killed(task))
             .and_then(|task| exited(ctx, |exited| exited.task == task.id));
-        let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
-        let state = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or_default();
-        let why = failed.map(|task| format!(" ({}{state})", task.error)).unwrap_or_default();
+        let cause =
+            container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
+        let state = cause
+            .as_ref()
+            .map(|cause| format!(": {}", cause.error.cause()))
+            .unwrap_or_default();
+        let why = failed
+            .map(|task| format!(" ({}{state})", task.error))
+            .unwrap_or_default();
         let summary = if failed.is_none() && is_stopped_by_new_check(service, ctx) {
-            format!("the last update changed the health check of {}, which now stops its tasks", service.name)
+            format!(
+                "the last update changed the health check of {}, which now stops its tasks",
+                service.name
+            )
         } else {
             format!("the update of {} {what}{why}", service.name)
         };
-        let shown = format!("{}: UpdateStatus: {}: {}", service.name, update.state, update.message);
+        let shown = format!(
+            "{}: UpdateStatus: {}: {}",
+            service.name, update.state, update.message
+        );
         let subject = Subject::Service(service.name.clone());
         let finding = out.report(subject, summary, Evidence::value(services, shown));
         if !paused {
             finding.severity(Severity::Warning);
         }
         if let Some(task) = failed {
-            finding.with(Evidence::value(tasks, format!("task {}: {}: {}", task.id, task.state, task.error)));
+            finding.with(Evidence::value(
+                tasks,
+                format!("task {}: {}: {}", task.id, task.state, task.error),
+            ));
         }
         finding.known_error(cause.as_ref().map(|cause| &cause.error));
         for line in last_lines(container, cause.as_ref()) {
             finding.with(line);
         }
         let name = &service.name;
-        let first = cause.as_ref().map(|cause| cause.error.clone().with("service", name).remedy());
+        let first = cause
+            .as_ref()
+            .map(|cause| cause.error.clone().with("service", name).remedy());
         let first = first
             .filter(|advice| !advice.is_empty())
             .unwrap_or_else(|| "make sure that the reason for the failure is gone".to_owned());
         let general = match update_state {
             UpdateState::Paused if has_way_back(service, ctx) => {
-                step!("service/roll-back", Target::AnyManager, first, name, reverts = reverts(service))
+                step!(
+                    "service/roll-back",
+                    Target::AnyManager,
+                    first,
+                    name,
+                    reverts = reverts(service)
+                )
             }
-            UpdateState::Paused => step!("service/deploy-what-worked", Target::AnyManager, first, name),
-            UpdateState::RollbackPaused => step!("service/update-again", Target::AnyManager, first, name),
+            UpdateState::Paused => step!(
+                "service/deploy-what-worked",
+                Target::AnyManager,
+                first,
+                name
+            ),
+            UpdateState::RollbackPaused => {
+                step!("service/update-again", Target::AnyManager, first, name)
+            }
             _ => step!("service/deploy-again", Target::AnyManager, first, name),
         };
         // After a rollback no other check sees the failure.
-        let rejection = failed.filter(|task| never_started(task) && !lacks_image(task)).and_then(|task| {
-            let node = Target::manager(nodes_of([task], ctx).pop());
-            Some(start_step(&ctx.errors.find(ErrorSource::TaskStart, &task.error)?, service, node))
-        });
-        let steps = match (&cause, failed.and_then(|task| stop_first(service, task, tasks))) {
+        let rejection = failed
+            .filter(|task| never_started(task) && !lacks_image(task))
+            .and_then(|task| {
+                let node = Target::manager(nodes_of([task], ctx).pop());
+                Some(start_step(
+                    &ctx.errors.find(ErrorSource::TaskStart, &task.error)?,
+                    service,
+                    node,
+                ))
+            });
+        let steps = match (
+            &cause,
+            failed.and_then(|task| stop_first(service, task, tasks)),
+        ) {
             _ if rejection.is_some() && !paused => rejection.into_iter().chain([general]).collect(),
             (Some(cause), Some(order)) if cause.error.is(Kind::DataInUse) => vec![order],
             (None, Some(order)) => vec![general, order],
@@ -121,7 +162,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// A program that obeys SIGTERM leaves a task without an error when its health check ends it.
 fn is_stopped_by_new_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
-    let is_stopped = |task: &Task| task.template == service.template && task.state == TaskState::Complete;
+    let is_stopped =
+        |task: &Task| task.template == service.template && task.state == TaskState::Complete;
     service.changed == [Changed::HealthCheck]
         && service.health_test != ["NONE"]
         && ctx.tasks_of(service).any(is_stopped)
@@ -130,10 +172,9 @@ fn is_stopped_by_new_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
 /// The step that changes the update order, where the new task exited beside an old one with the same volume.
 fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> {
     // Anonymous volumes and those with a template in their name may differ between tasks.
-    let volume = service
-        .mounts
-        .iter()
-        .find(|mount| mount.kind == "volume" && !mount.source.is_empty() && !mount.source.contains("{{"))?;
+    let volume = service.mounts.iter().find(|mount| {
+        mount.kind == "volume" && !mount.source.is_empty() && !mount.source.contains("{{")
+    })?;
     let is_old = |task: &Task| {
         task.service == service.id
             && task.node == failed.node
@@ -185,10 +226,20 @@ mod tests {
             (true, "", "running", false),
             (true, "data", "shutdown", false),
         ] {
-            let mount = Mount { kind: "volume".into(), source: source.into(), ..Mount::default() };
-            let mut service = Service { mounts: vec![mount], ..Service::default() };
+            let mount = Mount {
+                kind: "volume".into(),
+                source: source.into(),
+                ..Mount::default()
+            };
+            let mut service = Service {
+                mounts: vec![mount],
+                ..Service::default()
+            };
             service.update_config.start_first = start_first;
-            assert_eq!(stop_first(&service, &failed, &[task(old, "", 1)]).is_some(), expected);
+            assert_eq!(
+                stop_first(&service, &failed, &[task(old, "", 1)]).is_some(),
+                expected
+            );
         }
     }
 }

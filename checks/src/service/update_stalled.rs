@@ -33,14 +33,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
     for service in services.iter() {
-        let Some(update) = &service.update else { continue };
+        let Some(update) = &service.update else {
+            continue;
+        };
         if !service.update_state().is_in_progress() {
             continue;
         }
         let limit = MAX_STANDSTILL.as_secs()
             + i64::try_from(service.update_config.delay).unwrap_or(MAX_STANDSTILL.as_secs());
         let own: Vec<&Task> = ctx.tasks_of(service).collect();
-        let quiet = own.iter().map(|task| seconds_since(task.since, ctx)).min().unwrap_or(0);
+        let quiet = own
+            .iter()
+            .map(|task| seconds_since(task.since, ctx))
+            .min()
+            .unwrap_or(0);
         let old: Vec<&Task> = slots(service, ctx)
             .iter()
             .filter_map(|slot| slot.running())
@@ -61,7 +67,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let down = nodes_of(stuck.iter().copied(), ctx);
         let why = match down.as_slice() {
             [] => String::new(),
-            down => format!("; tasks on {} cannot confirm that they stopped", join_names(down)),
+            down => format!(
+                "; tasks on {} cannot confirm that they stopped",
+                join_names(down)
+            ),
         };
         let summary = format!(
             "the update of {} has made no progress for {} min, with {} of its tasks still on the old version{why}",
@@ -69,15 +78,30 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             quiet / 60,
             old.len()
         );
-        let shown = format!("{}: UpdateStatus: {}: {}", service.name, update.state, update.message);
-        let finding =
-            out.report(Subject::Service(service.name.clone()), summary, Evidence::value(services, shown));
+        let shown = format!(
+            "{}: UpdateStatus: {}: {}",
+            service.name, update.state, update.message
+        );
+        let finding = out.report(
+            Subject::Service(service.name.clone()),
+            summary,
+            Evidence::value(services, shown),
+        );
         for task in stuck.iter().take(3) {
-            let shown = format!("task {}: running, desired state shutdown, on a down node", task.id);
+            let shown = format!(
+                "task {}: running, desired state shutdown, on a down node",
+                task.id
+            );
             finding.with(Evidence::value(tasks, shown));
         }
-        finding.on_nodes(down.iter().cloned()).severity(Severity::Warning);
-        finding.remedy(remedy!("service/continue-update", Target::AnyManager, service = service.name));
+        finding
+            .on_nodes(down.iter().cloned())
+            .severity(Severity::Warning);
+        finding.remedy(remedy!(
+            "service/continue-update",
+            Target::AnyManager,
+            service = service.name
+        ));
     }
     Ok(())
 }

@@ -8,7 +8,9 @@ use swarm_facts::Sourced;
 use swarm_facts::hidden::is_password;
 use swarm_facts::service::Service;
 use swarm_model::paths::{ClientService, client_services};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step, Target,
+};
 
 check! {
     /// A value of a running service is not the one that was meant.
@@ -47,14 +49,18 @@ struct Candidate<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let client_services = LazyCell::new(|| client_services(ctx, |_, _| ()));
-    for service in services.iter().filter(|service| service.replicas != Some(0)) {
+    for service in services
+        .iter()
+        .filter(|service| service.replicas != Some(0))
+    {
         let values = wrong_values(service);
         if values.is_empty() {
             continue;
         }
         let mut errors = Vec::new();
-        for client_service in
-            client_services.iter().filter(|client_service| client_service.name == service.name)
+        for client_service in client_services
+            .iter()
+            .filter(|client_service| client_service.name == service.name)
         {
             errors.extend(logged_errors(client_service, ctx));
         }
@@ -71,13 +77,23 @@ fn most_serious<'a>(values: &'a [WrongValue<'a>], errors: &[&'a str]) -> Option<
     let mut candidates = Vec::new();
     for value in values {
         if let Some(error) = errors.iter().find(|line| mentions(line, value)) {
-            return Some(Candidate { value, severity: Severity::Error, error: Some(error) });
+            return Some(Candidate {
+                value,
+                severity: Severity::Error,
+                error: Some(error),
+            });
         }
         if let Some(severity) = value.severity() {
-            candidates.push(Candidate { value, severity, error: None });
+            candidates.push(Candidate {
+                value,
+                severity,
+                error: None,
+            });
         }
     }
-    candidates.into_iter().min_by_key(|candidate| Reverse(candidate.severity))
+    candidates
+        .into_iter()
+        .min_by_key(|candidate| Reverse(candidate.severity))
 }
 
 fn report(
@@ -86,26 +102,49 @@ fn report(
     services: &Sourced<Vec<Service>>,
     out: &mut Findings<'_>,
 ) {
-    let WrongValue { service, variable, defect } = *worst.value;
+    let WrongValue {
+        service,
+        variable,
+        defect,
+    } = *worst.value;
     let name = &service.name;
     let mut variables = Vec::new();
     let mut options = Vec::new();
-    for alike in values.iter().filter(|value| have_same_remedy(value.defect, defect)) {
+    for alike in values
+        .iter()
+        .filter(|value| have_same_remedy(value.defect, defect))
+    {
         variables.push(alike.variable);
         options.extend(alike.update_options());
     }
 
     let evidence = Evidence::value(services, format!("{name}: {}", variables.join(", ")));
-    let finding = out.report(service, format!("{name} {}", worst.value.describe()), evidence);
+    let finding = out.report(
+        service,
+        format!("{name} {}", worst.value.describe()),
+        evidence,
+    );
     finding.severity(worst.severity);
     if let Some(error) = worst.error {
         finding.with(Evidence::value(services, format!("its log: {error}")));
     } else if worst.severity < Severity::Error {
         finding.confidence(Confidence::Medium);
     }
-    let options = if options.is_empty() { None } else { Some(options.join(" ")) };
+    let options = if options.is_empty() {
+        None
+    } else {
+        Some(options.join(" "))
+    };
     let step = Step::update_by_hand(name, defect.advice(), options);
-    finding.remedy(remedy!("service/correct-variable", Target::AnyManager, variable, name).then([step]));
+    finding.remedy(
+        remedy!(
+            "service/correct-variable",
+            Target::AnyManager,
+            variable,
+            name
+        )
+        .then([step]),
+    );
 }
 
 fn have_same_remedy(one: Defect<'_>, other: Defect<'_>) -> bool {
@@ -118,7 +157,11 @@ fn logged_errors<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>)
     let mut errors = Vec::new();
     if let Some((client, _)) = client_service.log_source {
         errors.extend(client.repeated.iter().map(String::as_str));
-        for failure in client.dependencies.iter().flat_map(|dependency| &dependency.failure) {
+        for failure in client
+            .dependencies
+            .iter()
+            .flat_map(|dependency| &dependency.failure)
+        {
             errors.push(&failure.line);
         }
     }
@@ -126,8 +169,19 @@ fn logged_errors<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>)
         && client_service.exits
     {
         for apps in ctx.snapshot.hosts.iter().flat_map(|host| host.apps.get()) {
-            for exited in apps.exited.iter().filter(|exited| exited.service == service.id) {
-                errors.extend(exited.lines.iter().rev().take(MAX_EXIT_LINES).map(String::as_str));
+            for exited in apps
+                .exited
+                .iter()
+                .filter(|exited| exited.service == service.id)
+            {
+                errors.extend(
+                    exited
+                        .lines
+                        .iter()
+                        .rev()
+                        .take(MAX_EXIT_LINES)
+                        .map(String::as_str),
+                );
             }
         }
     }

@@ -29,14 +29,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
-    for service in services.iter().filter(|service| service.replicas.is_some() && is_stateful(&service.image))
+    for service in services
+        .iter()
+        .filter(|service| service.replicas.is_some() && is_stateful(&service.image))
     {
-        let Some(volume) = service.mounts.iter().find(|mount| mount.is_local_volume()) else { continue };
+        let Some(volume) = service.mounts.iter().find(|mount| mount.is_local_volume()) else {
+            continue;
+        };
         for slot in slots(service, ctx) {
             let Some(now) = slot.running() else { continue };
-            let before = slot.before(now).find(|task| task.exit_code.is_some() && task.node != now.node);
-            let Some(before) =
-                before.filter(|before| !ran_there_before(&slot.before(before).collect::<Vec<_>>(), now))
+            let before = slot
+                .before(now)
+                .find(|task| task.exit_code.is_some() && task.node != now.node);
+            let Some(before) = before
+                .filter(|before| !ran_there_before(&slot.before(before).collect::<Vec<_>>(), now))
             else {
                 continue;
             };
@@ -49,7 +55,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// Whether the volume on the node of the task is from an earlier task of the slot.
 fn ran_there_before(older: &[&Task], now: &Task) -> bool {
-    older.iter().any(|task| task.exit_code.is_some() && task.node == now.node)
+    older
+        .iter()
+        .any(|task| task.exit_code.is_some() && task.node == now.node)
 }
 
 fn report(
@@ -60,17 +68,31 @@ fn report(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let Ok(tasks) = ctx.snapshot.tasks.get() else { return };
-    let node =
-        |task: &Task| nodes_of([task], ctx).into_iter().next().unwrap_or_else(|| "another node".into());
+    let Ok(tasks) = ctx.snapshot.tasks.get() else {
+        return;
+    };
+    let node = |task: &Task| {
+        nodes_of([task], ctx)
+            .into_iter()
+            .next()
+            .unwrap_or_else(|| "another node".into())
+    };
     let (old, new) = (node(before), node(now));
     let source = &volume.source;
-    let holder = before.node.as_ref().and_then(|id| ctx.node(id).ok().flatten());
-    let summary =
-        format!("{} moved from {old} to {new}, but its local volume {source} stayed on {old}", service.name);
+    let holder = before
+        .node
+        .as_ref()
+        .and_then(|id| ctx.node(id).ok().flatten());
+    let summary = format!(
+        "{} moved from {old} to {new}, but its local volume {source} stayed on {old}",
+        service.name
+    );
     let shown = |task: &Task| format!("task {}: {} on {}", task.id, task.state, node(task));
-    let finding =
-        out.report(Subject::Service(service.name.clone()), summary, Evidence::value(tasks, shown(now)));
+    let finding = out.report(
+        Subject::Service(service.name.clone()),
+        summary,
+        Evidence::value(tasks, shown(now)),
+    );
     finding
         .with(Evidence::value(tasks, shown(before)))
         .confidence(Confidence::Medium)
@@ -81,5 +103,13 @@ fn report(
         "run the service on the node with the data, or copy the data to shared storage",
         changes,
     );
-    finding.remedy(remedy!("service/return-to-data", &old, service = service.name, source).then([step]));
+    finding.remedy(
+        remedy!(
+            "service/return-to-data",
+            &old,
+            service = service.name,
+            source
+        )
+        .then([step]),
+    );
 }

@@ -31,8 +31,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     for service in &compose.services {
-        let image = service.image.as_ref().map_or("", |image| base_name(&image.value));
-        let Some(proxy) = PROGRAMS.caching_proxies.iter().find(|it| has(&it.images, image)) else { continue };
+        let image = service
+            .image
+            .as_ref()
+            .map_or("", |image| base_name(&image.value));
+        let Some(proxy) = PROGRAMS
+            .caching_proxies
+            .iter()
+            .find(|it| has(&it.images, image))
+        else {
+            continue;
+        };
         let found = mounted(stack, service).find_map(|file| {
             let mut lines = (1..).zip(file.text.0.lines());
             let (number, host, tasks) = lines.find_map(|(number, line)| {
@@ -42,20 +51,28 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             (!proxy.for_whole_file || !file.text.0.contains(&proxy.again))
                 .then_some((file, number, host, tasks))
         });
-        let Some((file, number, host, tasks)) = found else { continue };
+        let Some((file, number, host, tasks)) = found else {
+            continue;
+        };
         let name = &service.name.value;
         let summary = format!(
             "{name} resolves {host} only at startup, but the task addresses change with each update of {}",
             tasks.name.value
         );
-        let shown = Evidence::line(file, number, file.text.line(number).unwrap_or_default().trim());
-        out.report(subject(service), summary, shown).confidence(Confidence::Medium).remedy(edit!(
-            "stack/resolve-again",
-            &file.path,
-            name,
-            host,
-            edit = proxy.fix.replace("NAME", host)
-        ));
+        let shown = Evidence::line(
+            file,
+            number,
+            file.text.line(number).unwrap_or_default().trim(),
+        );
+        out.report(subject(service), summary, shown)
+            .confidence(Confidence::Medium)
+            .remedy(edit!(
+                "stack/resolve-again",
+                &file.path,
+                name,
+                host,
+                edit = proxy.fix.replace("NAME", host)
+            ));
     }
     Ok(())
 }
@@ -70,7 +87,9 @@ fn kept<'a>(
     if !has(&proxy.directives, directive) || rest.contains('$') || rest.contains(&proxy.again) {
         return None;
     }
-    let words = rest.split([' ', ';', '/']).map(|word| word.split(':').next().unwrap_or_default());
+    let words = rest
+        .split([' ', ';', '/'])
+        .map(|word| word.split(':').next().unwrap_or_default());
     words.into_iter().find_map(|host| {
         let of_tasks = host.strip_prefix("tasks.");
         let tasks = compose.services.iter().find(|service| match of_tasks {

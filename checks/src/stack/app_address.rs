@@ -47,7 +47,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         if let Some(setting) = &member.config.identity {
             repeated(member, setting, out);
-            let twin = members.iter().take(at).find(|other| are_twins(member, other, setting));
+            let twin = members
+                .iter()
+                .take(at)
+                .find(|other| are_twins(member, other, setting));
             if let Some(twin) = twin {
                 shared(member, twin, setting, out);
             }
@@ -58,54 +61,84 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// An invalid value, such as one with a second `=` before it.
 fn malformed(member: &Member<'_>, wrong: &Malformed, out: &mut Findings<'_>) {
-    let Malformed { setting, why, meant, advice } = wrong;
+    let Malformed {
+        setting,
+        why,
+        meant,
+        advice,
+    } = wrong;
     let (name, value) = (&setting.name, &setting.value);
     let summary = match meant {
         Some(_) => {
-            format!("{} is configured with {name}={value}, which is not a valid value", member.name())
+            format!(
+                "{} is configured with {name}={value}, which is not a valid value",
+                member.name()
+            )
         }
         None => format!("{} {why} ({setting})", member.name()),
     };
-    out.report(subject(member.service), summary, member.evidence(setting)).remedy(edit!(
-        "stack/correct-setting",
-        &member.file_of(setting),
-        name,
-        edit = advice
-    ));
+    out.report(subject(member.service), summary, member.evidence(setting))
+        .remedy(edit!(
+            "stack/correct-setting",
+            &member.file_of(setting),
+            name,
+            edit = advice
+        ));
 }
 
 /// An address to bind that is a VIP, or one to advertise that leads elsewhere.
 fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     let (service, name) = (member.service, member.name());
-    let hostname = service.hostname.as_ref().map(|hostname| hostname.value.as_str());
-    let stands_for_service =
-        |host: &HostSetting| service.is_called(host.host.strip_prefix("tasks.").unwrap_or(&host.host));
+    let hostname = service
+        .hostname
+        .as_ref()
+        .map(|hostname| hostname.value.as_str());
+    let stands_for_service = |host: &HostSetting| {
+        service.is_called(host.host.strip_prefix("tasks.").unwrap_or(&host.host))
+    };
     let is_vip = |host: &&HostSetting| {
         !service.dnsrr && service.is_called(&host.host) && hostname != Some(host.host.as_str())
     };
     let leads_nowhere = |host: &&HostSetting| {
-        matches!(host.host.as_str(), "localhost" | "127.0.0.1" | "0.0.0.0" | "::" | "::1")
+        matches!(
+            host.host.as_str(),
+            "localhost" | "127.0.0.1" | "0.0.0.0" | "::" | "::1"
+        )
     };
-    let is_fixed =
-        |host: &&HostSetting| service.fixed_addresses.iter().any(|address| address.value == host.host);
+    let is_fixed = |host: &&HostSetting| {
+        service
+            .fixed_addresses
+            .iter()
+            .any(|address| address.value == host.host)
+    };
     let is_of_all = |host: &&HostSetting| member.several && stands_for_service(host);
-    let bound = member.config.endpoints.iter().filter_map(|endpoint| endpoint.bind.as_ref());
-    let for_peers =
-        if member.config.clustered || member.several { &member.config.endpoints[..] } else { &[] };
-    let advertised = for_peers.iter().filter_map(|endpoint| endpoint.advertise.as_ref());
+    let bound = member
+        .config
+        .endpoints
+        .iter()
+        .filter_map(|endpoint| endpoint.bind.as_ref());
+    let for_peers = if member.config.clustered || member.several {
+        &member.config.endpoints[..]
+    } else {
+        &[]
+    };
+    let advertised = for_peers
+        .iter()
+        .filter_map(|endpoint| endpoint.advertise.as_ref());
     if let Some((host, client)) = shut_out(member, compose) {
         let summary = format!(
             "{client} connects to {name}, which listens only on {} inside its container ({})",
             host.host, host.setting
         );
 
-        out.report(subject(service), summary, member.evidence(&host.setting)).remedy(edit!(
-            "stack/listen-by-setting",
-            &member.file_of(&host.setting),
-            name,
-            setting = host.setting.name,
-            value = replace_host(&host.setting.value, &host.host, "0.0.0.0")
-        ));
+        out.report(subject(service), summary, member.evidence(&host.setting))
+            .remedy(edit!(
+                "stack/listen-by-setting",
+                &member.file_of(&host.setting),
+                name,
+                setting = host.setting.name,
+                value = replace_host(&host.setting.value, &host.host, "0.0.0.0")
+            ));
         return;
     }
     let alone = !member.several && member.config.peers.len() < 2;
@@ -117,16 +150,21 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
             host.host, host.setting
         );
 
-        out.report(subject(service), summary, member.evidence(&host.setting)).remedy(edit!(
-            "stack/advertise-service-name",
-            &member.file_of(&host.setting),
-            name,
-            setting = host.setting.name,
-            value = replace_host(&host.setting.value, &host.host, name)
-        ));
+        out.report(subject(service), summary, member.evidence(&host.setting))
+            .remedy(edit!(
+                "stack/advertise-service-name",
+                &member.file_of(&host.setting),
+                name,
+                setting = host.setting.name,
+                value = replace_host(&host.setting.value, &host.host, name)
+            ));
         return;
     }
-    let of_all = if member.program.name == "zookeeper" { None } else { advertised.clone().find(is_of_all) };
+    let of_all = if member.program.name == "zookeeper" {
+        None
+    } else {
+        advertised.clone().find(is_of_all)
+    };
     let (host, what, why) = if let Some(host) = bound.clone().find(is_vip) {
         (
             host,
@@ -134,7 +172,11 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
             "but that name resolves to the VIP, which the task cannot bind",
         )
     } else if let Some(host) = advertised.clone().find(leads_nowhere) {
-        (host, format!("{name} is configured to advertise"), "so its peers connect to themselves instead")
+        (
+            host,
+            format!("{name} is configured to advertise"),
+            "so its peers connect to themselves instead",
+        )
     } else if let Some(host) = bound.clone().chain(advertised.clone()).find(is_fixed) {
         (
             host,
@@ -155,7 +197,10 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     finding.with(line(member.stack, service.name.line));
     let file = member.file_of(&host.setting);
     if member.program.name == "zookeeper" {
-        let (entry, wild) = (&host.setting.value, replace_host(&host.setting.value, &host.host, "0.0.0.0"));
+        let (entry, wild) = (
+            &host.setting.value,
+            replace_host(&host.setting.value, &host.host, "0.0.0.0"),
+        );
 
         finding.remedy(edit!(
             "stack/listen-for-peers",
@@ -187,7 +232,10 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     let hostname = proposed_hostname(member);
     // Other settings with the same host have to change as well.
     let mut set: Vec<String> = Vec::new();
-    for other in bound.chain(advertised).filter(|other| other.host == host.host) {
+    for other in bound
+        .chain(advertised)
+        .filter(|other| other.host == host.host)
+    {
         let change = format!("{}={}", other.setting.name, with_host(other, &hostname));
         if !set.contains(&change) {
             set.push(change);
@@ -215,7 +263,10 @@ fn client<'m>(member: &Member<'_>, compose: &'m Compose, port: u16) -> Option<&'
                 && !after.is_some_and(|char| char.is_ascii_digit())
         })
     };
-    let others = compose.services.iter().filter(|other| other.name.value != name);
+    let others = compose
+        .services
+        .iter()
+        .filter(|other| other.name.value != name);
     let client = others.into_iter().find(|other| {
         other.env.values().any(|value| names_it(&value.value))
             || other.command.iter().any(|word| names_it(word))
@@ -230,18 +281,31 @@ fn misled_client<'m>(
     leads_nowhere: impl Fn(&&HostSetting) -> bool,
 ) -> Option<(&'m HostSetting, &'m str)> {
     member.config.endpoints.iter().find_map(|endpoint| {
-        let host = endpoint.advertise.as_ref().filter(|host| leads_nowhere(host))?;
+        let host = endpoint
+            .advertise
+            .as_ref()
+            .filter(|host| leads_nowhere(host))?;
         Some((host, client(member, compose, endpoint.port?)?))
     })
 }
 
 /// The loopback address where alone it listens at a port that another service of the stack names, with that service.
-fn shut_out<'m>(member: &'m Member<'_>, compose: &'m Compose) -> Option<(&'m HostSetting, &'m str)> {
-    let is_loopback = |host: &&HostSetting| matches!(host.host.as_str(), "localhost" | "127.0.0.1" | "::1");
+fn shut_out<'m>(
+    member: &'m Member<'_>,
+    compose: &'m Compose,
+) -> Option<(&'m HostSetting, &'m str)> {
+    let is_loopback =
+        |host: &&HostSetting| matches!(host.host.as_str(), "localhost" | "127.0.0.1" | "::1");
     member.config.endpoints.iter().find_map(|endpoint| {
         let host = endpoint.bind.as_ref().filter(is_loopback)?;
-        let same = member.config.endpoints.iter().filter(|other| other.port == endpoint.port);
-        let alone = same.filter_map(|other| other.bind.as_ref()).all(|host| is_loopback(&host));
+        let same = member
+            .config
+            .endpoints
+            .iter()
+            .filter(|other| other.port == endpoint.port);
+        let alone = same
+            .filter_map(|other| other.bind.as_ref())
+            .all(|host| is_loopback(&host));
         if !alone {
             return None;
         }
@@ -251,7 +315,11 @@ fn shut_out<'m>(member: &'m Member<'_>, compose: &'m Compose) -> Option<(&'m Hos
 
 /// Whether it is configured to listen at this host.
 fn binds(member: &Member<'_>, host: &str) -> bool {
-    let bound = member.config.endpoints.iter().filter_map(|endpoint| endpoint.bind.as_ref());
+    let bound = member
+        .config
+        .endpoints
+        .iter()
+        .filter_map(|endpoint| endpoint.bind.as_ref());
     bound.into_iter().any(|it| it.host == host)
 }
 
@@ -266,32 +334,53 @@ fn repeated(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     let text = match (service.global, number) {
         (true, _) => "define one service for each member, with a unique value".to_owned(),
         (false, true) => format!("set {}: \"{{{{.Task.Slot}}}}\"", setting.name),
-        (false, false) => format!("set {}: \"{}-{{{{.Task.Slot}}}}\"", setting.name, setting.value),
+        (false, false) => format!(
+            "set {}: \"{}-{{{{.Task.Slot}}}}\"",
+            setting.name, setting.value
+        ),
     };
-    let voters =
-        member.settings.entries.iter().find(|entry| entry.name.to_uppercase().contains("QUORUM") && number);
+    let voters = member
+        .settings
+        .entries
+        .iter()
+        .find(|entry| entry.name.to_uppercase().contains("QUORUM") && number);
     let text = match voters {
         Some(voters) => format!("{text}, and list each of them in {}", voters.name),
         None => text,
     };
-    let summary = format!("all tasks of {name} are configured with {}={}", setting.name, setting.value);
-    out.report(subject(service), summary, member.evidence(setting)).remedy(edit!(
-        "stack/identity-for-each-task",
-        &member.file_of(setting),
-        name,
-        edit = text
-    ));
+    let summary = format!(
+        "all tasks of {name} are configured with {}={}",
+        setting.name, setting.value
+    );
+    out.report(subject(service), summary, member.evidence(setting))
+        .remedy(edit!(
+            "stack/identity-for-each-task",
+            &member.file_of(setting),
+            name,
+            edit = text
+        ));
 }
 
 /// Whether two members of one program replace each other.
 fn are_twins(one: &Member<'_>, other: &Member<'_>, setting: &Setting) -> bool {
     let together = one.config.peers.is_empty()
         || other.config.peers.is_empty()
-        || one.config.peers.iter().any(|peer| other.config.peers.contains(peer));
-    let same =
-        other.config.identity.as_ref().is_some_and(|it| it.name == setting.name && it.value == setting.value);
+        || one
+            .config
+            .peers
+            .iter()
+            .any(|peer| other.config.peers.contains(peer));
+    let same = other
+        .config
+        .identity
+        .as_ref()
+        .is_some_and(|it| it.name == setting.name && it.value == setting.value);
     let clustered = one.config.clustered && other.config.clustered;
-    one.program.name == other.program.name && clustered && same && together && !setting.value.contains("{{")
+    one.program.name == other.program.name
+        && clustered
+        && same
+        && together
+        && !setting.value.contains("{{")
 }
 
 fn shared(member: &Member<'_>, twin: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
@@ -327,12 +416,19 @@ fn severity_of_service_name(member: &Member<'_>) -> Option<Severity> {
 /// A hostname that is the name of the service, or one for several tasks.
 fn hostname(member: &Member<'_>, out: &mut Findings<'_>) {
     let (stack, service, name) = (member.stack, member.service, member.name());
-    let Some(hostname) = &service.hostname else { return };
+    let Some(hostname) = &service.hostname else {
+        return;
+    };
     let shared = member.several && !hostname.value.contains("{{");
-    let severity = if shared { None } else { severity_of_service_name(member) };
+    let severity = if shared {
+        None
+    } else {
+        severity_of_service_name(member)
+    };
     let summary = if shared {
         format!("all tasks of {name} have the hostname {}", hostname.value)
-    } else if hostname.value == *name && !service.dnsrr && binds(member, name) && severity.is_some() {
+    } else if hostname.value == *name && !service.dnsrr && binds(member, name) && severity.is_some()
+    {
         let answer = "peers resolve it to the VIP or to the task at random";
         format!("the hostname of {name} is also its service name, so {answer}")
     } else {

@@ -31,9 +31,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let nodes = ctx.snapshot.nodes.get()?;
     let here = ctx.node_of(host)?;
     for service in &compose.services {
-        let constraints: Vec<String> = service.constraints.iter().map(|c| c.value.clone()).collect();
+        let constraints: Vec<String> = service
+            .constraints
+            .iter()
+            .map(|c| c.value.clone())
+            .collect();
         let may = |node: &swarm_facts::swarm::Node| is_open(node) && satisfies(&constraints, node);
-        let binds: Vec<_> = service.mounts.iter().filter(|mount| mount.value.bind).collect();
+        let binds: Vec<_> = service
+            .mounts
+            .iter()
+            .filter(|mount| mount.value.bind)
+            .collect();
         if binds.is_empty() {
             continue;
         }
@@ -44,7 +52,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                     continue;
                 }
                 let name = &service.name.value;
-                let summary = format!("{name} mounts {path}, which does not exist on {}", host.name);
+                let summary = format!(
+                    "{name} mounts {path}, which does not exist on {}",
+                    host.name
+                );
                 let what = format!("no {path} on {}", host.name);
                 let finding = out.report(subject(service), summary, line(stack, mount.line));
                 finding.with(Evidence::absent(stack.surroundings.get()?, what));
@@ -67,7 +78,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .map(|node| node.name.as_str())
             .collect();
         if !elsewhere.is_empty() {
-            let reason = format!("the mounted paths were not checked on {}", elsewhere.join(", "));
+            let reason = format!(
+                "the mounted paths were not checked on {}",
+                elsewhere.join(", ")
+            );
             out.inconclusive(subject(service), stack.not_asked(reason));
         }
     }

@@ -29,9 +29,15 @@ const PASSED_ON: &[&str] = &["set_real_ip_from", "real_ip_header", "proxy_protoc
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
-        let image = service.image.as_ref().map_or("", |image| base_name(&image.value));
-        let first =
-            if service.ports.iter().all(|port| port.value.ingress) { service.ports.first() } else { None };
+        let image = service
+            .image
+            .as_ref()
+            .map_or("", |image| base_name(&image.value));
+        let first = if service.ports.iter().all(|port| port.value.ingress) {
+            service.ports.first()
+        } else {
+            None
+        };
         if !image.starts_with("nginx") {
             continue;
         }
@@ -41,27 +47,41 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let is_closed = text.lines().any(|line| line.trim() == "deny all;");
             let is_passed_on = PASSED_ON.iter().any(|setting| text.contains(setting));
             let allowed = (1..).zip(text.lines()).find_map(|(number, line)| {
-                let range = line.trim().strip_prefix("allow ")?.strip_suffix(';')?.trim();
-                let is_inside = range == "all" || range.starts_with("10.") || range.starts_with("127.");
+                let range = line
+                    .trim()
+                    .strip_prefix("allow ")?
+                    .strip_suffix(';')?
+                    .trim();
+                let is_inside =
+                    range == "all" || range.starts_with("10.") || range.starts_with("127.");
                 (!is_inside).then_some((number, range))
             })?;
             (is_closed && !is_passed_on).then_some((file, allowed))
         });
-        let Some((file, (number, range))) = found else { continue };
+        let Some((file, (number, range))) = found else {
+            continue;
+        };
         let name = &service.name.value;
         let published = port.value.published.unwrap_or(port.value.target);
         let summary = format!(
             "{name} allows only clients from {range}, but the routing mesh hides client addresses on port {published}"
         );
-        let shown = Evidence::line(file, number, file.text.line(number).unwrap_or_default().trim());
+        let shown = Evidence::line(
+            file,
+            number,
+            file.text.line(number).unwrap_or_default().trim(),
+        );
         let finding = out.report(subject(service), summary, shown);
-        finding.with(line(stack, port.line)).confidence(Confidence::Medium).remedy(edit!(
-            "stack/see-clients",
-            &file_and_line(stack, port.line),
-            name,
-            target = port.value.target,
-            published
-        ));
+        finding
+            .with(line(stack, port.line))
+            .confidence(Confidence::Medium)
+            .remedy(edit!(
+                "stack/see-clients",
+                &file_and_line(stack, port.line),
+                name,
+                target = port.value.target,
+                published
+            ));
     }
     Ok(())
 }

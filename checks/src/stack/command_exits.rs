@@ -27,18 +27,31 @@ check! {
 }
 
 /// Programs that do their work and end.
-const SHORT_LIVED: [&str; 11] =
-    ["chmod", "chown", "cp", "echo", "exit", "ln", "mkdir", "mv", "rm", "set", "touch"];
+const SHORT_LIVED: [&str; 11] = [
+    "chmod", "chown", "cp", "echo", "exit", "ln", "mkdir", "mv", "rm", "set", "touch",
+];
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in compose(stack)?.services.iter().filter(|service| service.replicas.value > 0) {
+    for service in compose(stack)?
+        .services
+        .iter()
+        .filter(|service| service.replicas.value > 0)
+    {
         let name = &service.name.value;
-        let (summary, remedy) = if let Some(RemovedOption { option, instead, .. }) = removed_option(service) {
-            let summary = format!("{name} will not start because its version no longer has {option}");
-            (summary, edit!("stack/remove-option", &files(stack), name, option, instead))
+        let (summary, remedy) = if let Some(RemovedOption {
+            option, instead, ..
+        }) = removed_option(service)
+        {
+            let summary =
+                format!("{name} will not start because its version no longer has {option}");
+            (
+                summary,
+                edit!("stack/remove-option", &files(stack), name, option, instead),
+            )
         } else if service.always_restarts && ends_at_once(&service.command) {
-            let summary = format!("swarm will restart {name} forever because its command ends at once");
+            let summary =
+                format!("swarm will restart {name} forever because its command ends at once");
             (summary, edit!("stack/run-once", &files(stack), name))
         } else {
             continue;
@@ -55,7 +68,10 @@ fn removed_option(service: &StackService) -> Option<&'static RemovedOption> {
     PROGRAMS.removed_options.iter().find(|removed| {
         base_name(image) == removed.image
             && version(image).is_none_or(|version| version >= removed.since)
-            && service.command.iter().any(|word| word.replace('_', "-").starts_with(&removed.option))
+            && service
+                .command
+                .iter()
+                .any(|word| word.replace('_', "-").starts_with(&removed.option))
     })
 }
 

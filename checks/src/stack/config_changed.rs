@@ -26,18 +26,24 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
-    let configs =
-        compose.resources.iter().filter(|resource| resource.kind == Kind::Config && !resource.external);
+    let configs = compose
+        .resources
+        .iter()
+        .filter(|resource| resource.kind == Kind::Config && !resource.external);
     for config in configs {
-        let Some(name) = config.name_in(stack.name.as_deref()) else { continue };
+        let Some(name) = config.name_in(stack.name.as_deref()) else {
+            continue;
+        };
         let Some(file) = config.file.as_ref() else {
             continue;
         };
         if !known.changed_configs.contains(&name) {
             continue;
         }
-        let summary =
-            format!("{} differs from the deployed config {name}, and a config cannot be changed", file.value);
+        let summary = format!(
+            "{} differs from the deployed config {name}, and a config cannot be changed",
+            file.value
+        );
         let next = format!("{}_v2", config.key.value);
         out.report(Subject::Cluster, summary, line(stack, file.line))
             .with(Evidence::value(

@@ -25,16 +25,27 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in
-        compose(stack)?.services.iter().filter(|service| !service.global && service.replicas.value > 1)
+    for service in compose(stack)?
+        .services
+        .iter()
+        .filter(|service| !service.global && service.replicas.value > 1)
     {
-        let image = service.image.as_ref().map_or("", |image| image.value.as_str());
-        let env = service.env.iter().flat_map(|(name, value)| [name.as_str(), value.value.as_str()]);
+        let image = service
+            .image
+            .as_ref()
+            .map_or("", |image| image.value.as_str());
+        let env = service
+            .env
+            .iter()
+            .flat_map(|(name, value)| [name.as_str(), value.value.as_str()]);
         let mounts = service
             .mounts
             .iter()
             .flat_map(|mount| [mount.value.source.as_str(), mount.value.target.as_str()]);
-        let words = service.command.iter().chain(service.hostname.iter().map(|it| &it.value));
+        let words = service
+            .command
+            .iter()
+            .chain(service.hostname.iter().map(|it| &it.value));
         if service.mounts.is_empty()
             || !is_single_server(image, env.chain(mounts).chain(words.map(String::as_str)))
         {
@@ -44,12 +55,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "{name} runs {replicas} independent servers ({image}), so each connection may reach a different database"
         );
-        let at = if service.replicas.line == 0 { service.name.line } else { service.replicas.line };
-        out.report(subject(service), summary, line(stack, at)).remedy(edit!(
-            "stack/one-task",
-            &files(stack),
-            name
-        ));
+        let at = if service.replicas.line == 0 {
+            service.name.line
+        } else {
+            service.replicas.line
+        };
+        out.report(subject(service), summary, line(stack, at))
+            .remedy(edit!("stack/one-task", &files(stack), name));
     }
     Ok(())
 }

@@ -35,12 +35,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{name} has endpoint_mode dnsrr and publishes port {target} through the routing mesh, which the managers refuse"
         );
 
-        out.report(subject(service), summary, line(stack, port.line)).remedy(edit!(
-            "stack/host-mode",
-            &file_and_line(stack, port.line),
-            name,
-            target
-        ));
+        out.report(subject(service), summary, line(stack, port.line))
+            .remedy(edit!(
+                "stack/host-mode",
+                &file_and_line(stack, port.line),
+                name,
+                target
+            ));
     }
     Ok(())
 }

@@ -35,8 +35,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get();
     for service in &compose.services {
         let name = &service.name.value;
-        let Some(access) = access(&Workload::planned(service)) else { continue };
-        let constraints: Vec<String> = service.constraints.iter().map(|text| text.value.clone()).collect();
+        let Some(access) = access(&Workload::planned(service)) else {
+            continue;
+        };
+        let constraints: Vec<String> = service
+            .constraints
+            .iter()
+            .map(|text| text.value.clone())
+            .collect();
         // The name or the label of a node may be that of a manager.
         let may_keep = |text: &String| {
             let text = text.replace(' ', "");
@@ -48,12 +54,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Ok(nodes) = &nodes else {
             // Without the node list it is unknown whether the swarm has workers.
             if access.manager && !constraints.iter().any(may_keep) {
-                let summary = format!("{name} runs {}, but no constraint keeps it on managers", access.title);
+                let summary = format!(
+                    "{name} runs {}, but no constraint keeps it on managers",
+                    access.title
+                );
                 out.report(subject(service), summary, line(stack, service.name.line))
                     .severity(Severity::Warning)
                     .confidence(Confidence::Medium)
                     .remedy(constrain(stack, name));
-            } else if access.manager && constraints.iter().all(|text| text.starts_with("node.labels.")) {
+            } else if access.manager
+                && constraints
+                    .iter()
+                    .all(|text| text.starts_with("node.labels."))
+            {
                 let summary = format!(
                     "{name} runs {}, which works only if every node with its label is a manager",
                     access.title
@@ -64,14 +77,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
             continue;
         };
-        let worker = |node: &&Node| !node.wants_manager && is_open(node) && satisfies(&constraints, node);
+        let worker =
+            |node: &&Node| !node.wants_manager && is_open(node) && satisfies(&constraints, node);
         if let Some(worker) = nodes.iter().find(worker)
             && access.manager
         {
-            let summary =
-                format!("{name} runs {}, but may be scheduled on worker {}", access.title, worker.name);
+            let summary = format!(
+                "{name} runs {}, but may be scheduled on worker {}",
+                access.title, worker.name
+            );
             out.report(subject(service), summary, line(stack, service.name.line))
-                .with(Evidence::value(nodes, format!("{}: role worker", worker.name)))
+                .with(Evidence::value(
+                    nodes,
+                    format!("{}: role worker", worker.name),
+                ))
                 .remedy(constrain(stack, name));
         }
     }

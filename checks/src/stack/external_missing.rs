@@ -29,7 +29,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
     for (kind, name, number) in undefined(compose) {
-        let summary = format!("a service uses {} {name}, which the file does not define", kind.as_str());
+        let summary = format!(
+            "a service uses {} {name}, which the file does not define",
+            kind.as_str()
+        );
         let text = match kind {
             Kind::Secret | Kind::Config => format!(
                 "define {name} under {}s at the top of the file, with its file, or with external: true where it exists already",
@@ -39,36 +42,53 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 "a key takes no template: mount a volume with a plain key, and define that under volumes with name: '{name}'"
             ),
             _ => {
-                format!("define {name} under {}s at the top of the file, or correct the name", kind.as_str())
+                format!(
+                    "define {name} under {}s at the top of the file, or correct the name",
+                    kind.as_str()
+                )
             }
         };
-        out.report(Subject::Cluster, summary, line(stack, number)).remedy(edit!(
-            "stack/define-object",
-            &files(stack),
-            kind = kind.as_str(),
-            name,
-            edit = text
-        ));
+        out.report(Subject::Cluster, summary, line(stack, number))
+            .remedy(edit!(
+                "stack/define-object",
+                &files(stack),
+                kind = kind.as_str(),
+                name,
+                edit = text
+            ));
     }
-    for resource in compose.resources.iter().filter(|resource| resource.external) {
+    for resource in compose
+        .resources
+        .iter()
+        .filter(|resource| resource.external)
+    {
         let name = resource.name.as_ref().unwrap_or(&resource.key.value);
         let networks = host.networks.get()?;
         let (evidence, problem, commands) = match resource.kind {
             // A missing volume is created on the node, empty.
             Kind::Volume => continue,
             Kind::Network => {
-                let found: Vec<_> = networks.iter().filter(|network| network.name == *name).collect();
+                let found: Vec<_> = networks
+                    .iter()
+                    .filter(|network| network.name == *name)
+                    .collect();
                 if found.iter().any(|network| network.scope == "swarm")
                     || matches!(name.as_str(), "host" | "bridge" | "none")
                 {
                     continue;
                 }
-                let make = vec![format!("docker network create --driver overlay {}", shell_quote(name))];
+                let make = vec![format!(
+                    "docker network create --driver overlay {}",
+                    shell_quote(name)
+                )];
                 match found.first() {
                     Some(network) => {
-                        let shown =
-                            format!("{}: driver {}, scope {}", network.name, network.driver, network.scope);
-                        let problem = format!("has scope local (driver {}) and not swarm", network.driver);
+                        let shown = format!(
+                            "{}: driver {}, scope {}",
+                            network.name, network.driver, network.scope
+                        );
+                        let problem =
+                            format!("has scope local (driver {}) and not swarm", network.driver);
                         (Evidence::value(networks, shown), problem, make)
                     }
                     None => (
@@ -83,7 +103,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                     Kind::Secret => (&known.secrets, "GET /secrets"),
                     _ => (&known.configs, "GET /configs"),
                 };
-                let source = Source { origin: path.into(), ..stack.surroundings.get()?.source.clone() };
+                let source = Source {
+                    origin: path.into(),
+                    ..stack.surroundings.get()?.source.clone()
+                };
                 let Some(list) = list else {
                     let what = format!(
                         "only a manager lists the {}s, where {} must exist",
@@ -92,19 +115,38 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                     );
                     out.inconclusive(
                         Subject::Cluster,
-                        Gap { source, why: GapReason::NotApplicable { reason: what } },
+                        Gap {
+                            source,
+                            why: GapReason::NotApplicable { reason: what },
+                        },
                     );
                     continue;
                 };
                 if list.contains(name) {
                     continue;
                 }
-                let make = format!("docker {} create {} FILE", resource.kind.as_str(), shell_quote(name));
+                let make = format!(
+                    "docker {} create {} FILE",
+                    resource.kind.as_str(),
+                    shell_quote(name)
+                );
                 let what = format!("no {} {name}", resource.kind.as_str());
-                (Evidence::Absent { source, what }, "does not exist".to_owned(), vec![make])
+                (
+                    Evidence::Absent { source, what },
+                    "does not exist".to_owned(),
+                    vec![make],
+                )
             }
         };
-        report(resource, name, problem, commands, line(stack, resource.key.line), evidence, out);
+        report(
+            resource,
+            name,
+            problem,
+            commands,
+            line(stack, resource.key.line),
+            evidence,
+            out,
+        );
     }
     Ok(())
 }
@@ -130,11 +172,15 @@ fn undefined(compose: &Compose) -> Vec<(Kind, &str, u32)> {
     let defined = |kind: Kind, name: &str| {
         // `stack/malformed` reports a variable in a key, which docker accepts only for networks.
         let is_meant = |key: &str| {
-            kind != Kind::Network && key.split_once('$').is_some_and(|(start, _)| name.starts_with(start))
+            kind != Kind::Network
+                && key
+                    .split_once('$')
+                    .is_some_and(|(start, _)| name.starts_with(start))
         };
         (kind == Kind::Network && name == "default")
             || compose.resources.iter().any(|resource| {
-                resource.kind == kind && (resource.key.value == name || is_meant(&resource.key.value))
+                resource.kind == kind
+                    && (resource.key.value == name || is_meant(&resource.key.value))
             })
     };
     let uses = compose.services.iter().flat_map(|service| &service.uses);

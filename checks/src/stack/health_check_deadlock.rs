@@ -26,23 +26,34 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
-        let Some(test) = &service.health_test else { continue };
+        let Some(test) = &service.health_test else {
+            continue;
+        };
         let name = &service.name.value;
         // The hosts file of a task has its hostname and `extra_hosts`.
         let in_hosts_file = |host: &String| {
-            service.hosts.contains(host) || service.hostname.as_ref().is_some_and(|own| own.value == *host)
+            service.hosts.contains(host)
+                || service
+                    .hostname
+                    .as_ref()
+                    .is_some_and(|own| own.value == *host)
         };
-        let mut names = std::iter::once(name).chain(&service.aliases).filter(|host| !in_hosts_file(host));
-        let Some(host) = names.find(|host| connects_to(&test.value, host)) else { continue };
+        let mut names = std::iter::once(name)
+            .chain(&service.aliases)
+            .filter(|host| !in_hosts_file(host));
+        let Some(host) = names.find(|host| connects_to(&test.value, host)) else {
+            continue;
+        };
         let summary = format!(
             "{name} never becomes healthy: its health check connects to {host}, a name that exists only while a task is healthy"
         );
-        out.report(subject(service), summary, line(stack, test.line)).remedy(edit!(
-            "stack/health-check-at-loopback",
-            &file_and_line(stack, test.line),
-            name,
-            host
-        ));
+        out.report(subject(service), summary, line(stack, test.line))
+            .remedy(edit!(
+                "stack/health-check-at-loopback",
+                &file_and_line(stack, test.line),
+                name,
+                host
+            ));
     }
     Ok(())
 }
@@ -51,14 +62,24 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// or behind an option for it.
 fn connects_to(command: &str, host: &str) -> bool {
     let words: Vec<&str> = command.split_whitespace().collect();
-    let has_port =
-        |word: &str| word.split(':').skip(1).any(|rest| rest.starts_with(|char: char| char.is_ascii_digit()));
+    let has_port = |word: &str| {
+        word.split(':')
+            .skip(1)
+            .any(|rest| rest.starts_with(|char: char| char.is_ascii_digit()))
+    };
     words.iter().enumerate().any(|(at, word)| {
-        let before = at.checked_sub(1).and_then(|at| words.get(at)).copied().unwrap_or_default();
+        let before = at
+            .checked_sub(1)
+            .and_then(|at| words.get(at))
+            .copied()
+            .unwrap_or_default();
         let is_host = word.contains("://")
             || has_port(word)
             || word.starts_with("--host=")
-            || matches!(before, "-h" | "--host" | "-host" | "nc" | "-z" | "ping" | "nslookup");
+            || matches!(
+                before,
+                "-h" | "--host" | "-host" | "nc" | "-z" | "ping" | "nslookup"
+            );
         let word = word.split('?').next().unwrap_or_default();
         contains_host(word, &format!("tasks.{host}")) || (is_host && contains_host(word, host))
     })

@@ -27,10 +27,15 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
-        let Some((program, works)) = missing(service) else { continue };
-        let Some(test) = &service.health_test else { continue };
+        let Some((program, works)) = missing(service) else {
+            continue;
+        };
+        let Some(test) = &service.health_test else {
+            continue;
+        };
         let name = &service.name.value;
-        let summary = format!("the health check of {name} calls {program}, which is not in its image");
+        let summary =
+            format!("the health check of {name} calls {program}, which is not in its image");
         let finding = out.report(subject(service), summary, line(stack, test.line));
         finding.confidence(Confidence::Medium).remedy(edit!(
             "stack/correct-health-check",
@@ -46,12 +51,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn missing(service: &StackService) -> Option<(&'static str, &'static str)> {
     let image = &service.image.as_ref()?.value;
     let path = image.split([':', '@']).next().unwrap_or_default();
-    let path =
-        path.trim_start_matches("docker.io/").trim_start_matches("library/").trim_start_matches("quay.io/");
+    let path = path
+        .trim_start_matches("docker.io/")
+        .trim_start_matches("library/")
+        .trim_start_matches("quay.io/");
     let major = version(image).map_or(u32::MAX, |version| version.0);
-    let known = PROGRAMS.lacking.iter().find(|it| it.image == path && major >= it.since)?;
+    let known = PROGRAMS
+        .lacking
+        .iter()
+        .find(|it| it.image == path && major >= it.since)?;
     let test = &service.health_test.as_ref()?.value;
-    let words = || test.split(|char: char| !(char.is_ascii_alphanumeric() || "-_./".contains(char)));
+    let words =
+        || test.split(|char: char| !(char.is_ascii_alphanumeric() || "-_./".contains(char)));
     let program = known
         .programs
         .iter()

@@ -25,9 +25,13 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
-        let env = service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));
+        let env = service
+            .env
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.value.as_str()));
         let limit = service.limits.value.memory_bytes;
-        let Some((variable, heap)) = java_heap(env).filter(|(_, heap)| limit > 0 && *heap >= limit) else {
+        let Some((variable, heap)) = java_heap(env).filter(|(_, heap)| limit > 0 && *heap >= limit)
+        else {
             continue;
         };
         let name = &service.name.value;
@@ -37,7 +41,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             mib(heap),
             mib(limit)
         );
-        let number = service.env.get(variable).map_or(service.name.line, |value| value.line);
+        let number = service
+            .env
+            .get(variable)
+            .map_or(service.name.line, |value| value.line);
         out.report(subject(service), summary, line(stack, number))
             .with(line(stack, service.limits.line))
             .remedy(edit!(

@@ -24,15 +24,24 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
-    for service in compose.services.iter().filter(|service| is_on_host(service, compose)) {
+    for service in compose
+        .services
+        .iter()
+        .filter(|service| is_on_host(service, compose))
+    {
         let name = &service.name.value;
         let Some(port) = service.ports.iter().find(|port| port.value.ingress) else {
             if service.networks().count() > 1 {
-                let summary =
-                    format!("{name} cannot start because it is on both the host network and another network");
-                let remedy =
-                    edit!("stack/leave-host-network", &file_and_line(stack, service.name.line), name);
-                out.report(subject(service), summary, line(stack, service.name.line)).remedy(remedy);
+                let summary = format!(
+                    "{name} cannot start because it is on both the host network and another network"
+                );
+                let remedy = edit!(
+                    "stack/leave-host-network",
+                    &file_and_line(stack, service.name.line),
+                    name
+                );
+                out.report(subject(service), summary, line(stack, service.name.line))
+                    .remedy(remedy);
             }
             continue;
         };
@@ -40,12 +49,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "{name} is on the host network and publishes port {target} through the routing mesh: every node rejects its tasks"
         );
-        out.report(subject(service), summary, line(stack, port.line)).remedy(edit!(
-            "stack/remove-published-port",
-            &file_and_line(stack, port.line),
-            name,
-            target
-        ));
+        out.report(subject(service), summary, line(stack, port.line))
+            .remedy(edit!(
+                "stack/remove-published-port",
+                &file_and_line(stack, port.line),
+                name,
+                target
+            ));
     }
     Ok(())
 }

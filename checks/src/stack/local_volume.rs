@@ -38,18 +38,34 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     never_shared(stack, compose, out);
     let nodes = ctx.snapshot.nodes.get()?;
     for service in &compose.services {
-        let image = service.image.as_ref().map_or("", |image| image.value.as_str());
-        let constraints: Vec<String> = service.constraints.iter().map(|text| text.value.clone()).collect();
-        let fit: Vec<&Node> =
-            nodes.iter().filter(|node| is_open(node) && satisfies(&constraints, node)).collect();
+        let image = service
+            .image
+            .as_ref()
+            .map_or("", |image| image.value.as_str());
+        let constraints: Vec<String> = service
+            .constraints
+            .iter()
+            .map(|text| text.value.clone())
+            .collect();
+        let fit: Vec<&Node> = nodes
+            .iter()
+            .filter(|node| is_open(node) && satisfies(&constraints, node))
+            .collect();
         if fit.len() < 2 {
             continue;
         }
         let name = &service.name.value;
         let names = joined(fit.iter().take(8).map(|node| &node.name));
-        let candidates = || Evidence::value(nodes, format!("nodes that satisfy its constraints: {names}"));
-        let external =
-            service.mounts.iter().find_map(|mount| Some((mount.line, external_name(&mount.value, compose)?)));
+        let candidates = || {
+            Evidence::value(
+                nodes,
+                format!("nodes that satisfy its constraints: {names}"),
+            )
+        };
+        let external = service
+            .mounts
+            .iter()
+            .find_map(|mount| Some((mount.line, external_name(&mount.value, compose)?)));
         if let Some((number, volume)) = external {
             let summary = format!(
                 "{name} may run on {} nodes, and a node without the external volume {volume} creates an empty local one",
@@ -63,7 +79,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if service.global || !is_stateful(image) {
             continue;
         }
-        let Some(mount) = service.mounts.iter().find(|mount| is_local(&mount.value, compose)) else {
+        let Some(mount) = service
+            .mounts
+            .iter()
+            .find(|mount| is_local(&mount.value, compose))
+        else {
             continue;
         };
         let volume = &mount.value.source;
@@ -71,11 +91,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{name} keeps its data in the local volume {volume}, but may be scheduled on {} nodes",
             fit.len()
         );
-        out.report(subject(service), summary, line(stack, mount.line)).with(candidates()).remedy(edit!(
-            "stack/constrain-to-data",
-            &files(stack),
-            name
-        ));
+        out.report(subject(service), summary, line(stack, mount.line))
+            .with(candidates())
+            .remedy(edit!("stack/constrain-to-data", &files(stack), name));
     }
     Ok(())
 }
@@ -84,7 +102,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn never_shared(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
     let mut first_users: BTreeMap<&str, &StackService> = BTreeMap::new();
     for service in &compose.services {
-        for mount in service.mounts.iter().filter(|mount| is_local(&mount.value, compose)) {
+        for mount in service
+            .mounts
+            .iter()
+            .filter(|mount| is_local(&mount.value, compose))
+        {
             let volume = &mount.value.source;
             let first = *first_users.entry(volume).or_insert(service);
             // The members of a cluster often have one volume each, under the same name.
@@ -100,7 +122,13 @@ fn never_shared(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_
                 );
                 out.report(subject(service), summary, line(stack, mount.line))
                     .severity(Severity::Warning)
-                    .remedy(edit!("stack/share-volume", &files(stack), name, other, volume));
+                    .remedy(edit!(
+                        "stack/share-volume",
+                        &files(stack),
+                        name,
+                        other,
+                        volume
+                    ));
             }
         }
     }
@@ -109,7 +137,9 @@ fn never_shared(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_
 /// Whether no node satisfies the constraints of both.
 fn are_apart(one: &StackService, other: &StackService) -> bool {
     let all = one.constraints.iter().chain(&other.constraints);
-    let all: Vec<String> = all.map(|text| text.value.replace(' ', "").to_lowercase()).collect();
+    let all: Vec<String> = all
+        .map(|text| text.value.replace(' ', "").to_lowercase())
+        .collect();
     let equal = || all.iter().filter_map(|text| text.split_once("=="));
     let required: BTreeMap<&str, &str> = equal().collect();
     equal().any(|(key, value)| required.get(key) != Some(&value))
@@ -121,10 +151,9 @@ fn are_apart(one: &StackService, other: &StackService) -> bool {
 
 /// The definition of the named volume of a mount.
 fn volume_of<'a>(mount: &StackMount, compose: &'a Compose) -> Option<&'a StackResource> {
-    compose
-        .resources
-        .iter()
-        .find(|resource| !mount.bind && resource.kind == Kind::Volume && resource.key.value == mount.source)
+    compose.resources.iter().find(|resource| {
+        !mount.bind && resource.kind == Kind::Volume && resource.key.value == mount.source
+    })
 }
 
 /// The name that the volume of a mount has on the nodes, if it is external.
@@ -137,7 +166,10 @@ fn external_name<'a>(mount: &StackMount, compose: &'a Compose) -> Option<&'a str
 fn is_local(mount: &StackMount, compose: &Compose) -> bool {
     volume_of(mount, compose).is_some_and(|volume| {
         !volume.external
-            && volume.driver.as_deref().is_none_or(|driver| driver == "local")
+            && volume
+                .driver
+                .as_deref()
+                .is_none_or(|driver| driver == "local")
             && volume.driver_opts.is_empty()
     })
 }

@@ -28,13 +28,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     for service in &compose.services {
-        let Some(server) = &service.log_server else { continue };
+        let Some(server) = &service.log_server else {
+            continue;
+        };
         if server.value.host != "localhost" {
             continue;
         }
-        let Some(port) = server.value.port else { continue };
+        let Some(port) = server.value.port else {
+            continue;
+        };
         let hosts = host.hosts_file.get()?;
-        let Some(entry) = hosts.lines_for("localhost").find(|entry| entry.addr.is_ipv6()) else { continue };
+        let Some(entry) = hosts
+            .lines_for("localhost")
+            .find(|entry| entry.addr.is_ipv6())
+        else {
+            continue;
+        };
         if !is_ingress_port(port, compose, ctx)? {
             continue;
         }
@@ -46,7 +55,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         out.report(subject(service), summary, line(stack, server.line))
             .with(Evidence::line(hosts, entry.number, entry.text.as_str()))
             .confidence(Confidence::Medium)
-            .remedy(edit!("stack/log-to-ipv4", &file_and_line(stack, server.line), name));
+            .remedy(edit!(
+                "stack/log-to-ipv4",
+                &file_and_line(stack, server.line),
+                name
+            ));
     }
     Ok(())
 }

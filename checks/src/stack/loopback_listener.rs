@@ -27,25 +27,41 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         // A label such as `traefik.http.services.web.loadbalancer.server.port` asks for a route to it.
-        let routed = service.labels.iter().find(|(name, _)| name.ends_with(".port"));
-        let wanted =
-            service.ports.first().map(|port| (port.line, format!("publishes port {}", port.value.target)));
-        let wanted = wanted
-            .or_else(|| routed.map(|(_, port)| (port.line, format!("has a route to port {}", port.value))));
-        let Some((number, wanted)) = wanted else { continue };
+        let routed = service
+            .labels
+            .iter()
+            .find(|(name, _)| name.ends_with(".port"));
+        let wanted = service
+            .ports
+            .first()
+            .map(|port| (port.line, format!("publishes port {}", port.value.target)));
+        let wanted = wanted.or_else(|| {
+            routed.map(|(_, port)| (port.line, format!("has a route to port {}", port.value)))
+        });
+        let Some((number, wanted)) = wanted else {
+            continue;
+        };
         let variables = service.env.keys().map(String::as_str);
-        let Some(server) = loopback_server(&service.command, variables) else { continue };
+        let Some(server) = loopback_server(&service.command, variables) else {
+            continue;
+        };
         let name = &service.name.value;
         let why = match &server.option {
             Some(option) => format!("{} is configured to listen on {option}", server.program),
             None => format!("{} listens on 127.0.0.1 by default", server.program),
         };
-        let summary = format!("{name} {wanted} but is unreachable from outside its container because {why}");
+        let summary =
+            format!("{name} {wanted} but is unreachable from outside its container because {why}");
         let finding = out.report(subject(service), summary, line(stack, number));
         if !server.certain {
             finding.confidence(Confidence::Medium);
         }
-        finding.remedy(edit!("stack/listen-by-command", &files(stack), name, fix = server.fix));
+        finding.remedy(edit!(
+            "stack/listen-by-command",
+            &files(stack),
+            name,
+            fix = server.fix
+        ));
     }
     Ok(())
 }

@@ -56,7 +56,11 @@ struct Problem {
 }
 
 fn problem(line: u32, what: String) -> Problem {
-    Problem { line, what, advice: None }
+    Problem {
+        line,
+        what,
+        advice: None,
+    }
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -64,8 +68,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let compose = match &stack.parsed {
         Ok(compose) => compose,
         Err(fault) => {
-            let column = if fault.column > 0 { format!(", column {}", fault.column) } else { String::new() };
-            report(stack, &problem(fault.line, fault.what.clone()), "docker", &column, out);
+            let column = if fault.column > 0 {
+                format!(", column {}", fault.column)
+            } else {
+                String::new()
+            };
+            report(
+                stack,
+                &problem(fault.line, fault.what.clone()),
+                "docker",
+                &column,
+                out,
+            );
             return Ok(());
         }
     };
@@ -76,7 +90,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     // Without the version only that is certain which old and new docker refuse.
     let unset: Vec<u32> = match surroundings(stack) {
-        Ok(known) => unset_variables(compose, known).map(|variable| variable.line).collect(),
+        Ok(known) => unset_variables(compose, known)
+            .map(|variable| variable.line)
+            .collect(),
         Err(_) => Vec::new(),
     };
     let (old, new) = (by_version(compose, oldest), by_version(compose, newest));
@@ -86,17 +102,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let offline = is_offline(stack);
     for problem in new.iter().filter(|problem| !is_in(&old, problem)) {
-        let severity = if offline { Severity::Error } else { Severity::Warning };
+        let severity = if offline {
+            Severity::Error
+        } else {
+            Severity::Warning
+        };
         report(stack, problem, "current docker", "", out).severity(severity);
     }
     // A file without `version` is what docker's documentation asks for today.
-    if let Some(problem) =
-        old.iter().find(|problem| offline && compose.version.is_some() && !is_in(&new, problem))
+    if let Some(problem) = old
+        .iter()
+        .find(|problem| offline && compose.version.is_some() && !is_in(&new, problem))
     {
         report(stack, problem, "older docker", "", out).severity(Severity::Info);
     }
     // What is wrong because a variable is not set is reported with the variable.
-    let refused = compose.faults.iter().filter(|refused| !unset.contains(&refused.line));
+    let refused = compose
+        .faults
+        .iter()
+        .filter(|refused| !unset.contains(&refused.line));
     let refused = refused.map(|refused| if may_need_base(refused, stack, compose) {
 Problem {
             line: refused.line,
@@ -104,14 +128,20 @@ Problem {
             advice: Some("if this file overrides another one, name that one first with another --stack; otherwise add the image"),
         }} else {
 Problem { line: refused.line, what: refused.what.clone(), advice: advice(refused, compose) }});
-    let (elsewhere, missing): (Vec<_>, Vec<_>) =
-        missing_files(stack, compose).into_iter().partition(|file| offline && file.may_be_elsewhere);
-    not_in_checkout(stack, &elsewhere, out);
-    let missing = missing
+    let (elsewhere, missing): (Vec<_>, Vec<_>) = missing_files(stack, compose)
         .into_iter()
-        .map(|it| problem(it.file.line, format!("{} {} does not exist", it.what, it.file.value)));
+        .partition(|file| offline && file.may_be_elsewhere);
+    not_in_checkout(stack, &elsewhere, out);
+    let missing = missing.into_iter().map(|it| {
+        problem(
+            it.file.line,
+            format!("{} {} does not exist", it.what, it.file.value),
+        )
+    });
     let files = missing.chain(refused_sizes(stack, compose));
-    let names = long_names(stack, compose).into_iter().chain(malformed_variables(stack, compose));
+    let names = long_names(stack, compose)
+        .into_iter()
+        .chain(malformed_variables(stack, compose));
     for problem in files.chain(names).chain(refused) {
         report(stack, &problem, "docker", "", out);
     }
@@ -125,8 +155,12 @@ Problem { line: refused.line, what: refused.what.clone(), advice: advice(refused
 pub fn refusals(text: &str) -> Vec<String> {
     match swarm_facts::parse::compose(text, &BTreeMap::new()) {
         Ok(compose) => {
-            let by_version = by_version(&compose, u32::MAX).into_iter().map(|problem| problem.what);
-            by_version.chain(compose.faults.iter().map(|refused| refused.what.clone())).collect()
+            let by_version = by_version(&compose, u32::MAX)
+                .into_iter()
+                .map(|problem| problem.what);
+            by_version
+                .chain(compose.faults.iter().map(|refused| refused.what.clone()))
+                .collect()
         }
         Err(fault) => vec![fault.what],
     }
@@ -134,13 +168,27 @@ pub fn refusals(text: &str) -> Vec<String> {
 
 /// What docker refuses from or before some version.
 fn by_version(compose: &Compose, major: u32) -> Vec<Problem> {
-    let repeated = if major >= REFUSES_REPEATED { &compose.repeated[..] } else { &[] };
-    let repeated =
-        repeated.iter().map(|key| problem(key.line, format!("the key {:?} appears twice", key.value)));
+    let repeated = if major >= REFUSES_REPEATED {
+        &compose.repeated[..]
+    } else {
+        &[]
+    };
+    let repeated = repeated
+        .iter()
+        .map(|key| problem(key.line, format!("the key {:?} appears twice", key.value)));
     let refused = compose.refused_from.iter().filter(|it| major >= it.value.0);
-    let before = compose.refused_before.iter().filter(|it| major < it.value.0);
-    let refused = refused.chain(before).map(|chain| problem(chain.line, chain.value.1.clone()));
-    version(compose, major).into_iter().chain(repeated).chain(refused).collect()
+    let before = compose
+        .refused_before
+        .iter()
+        .filter(|it| major < it.value.0);
+    let refused = refused
+        .chain(before)
+        .map(|chain| problem(chain.line, chain.value.1.clone()));
+    version(compose, major)
+        .into_iter()
+        .chain(repeated)
+        .chain(refused)
+        .collect()
 }
 
 /// A file that the stack names and this host does not have.
@@ -153,37 +201,69 @@ struct Missing<'a> {
 
 /// The files of variables, secrets and configs that do not exist on this host, which reads them.
 fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<Missing<'a>> {
-    let Ok(known) = surroundings(stack) else { return Vec::new() };
-    let env_files = compose.services.iter().flat_map(|service| &service.env_files);
-    let env_files = env_files.map(|file| Missing { file, what: "the env_file", may_be_elsewhere: false });
-    let resources = compose.resources.iter().filter(|resource| !resource.external).filter_map(|resource| {
-        let (file, is_secret) = (resource.file.as_ref()?, resource.kind == Kind::Secret);
-        let what = if is_secret { "the secret file" } else { "the config file" };
-        Some(Missing { file, what, may_be_elsewhere: is_secret || file.value.starts_with('/') })
+    let Ok(known) = surroundings(stack) else {
+        return Vec::new();
+    };
+    let env_files = compose
+        .services
+        .iter()
+        .flat_map(|service| &service.env_files);
+    let env_files = env_files.map(|file| Missing {
+        file,
+        what: "the env_file",
+        may_be_elsewhere: false,
     });
+    let resources = compose
+        .resources
+        .iter()
+        .filter(|resource| !resource.external)
+        .filter_map(|resource| {
+            let (file, is_secret) = (resource.file.as_ref()?, resource.kind == Kind::Secret);
+            let what = if is_secret {
+                "the secret file"
+            } else {
+                "the config file"
+            };
+            Some(Missing {
+                file,
+                what,
+                may_be_elsewhere: is_secret || file.value.starts_with('/'),
+            })
+        });
     let mut named = BTreeSet::new();
     let is_missing = |path: String| known.paths.get(&path) == Some(&false);
     env_files
         .chain(resources)
-        .filter(|chain| is_missing(stack.path(&chain.file.value)) && named.insert(&chain.file.value))
+        .filter(|chain| {
+            is_missing(stack.path(&chain.file.value)) && named.insert(&chain.file.value)
+        })
         .collect()
 }
 
 /// One info for the files that an offline check cannot expect to find.
 fn not_in_checkout(stack: &Sourced<Stack>, files: &[Missing<'_>], out: &mut Findings<'_>) {
-    let Some((first, others)) = files.split_first() else { return };
+    let Some((first, others)) = files.split_first() else {
+        return;
+    };
     let more = and_more(others.len());
     let summary = format!(
         "the deployment needs {} {}{more}, which this host does not have",
         first.what, first.file.value
     );
     let finding = out.report(Subject::Cluster, summary, line(stack, first.file.line));
-    others.iter().map(|it| line(stack, it.file.line)).fold(finding, Finding::with).severity(Severity::Info);
+    others
+        .iter()
+        .map(|it| line(stack, it.file.line))
+        .fold(finding, Finding::with)
+        .severity(Severity::Info);
 }
 
 /// The lines of `env_file`s in which docker finds no name of a variable: it reads them without a shell.
 fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
-    let named = compose.services.iter().flat_map(|service| &service.env_files);
+    let named = compose
+        .services
+        .iter()
+        .flat_map(|service| &service.env_files);
     let named: BTreeMap<&str, u32> = named.map(|file| (file.value.as_str(), file.line)).collect();
     let wrong = named.into_iter().filter_map(|(file, line)| {
         let path = stack.path(file);
@@ -191,9 +271,20 @@ fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
         // What Windows saves as "Unicode" has a zero byte in each letter.
         if found.text.0.contains('\0') {
             let what = format!("the env_file {file} is not UTF-8");
-            return Some(Problem { line, what, advice: Some("save that file as UTF-8") });
+            return Some(Problem {
+                line,
+                what,
+                advice: Some("save that file as UTF-8"),
+            });
         }
-        let lines = (1..).zip(found.text.0.trim_start_matches('\u{feff}').lines().map(str::trim_start));
+        let lines = (1..).zip(
+            found
+                .text
+                .0
+                .trim_start_matches('\u{feff}')
+                .lines()
+                .map(str::trim_start),
+        );
         let mut lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
         let is_wrong = |name: &str| name.is_empty() || name.contains([' ', '\t']);
         let (number, name) = lines.find_map(|(number, line)| {
@@ -205,7 +296,11 @@ fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
             _ => "write NAME=value without spaces around the =, and comments on separate lines",
         };
         let what = format!("{name:?} on line {number} of {file} is not a variable name");
-        Some(Problem { line, what, advice: Some(advice) })
+        Some(Problem {
+            line,
+            what,
+            advice: Some(advice),
+        })
     });
     wrong.collect()
 }
@@ -214,18 +309,39 @@ fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
 fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     // Without the name of the stack it counts as one letter.
     let full = |key: &str| format!("{}_{key}", stack.name.as_deref().unwrap_or("x"));
-    let services = compose.services.iter().map(|it| ("service", it.name.clone(), full(&it.name.value)));
-    let networks =
-        compose.resources.iter().filter(|resource| resource.kind == Kind::Network && !resource.external);
-    let networks = networks
-        .map(|it| ("network", it.key.clone(), it.name.clone().unwrap_or_else(|| full(&it.key.value))));
-    let names = services.chain(networks).map(|chain| (MAX_NAME_BYTES, chain));
-    let files =
-        compose.resources.iter().filter(|resource| matches!(resource.kind, Kind::Secret | Kind::Config));
+    let services = compose
+        .services
+        .iter()
+        .map(|it| ("service", it.name.clone(), full(&it.name.value)));
+    let networks = compose
+        .resources
+        .iter()
+        .filter(|resource| resource.kind == Kind::Network && !resource.external);
+    let networks = networks.map(|it| {
+        (
+            "network",
+            it.key.clone(),
+            it.name.clone().unwrap_or_else(|| full(&it.key.value)),
+        )
+    });
+    let names = services
+        .chain(networks)
+        .map(|chain| (MAX_NAME_BYTES, chain));
+    let files = compose
+        .resources
+        .iter()
+        .filter(|resource| matches!(resource.kind, Kind::Secret | Kind::Config));
     // A name of its own is judged without that of the stack.
     let files = files.filter(|it| !it.external && it.name.is_none());
-    let files = files.map(|it| (MAX_FILE_BYTES, (it.kind.as_str(), it.key.clone(), full(&it.key.value))));
-    let long = names.chain(files).filter(|(most, (.., name))| name.len() > *most);
+    let files = files.map(|it| {
+        (
+            MAX_FILE_BYTES,
+            (it.kind.as_str(), it.key.clone(), full(&it.key.value)),
+        )
+    });
+    let long = names
+        .chain(files)
+        .filter(|(most, (.., name))| name.len() > *most);
     let problem = |(most, (kind, key, name)): (usize, (&str, WithLine<String>, String))| Problem {
         line: key.line,
         what: format!(
@@ -240,12 +356,21 @@ fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
 
 /// The files of secrets and configs that the managers refuse because they are empty or too large.
 fn refused_sizes(stack: &Stack, compose: &Compose) -> Vec<Problem> {
-    let Ok(known) = surroundings(stack) else { return Vec::new() };
-    let created = compose.resources.iter().filter(|resource| !resource.external);
+    let Ok(known) = surroundings(stack) else {
+        return Vec::new();
+    };
+    let created = compose
+        .resources
+        .iter()
+        .filter(|resource| !resource.external);
     let refused = created.filter_map(|it| {
         let file = it.file.as_ref()?;
         let size = *known.sizes.get(&stack.path(&file.value))?;
-        let most = if it.kind == Kind::Secret { MAX_SECRET_BYTES } else { MAX_CONFIG_BYTES };
+        let most = if it.kind == Kind::Secret {
+            MAX_SECRET_BYTES
+        } else {
+            MAX_CONFIG_BYTES
+        };
         let why = match size {
             0 => "is empty".to_owned(),
             _ if size >= most => format!("has {size} bytes; the limit is below {most}"),
@@ -253,15 +378,21 @@ fn refused_sizes(stack: &Stack, compose: &Compose) -> Vec<Problem> {
         };
         let what = format!("the {} file {} {why}", it.kind.as_str(), file.value);
         let advice = "write its content into the file: swarm refuses empty secrets and configs";
-        Some(Problem { line: file.line, what, advice: (size == 0).then_some(advice) })
+        Some(Problem {
+            line: file.line,
+            what,
+            advice: (size == 0).then_some(advice),
+        })
     });
     refused.collect()
 }
 
 /// Whether the only file is refused for a service that has neither an image nor a build.
 fn may_need_base(refused: &Refused, stack: &Stack, compose: &Compose) -> bool {
-    let service =
-        compose.services.iter().find(|service| refused.is_below(&["services", &service.name.value, "image"]));
+    let service = compose
+        .services
+        .iter()
+        .find(|service| refused.is_below(&["services", &service.name.value, "image"]));
     let is_build =
         |ignored: &WithLine<Ignored>| matches!(&ignored.value, Ignored::Key(key) if key == "build");
     // A section that is indented too far looks like such a service, and has keys that no service has.
@@ -271,19 +402,28 @@ fn may_need_base(refused: &Refused, stack: &Stack, compose: &Compose) -> bool {
         .any(|other| other.path != refused.path && other.path.get(..2) == refused.path.get(..2));
     stack.parts.len() == 1
         && !has_other_faults
-        && service.is_some_and(|service| service.image.is_none() && !service.ignored.iter().any(is_build))
+        && service
+            .is_some_and(|service| service.image.is_none() && !service.ignored.iter().any(is_build))
 }
 
 /// What to do, where that does not follow from the reason.
 fn advice(refused: &Refused, compose: &Compose) -> Option<&'static str> {
     if matches!(&refused.path[..], [section, key] if section != "services" && key.contains('$')) {
-        return Some("use a plain key here and in the services, and put the variable in `name:` below it");
+        return Some(
+            "use a plain key here and in the services, and put the variable in `name:` below it",
+        );
     }
-    let service =
-        compose.services.iter().find(|service| refused.is_below(&["services", &service.name.value]));
+    let service = compose
+        .services
+        .iter()
+        .find(|service| refused.is_below(&["services", &service.name.value]));
     let lacks_image = service.is_some_and(|service| service.image.is_none());
-    let mut rows = PROGRAMS.refused_keys.iter().filter(|row| lacks_image || !row.without_image);
-    rows.find(|row| row.is_about(&refused.path)).map(|row| row.advice.as_str())
+    let mut rows = PROGRAMS
+        .refused_keys
+        .iter()
+        .filter(|row| lacks_image || !row.without_image);
+    rows.find(|row| row.is_about(&refused.path))
+        .map(|row| row.advice.as_str())
 }
 
 /// `who` refuses it; `column` follows the line, where it is known.
@@ -294,17 +434,29 @@ fn report<'f>(
     column: &str,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let Problem { line: number, what, advice } = problem;
+    let Problem {
+        line: number,
+        what,
+        advice,
+    } = problem;
     let summary = format!("{who} refuses {}{column}: {what}", place(stack, *number));
     // Text that was copied from a web page has them, and they look like spaces.
-    let is_copied = stack.text.line(*number).is_some_and(|text| text.contains('\u{a0}'));
+    let is_copied = stack
+        .text
+        .line(*number)
+        .is_some_and(|text| text.contains('\u{a0}'));
     let advice = if is_copied {
         "replace the non-breaking spaces with plain ones"
     } else {
         advice.unwrap_or("correct this line")
     };
-    let remedy = edit!("stack/correct-file", &file_and_line(stack, *number), edit = advice);
-    out.report(Subject::Cluster, summary, line(stack, *number)).remedy(remedy)
+    let remedy = edit!(
+        "stack/correct-file",
+        &file_and_line(stack, *number),
+        edit = advice
+    );
+    out.report(Subject::Cluster, summary, line(stack, *number))
+        .remedy(remedy)
 }
 
 fn major(version: &str) -> u32 {
@@ -313,12 +465,23 @@ fn major(version: &str) -> u32 {
 
 /// What docker refuses because of the version at the top.
 fn version(compose: &Compose, major: u32) -> Vec<Problem> {
-    let newest = NEWEST.iter().find(|(since, _)| major >= *since).map_or(9, |(_, newest)| *newest);
+    let newest = NEWEST
+        .iter()
+        .find(|(since, _)| major >= *since)
+        .map_or(9, |(_, newest)| *newest);
     let old = newest == 9;
     let Some(version) = &compose.version else {
-        let line = compose.services.first().map_or(1, |service| service.name.line);
-        let what = format!("the key \"version\" is missing; docker {major} reads the file as version 1");
-        return if old { vec![problem(line, what)] } else { Vec::new() };
+        let line = compose
+            .services
+            .first()
+            .map_or(1, |service| service.name.line);
+        let what =
+            format!("the key \"version\" is missing; docker {major} reads the file as version 1");
+        return if old {
+            vec![problem(line, what)]
+        } else {
+            Vec::new()
+        };
     };
     let (line, text) = (version.line, &version.value);
     if compose.version_is_number {
@@ -343,7 +506,10 @@ fn version(compose: &Compose, major: u32) -> Vec<Problem> {
     newer
         .map(|key| {
             let (minor, name) = &key.value;
-            problem(key.line, format!("the key {name:?} needs version 3.{minor}, but the file has {text:?}"))
+            problem(
+                key.line,
+                format!("the key {name:?} needs version 3.{minor}, but the file has {text:?}"),
+            )
         })
         .collect()
 }

@@ -26,17 +26,28 @@ const SETTING: &str = "bootstrap.memory_lock";
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
-        let Some(lock) = service.env.get(SETTING).filter(|lock| lock.value == "true") else { continue };
+        let Some(lock) = service.env.get(SETTING).filter(|lock| lock.value == "true") else {
+            continue;
+        };
         // A single node only logs a failed bootstrap check.
-        let is_single = service.env.get("discovery.type").is_some_and(|kind| kind.value == "single-node");
+        let is_single = service
+            .env
+            .get("discovery.type")
+            .is_some_and(|kind| kind.value == "single-node");
         if is_single || service.ulimits.iter().any(|limit| limit == "memlock") {
             continue;
         }
         let name = &service.name.value;
-        let summary = format!("{name} has {SETTING}=true but no memlock ulimit, so it exits at startup");
+        let summary =
+            format!("{name} has {SETTING}=true but no memlock ulimit, so it exits at startup");
         out.report(subject(service), summary, line(stack, lock.line))
             .confidence(Confidence::Medium)
-            .remedy(edit!("stack/lock-memory", &files(stack), name, setting = SETTING));
+            .remedy(edit!(
+                "stack/lock-memory",
+                &files(stack),
+                name,
+                setting = SETTING
+            ));
     }
     Ok(())
 }

@@ -113,12 +113,26 @@ fn compose(stack: &Sourced<Stack>) -> Result<&Compose, Gap> {
 /// Reports what a rule finds in the services of the file.
 fn report_flaws(rule: Rule, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let all: Vec<_> = compose(stack)?.services.iter().map(Workload::planned).collect();
-    for (service, flaw) in all.iter().flat_map(|it| rule(it, &all).into_iter().map(move |flaw| (it, flaw))) {
-        let Some(first) = flaw.settings.first() else { continue };
+    let all: Vec<_> = compose(stack)?
+        .services
+        .iter()
+        .map(Workload::planned)
+        .collect();
+    for (service, flaw) in all
+        .iter()
+        .flat_map(|it| rule(it, &all).into_iter().map(move |flaw| (it, flaw)))
+    {
+        let Some(first) = flaw.settings.first() else {
+            continue;
+        };
         let subject = Subject::Service(service.name.value.to_owned());
-        let lines = flaw.settings.iter().map(|setting| line(stack, setting.line));
-        let Some(finding) = out.report_all(subject, flaw.summary, lines) else { continue };
+        let lines = flaw
+            .settings
+            .iter()
+            .map(|setting| line(stack, setting.line));
+        let Some(finding) = out.report_all(subject, flaw.summary, lines) else {
+            continue;
+        };
         finding.confidence(flaw.confidence).remedy(edit!(
             "stack/correct-flaw",
             &file_and_line(stack, first.line),
@@ -131,17 +145,32 @@ fn report_flaws(rule: Rule, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
 
 /// The cluster members whose settings are known. The others are inconclusive: a default says nothing about a program whose
 /// configuration file was not read.
-fn members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose, out: &mut Findings<'_>) -> Vec<Member<'a>> {
+fn members<'a>(
+    stack: &'a Sourced<Stack>,
+    compose: &'a Compose,
+    out: &mut Findings<'_>,
+) -> Vec<Member<'a>> {
     let mut members = stack_app::members(stack, compose);
     members.retain(|member| {
-        let Some(path) = member.unread_file() else { return true };
-        let what = format!("{} is configured by {path}, which was not read on this host", member.name());
+        let Some(path) = member.unread_file() else {
+            return true;
+        };
+        let what = format!(
+            "{} is configured by {path}, which was not read on this host",
+            member.name()
+        );
         let why = if is_offline(stack) {
             GapReason::NotAsked { reason: what }
         } else {
             GapReason::Undecidable { what }
         };
-        out.inconclusive(subject(member.service), Gap { source: stack.source.clone(), why });
+        out.inconclusive(
+            subject(member.service),
+            Gap {
+                source: stack.source.clone(),
+                why,
+            },
+        );
         false
     });
     members
@@ -154,7 +183,11 @@ fn is_offline(stack: &Stack) -> bool {
 
 /// The severity of a mistake that docker deploys, and with which the program may work all the same. A gate lets it pass.
 fn if_deployable(stack: &Stack) -> Severity {
-    if is_offline(stack) { Severity::Warning } else { Severity::Error }
+    if is_offline(stack) {
+        Severity::Warning
+    } else {
+        Severity::Error
+    }
 }
 
 /// What was collected for the stack.
@@ -163,10 +196,17 @@ fn surroundings(stack: &Stack) -> Result<&Surroundings, Gap> {
 }
 
 /// The variables that are empty in the stack, because this shell does not have them and the file has no default.
-fn unset_variables<'a>(compose: &'a Compose, known: &'a Surroundings) -> impl Iterator<Item = &'a Variable> {
+fn unset_variables<'a>(
+    compose: &'a Compose,
+    known: &'a Surroundings,
+) -> impl Iterator<Item = &'a Variable> {
     compose.variables.iter().filter(|variable| {
-        let value = known.variables.get(&variable.name).and_then(Option::as_deref);
-        !variable.has_default && value.is_none_or(|value| value.is_empty() && variable.empty_is_unset)
+        let value = known
+            .variables
+            .get(&variable.name)
+            .and_then(Option::as_deref);
+        !variable.has_default
+            && value.is_none_or(|value| value.is_empty() && variable.empty_is_unset)
     })
 }
 
@@ -180,23 +220,34 @@ fn deployed<'a>(
 ) -> impl Iterator<Item = (&'a StackService, &'a Service)> {
     let find = |namespace: &str, name: &str| {
         let full = format!("{namespace}_{name}");
-        services.iter().find(|service| service.stack() == Some(namespace) && service.name == full)
+        services
+            .iter()
+            .find(|service| service.stack() == Some(namespace) && service.name == full)
     };
     // Many stacks have a service called web.
     let is_same = |service: &StackService, other: &Service| {
-        service.image.as_ref().is_some_and(|image| base_name(&image.value) == base_name(&other.image))
+        service
+            .image
+            .as_ref()
+            .is_some_and(|image| base_name(&image.value) == base_name(&other.image))
     };
     let has_all = |namespace: &&str| {
-        compose
-            .services
-            .iter()
-            .all(|service| find(namespace, &service.name.value).is_some_and(|other| is_same(service, other)))
+        compose.services.iter().all(|service| {
+            find(namespace, &service.name.value).is_some_and(|other| is_same(service, other))
+        })
     };
     let namespace = stack.name.as_deref().or_else(|| {
-        let candidates: BTreeSet<&str> = services.iter().filter_map(Service::stack).filter(has_all).collect();
+        let candidates: BTreeSet<&str> = services
+            .iter()
+            .filter_map(Service::stack)
+            .filter(has_all)
+            .collect();
         only(candidates)
     });
-    compose.services.iter().filter_map(move |service| Some((service, find(namespace?, &service.name.value)?)))
+    compose
+        .services
+        .iter()
+        .filter_map(move |service| Some((service, find(namespace?, &service.name.value)?)))
 }
 
 /// Whether the service is on the network of the node.
@@ -204,7 +255,10 @@ fn is_on_host(service: &StackService, compose: &Compose) -> bool {
     service.networks().any(|key| {
         compose.resources.iter().any(|resource| {
             let name = resource.name.as_deref().unwrap_or(&resource.key.value);
-            resource.kind == Kind::Network && resource.external && resource.key.value == key && name == "host"
+            resource.kind == Kind::Network
+                && resource.external
+                && resource.key.value == key
+                && name == "host"
         })
     })
 }
@@ -216,7 +270,9 @@ fn subject(service: &StackService) -> Subject {
 /// A line in words; with its file where the stack has several.
 fn place(stack: &Stack, number: u32) -> String {
     match stack.locate(number) {
-        Some((file, number)) if stack.parts.len() > 1 => format!("line {number} of {}", file.origin),
+        Some((file, number)) if stack.parts.len() > 1 => {
+            format!("line {number} of {}", file.origin)
+        }
         _ => format!("line {number}"),
     }
 }

@@ -39,7 +39,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         out.report(subject(service), summary, line(stack, service.name.line))
             .with(Evidence::value(services, format!("{}: {now}", other.name)))
-            .remedy(edit!("stack/keep-mode", &files(stack), name = service.name.value, now));
+            .remedy(edit!(
+                "stack/keep-mode",
+                &files(stack),
+                name = service.name.value,
+                now
+            ));
     }
     Ok(())
 }

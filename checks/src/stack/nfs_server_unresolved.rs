@@ -28,28 +28,40 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
-    for volume in
-        compose.resources.iter().filter(|resource| resource.kind == Kind::Volume && !resource.external)
+    for volume in compose
+        .resources
+        .iter()
+        .filter(|resource| resource.kind == Kind::Volume && !resource.external)
     {
-        let Some((server, number)) = volume.server() else { continue };
+        let Some((server, number)) = volume.server() else {
+            continue;
+        };
         if server.parse::<IpAddr>().is_ok() || server.is_empty() || server.contains("***") {
             continue;
         }
         let bare = server.trim_start_matches("tasks.");
-        let service = compose.services.iter().find(|service| service.name.value == bare);
+        let service = compose
+            .services
+            .iter()
+            .find(|service| service.name.value == bare);
         let name = &volume.key.value;
         let remedy = || edit!("stack/nfs-address", &file_and_line(stack, number), name);
         if let Some(service) = service {
-            let summary =
-                format!("volume {name} mounts from {server}, a service name, which nodes cannot resolve");
+            let summary = format!(
+                "volume {name} mounts from {server}, a service name, which nodes cannot resolve"
+            );
             out.report(Subject::Cluster, summary, line(stack, number))
                 .with(line(stack, service.name.line))
                 .remedy(remedy());
         } else if known.servers.get(server) == Some(&false) {
-            let summary =
-                format!("volume {name} mounts from {server}, a name that this host does not resolve");
+            let summary = format!(
+                "volume {name} mounts from {server}, a name that this host does not resolve"
+            );
             out.report(Subject::Cluster, summary, line(stack, number))
-                .with(Evidence::absent(stack.surroundings.get()?, format!("no address of {server}")))
+                .with(Evidence::absent(
+                    stack.surroundings.get()?,
+                    format!("no address of {server}"),
+                ))
                 .confidence(Confidence::Medium)
                 .severity(Severity::Warning)
                 .remedy(remedy());

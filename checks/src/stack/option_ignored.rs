@@ -54,31 +54,43 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let version = host.version.get();
-    let major =
-        version.as_ref().ok().and_then(|it| EngineVersion::parse(&it.engine)).map(|it| u32::from(it.0));
+    let major = version
+        .as_ref()
+        .ok()
+        .and_then(|it| EngineVersion::parse(&it.engine))
+        .map(|it| u32::from(it.0));
     let mut depends = false;
     let mut harmless = Vec::new();
     for service in &compose.services {
         // What docker refuses is reported as such.
         let is_refused = |option: &&WithLine<Ignored>| {
-            let Ignored::Key(key) = &option.value else { return false };
+            let Ignored::Key(key) = &option.value else {
+                return false;
+            };
             let path = ["services", &service.name.value, key];
             (key == "build" && service.image.is_none())
                 || compose.faults.iter().any(|refused| refused.is_below(&path))
         };
         let mut is_used = |option: &&WithLine<Ignored>| {
-            let Ignored::Before { version, .. } = &option.value else { return false };
+            let Ignored::Before { version, .. } = &option.value else {
+                return false;
+            };
             depends = true;
             major.is_none_or(|major| major >= *version)
         };
         let ignored = service.ignored.iter().filter(|option| !is_refused(option));
-        let (own, ignored): (Vec<_>, Vec<_>) =
-            ignored.filter(|option| !is_used(option)).partition(|option| is_harmless(&option.value));
+        let (own, ignored): (Vec<_>, Vec<_>) = ignored
+            .filter(|option| !is_used(option))
+            .partition(|option| is_harmless(&option.value));
         harmless.extend(own);
         let name = &service.name.value;
         let summary = format!("swarm ignores {} in {name}", names(&ignored));
         if let Some(finding) = report(stack, subject(service), summary, &ignored, out) {
-            finding.remedy(removal(stack, format!("Remove the ignored options from {name}"), &ignored));
+            finding.remedy(removal(
+                stack,
+                format!("Remove the ignored options from {name}"),
+                &ignored,
+            ));
         }
     }
     let summary = format!("swarm ignores {}, which rarely matters", names(&harmless));
@@ -89,13 +101,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             &harmless,
         ));
     }
-    if depends && !is_offline(stack) { version.map(drop) } else { Ok(()) }
+    if depends && !is_offline(stack) {
+        version.map(drop)
+    } else {
+        Ok(())
+    }
 }
 
 /// Whether the program gets the same without the option, on most hosts.
 fn is_harmless(option: &Ignored) -> bool {
-    const KEYS: [&str; 7] =
-        ["build", "container_name", "depends_on", "domainname", "expose", "external_links", "links"];
+    const KEYS: [&str; 7] = [
+        "build",
+        "container_name",
+        "depends_on",
+        "domainname",
+        "expose",
+        "external_links",
+        "links",
+    ];
     matches!(option, Ignored::Key(key) if KEYS.contains(&key.as_str())) || *option == Ignored::Label
 }
 
@@ -117,11 +140,19 @@ fn report<'f>(
     out: &'f mut Findings<'_>,
 ) -> Option<&'f mut Finding> {
     let numbers = once(options.iter().map(|option| option.line));
-    out.report_all(subject, summary, numbers.into_iter().map(|number| line(stack, number)))
+    out.report_all(
+        subject,
+        summary,
+        numbers.into_iter().map(|number| line(stack, number)),
+    )
 }
 
 fn removal(stack: &Sourced<Stack>, title: String, options: &[&WithLine<Ignored>]) -> Remedy {
-    let instead = once(options.iter().filter_map(|option| instead_of(&option.value)));
+    let instead = once(
+        options
+            .iter()
+            .filter_map(|option| instead_of(&option.value)),
+    );
     let text = if instead.is_empty() {
         "remove them; swarm has no replacement".to_owned()
     } else {

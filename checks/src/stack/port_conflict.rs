@@ -57,41 +57,62 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let listeners = host.listeners.get();
     let mut deployed: BTreeMap<u16, Vec<(&Service, &PublishedPort)>> = BTreeMap::new();
     for service in services.iter().flat_map(|all| all.iter()) {
-        service
-            .ports
-            .iter()
-            .for_each(|port| deployed.entry(port.published).or_default().push((service, port)));
+        service.ports.iter().for_each(|port| {
+            deployed
+                .entry(port.published)
+                .or_default()
+                .push((service, port))
+        });
     }
     let mut seen = BTreeMap::new();
     for service in &compose(stack)?.services {
         let name = service.name.value.as_str();
         let mut conflicts: Vec<Conflict<'_>> = Vec::new();
         for port in &service.ports {
-            let StackPort { published: Some(number), protocol, ingress, .. } = port.value else { continue };
-            let holder =
-                match (seen.insert((protocol, number), (name, port.line, ingress)), &services, &listeners) {
-                    (Some((first, line, theirs)), ..) => {
-                        (theirs || ingress).then_some(Holder::Stack(first, line))
-                    }
-                    _ if ingress && is_swarm_port(number, protocol) => Some(Holder::Swarm),
-                    (None, Ok(_), Ok(listeners)) => match deployed.get(&number) {
-                        Some(deployed) => deployed_holder(stack, service, &port.value, deployed),
-                        None => program(listeners, protocol, number),
-                    },
-                    // Where no swarm is known, the file alone is judged.
-                    _ => None,
-                };
+            let StackPort {
+                published: Some(number),
+                protocol,
+                ingress,
+                ..
+            } = port.value
+            else {
+                continue;
+            };
+            let holder = match (
+                seen.insert((protocol, number), (name, port.line, ingress)),
+                &services,
+                &listeners,
+            ) {
+                (Some((first, line, theirs)), ..) => {
+                    (theirs || ingress).then_some(Holder::Stack(first, line))
+                }
+                _ if ingress && is_swarm_port(number, protocol) => Some(Holder::Swarm),
+                (None, Ok(_), Ok(listeners)) => match deployed.get(&number) {
+                    Some(deployed) => deployed_holder(stack, service, &port.value, deployed),
+                    None => program(listeners, protocol, number),
+                },
+                // Where no swarm is known, the file alone is judged.
+                _ => None,
+            };
             let Some(holder) = holder else { continue };
             let continues = |open: &&mut Conflict<'_>| {
-                (open.holder, open.port.line, open.port.value.protocol) == (holder, port.line, protocol)
+                (open.holder, open.port.line, open.port.value.protocol)
+                    == (holder, port.line, protocol)
                     && open.last.checked_add(1) == Some(number)
             };
             match conflicts.last_mut().filter(continues) {
                 Some(open) => open.last = number,
-                None => conflicts.push(Conflict { holder, port, first: number, last: number }),
+                None => conflicts.push(Conflict {
+                    holder,
+                    port,
+                    first: number,
+                    last: number,
+                }),
             }
         }
-        conflicts.iter().try_for_each(|conflict| report(host, ctx, service, conflict, out))?;
+        conflicts
+            .iter()
+            .try_for_each(|conflict| report(host, ctx, service, conflict, out))?;
     }
     services.and(listeners.map(drop))
 }
@@ -103,8 +124,12 @@ fn deployed_holder<'a>(
     port: &StackPort,
     deployed: &[(&'a Service, &PublishedPort)],
 ) -> Option<Holder<'a>> {
-    let holds = |theirs: &PublishedPort| theirs.protocol == port.protocol && (theirs.ingress || port.ingress);
-    let (other, _) = deployed.iter().find(|(other, theirs)| !same(stack, service, other) && holds(theirs))?;
+    let holds = |theirs: &PublishedPort| {
+        theirs.protocol == port.protocol && (theirs.ingress || port.ingress)
+    };
+    let (other, _) = deployed
+        .iter()
+        .find(|(other, theirs)| !same(stack, service, other) && holds(theirs))?;
     Some(Holder::Service(&other.name))
 }
 
@@ -130,11 +155,24 @@ fn report(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let Conflict { holder, port: WithLine { line: number, value: port }, first, last } = *conflict;
+    let Conflict {
+        holder,
+        port: WithLine {
+            line: number,
+            value: port,
+        },
+        first,
+        last,
+    } = *conflict;
     let (name, number) = (&service.name.value, *number);
-    let protocol = port.protocol.map_or_else(|| "sctp".to_owned(), |protocol| protocol.to_string());
-    let what =
-        if first == last { format!("{first}/{protocol}") } else { format!("{first}-{last}/{protocol}") };
+    let protocol = port
+        .protocol
+        .map_or_else(|| "sctp".to_owned(), |protocol| protocol.to_string());
+    let what = if first == last {
+        format!("{first}/{protocol}")
+    } else {
+        format!("{first}-{last}/{protocol}")
+    };
     let mut title = format!("Publish another port for {name}");
     let finding = match holder {
         Holder::Stack(other, at) => {
@@ -144,7 +182,8 @@ fn report(
                 place(stack, at),
                 place(stack, number)
             );
-            out.report(subject(service), summary, line(stack, at)).with(line(stack, number))
+            out.report(subject(service), summary, line(stack, at))
+                .with(line(stack, number))
         }
         Holder::Swarm => {
             let summary = format!(
@@ -153,9 +192,13 @@ fn report(
             out.report(subject(service), summary, line(stack, number))
         }
         Holder::Service(other) => {
-            let shown = Evidence::value(ctx.snapshot.services.get()?, format!("{other}: publishes {what}"));
+            let shown = Evidence::value(
+                ctx.snapshot.services.get()?,
+                format!("{other}: publishes {what}"),
+            );
             let summary = format!("service {other} publishes {what}, which {name} also publishes");
-            out.report(subject(service), summary, line(stack, number)).with(shown)
+            out.report(subject(service), summary, line(stack, number))
+                .with(shown)
         }
         Holder::Program(owner, addr) => {
             let holder = match owner {
@@ -163,14 +206,24 @@ fn report(
                 _ => "a program".to_owned(),
             };
             let effect = if port.ingress {
-                format!("; the routing mesh takes its connections from outside on {}", host.name)
+                format!(
+                    "; the routing mesh takes its connections from outside on {}",
+                    host.name
+                )
             } else {
                 String::new()
             };
-            let summary =
-                format!("{holder} on {} listens on {what}, which {name} publishes{effect}", host.name);
-            let shown = Evidence::value(host.listeners.get()?, format!("{holder} listens on {addr}:{what}"));
-            let finding = out.report(subject(service), summary, line(stack, number)).with(shown);
+            let summary = format!(
+                "{holder} on {} listens on {what}, which {name} publishes{effect}",
+                host.name
+            );
+            let shown = Evidence::value(
+                host.listeners.get()?,
+                format!("{holder} listens on {addr}:{what}"),
+            );
+            let finding = out
+                .report(subject(service), summary, line(stack, number))
+                .with(shown);
             // Losing the remote login of every node is worse than a task that does not start.
             let is_ssh = matches!(owner, Owner::Process { name, .. } if name.starts_with("sshd"));
             if port.ingress && !is_ssh && !(first..=last).contains(&22) {
@@ -179,7 +232,12 @@ fn report(
             finding
         }
     };
-    finding.remedy(edit!("stack/other-port", &file_and_line(stack, number), title, name));
+    finding.remedy(edit!(
+        "stack/other-port",
+        &file_and_line(stack, number),
+        title,
+        name
+    ));
     Ok(())
 }
 

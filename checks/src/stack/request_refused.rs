@@ -30,11 +30,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for member in members(stack, compose(stack)?, out) {
         let web = member.config.endpoints.first().and_then(|web| web.port);
-        let mut ports = member.service.ports.iter().filter(|port| Some(port.value.target) == web);
-        let Some(port) = ports.find(|port| is_refused(&member, port)) else { continue };
+        let mut ports = member
+            .service
+            .ports
+            .iter()
+            .filter(|port| Some(port.value.target) == web);
+        let Some(port) = ports.find(|port| is_refused(&member, port)) else {
+            continue;
+        };
         let (name, target) = (member.name(), port.value.target);
         let outside = port.value.published.unwrap_or(target);
-        let by_port = outside != target && !matches!(member.config.host_check, Some(HostCheck::Names(_)));
+        let by_port =
+            outside != target && !matches!(member.config.host_check, Some(HostCheck::Names(_)));
         let why = if by_port {
             format!("but NiFi accepts requests only for port {target}")
         } else {
@@ -43,7 +50,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!("{name} publishes its port {target} as {outside}, {why}");
         let finding = out.report(subject(member.service), summary, line(stack, port.line));
         if !by_port {
-            finding.severity(Severity::Warning).confidence(Confidence::Medium);
+            finding
+                .severity(Severity::Warning)
+                .confidence(Confidence::Medium);
         }
         finding.remedy(edit!("stack/proxy-host", &files(stack), name, outside));
     }
@@ -52,10 +61,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// Whether requests through a published port are refused.
 fn is_refused(member: &Member<'_>, port: &WithLine<StackPort>) -> bool {
-    let Some(outside) = port.value.published else { return false };
+    let Some(outside) = port.value.published else {
+        return false;
+    };
     match &member.config.host_check {
         Some(HostCheck::Ports(listed)) => {
-            let is_listed = listed.split(',').any(|host| host.trim().ends_with(&format!(":{outside}")));
+            let is_listed = listed
+                .split(',')
+                .any(|host| host.trim().ends_with(&format!(":{outside}")));
             outside != port.value.target && !is_listed
         }
         Some(HostCheck::Names(listed)) => listed.trim().is_empty(),

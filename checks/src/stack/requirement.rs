@@ -12,7 +12,9 @@ pub(super) fn proposed_hostname(member: &Member<'_>) -> String {
     let (service, several) = (member.service, member.several);
     let name = &service.name.value;
     match &service.hostname {
-        Some(own) if own.value != *name && (!several || own.value.contains("{{")) => own.value.clone(),
+        Some(own) if own.value != *name && (!several || own.value.contains("{{")) => {
+            own.value.clone()
+        }
         _ => unique_name(name, several, service.global),
     }
 }
@@ -26,12 +28,21 @@ pub(super) fn unmet(
     out: &mut Findings<'_>,
 ) {
     match requirement {
-        Requirement::OneNetwork { setting, how, fix, certain, .. } => {
+        Requirement::OneNetwork {
+            setting,
+            how,
+            fix,
+            certain,
+            ..
+        } => {
             one_network(member, setting, how, fix, *certain, out);
         }
         Requirement::OwnInterface { setting, fix, .. } => own_interface(member, setting, fix, out),
         Requirement::DirectConnection { setting, host, fix } => {
-            let behind_vip = compose.services.iter().any(|other| other.name.value == *host && !other.dnsrr);
+            let behind_vip = compose
+                .services
+                .iter()
+                .any(|other| other.name.value == *host && !other.dnsrr);
             let sentinel = members.iter().find(|other| other.config.is_sentinel);
             if let Some(sentinel) = sentinel
                 && behind_vip
@@ -39,7 +50,12 @@ pub(super) fn unmet(
                 direct_connection(member, sentinel, setting, host, fix, out);
             }
         }
-        Requirement::Listener { setting, name, listens, advertises } => {
+        Requirement::Listener {
+            setting,
+            name,
+            listens,
+            advertises,
+        } => {
             listener(member, setting, name, *listens, *advertises, out);
         }
         Requirement::OwnEntry { setting, hosts } => own_entry(member, setting, hosts, out),
@@ -47,10 +63,16 @@ pub(super) fn unmet(
         Requirement::Multicast { setting, fix, .. } => multicast(member, setting, fix, out),
         Requirement::StableHostname { data } => stable_hostname(member, data, out),
         Requirement::TaskName { setting } => task_name(member, setting, out),
-        Requirement::Listed { setting, names, own } => listed(member, setting, names, own, out),
+        Requirement::Listed {
+            setting,
+            names,
+            own,
+        } => listed(member, setting, names, own, out),
         Requirement::FirstMember { setting } => first_member(member, setting, out),
         Requirement::CommonId { setting } => common_id(member, members, setting, out),
-        Requirement::NodeName { setting, names, .. } => node_name(member, members, setting, names, out),
+        Requirement::NodeName { setting, names, .. } => {
+            node_name(member, members, setting, names, out)
+        }
         Requirement::ChosenAddress { fix, folder } => chosen_address(member, fix, folder, out),
         Requirement::FullHostname { setting } => full_hostname(member, setting, out),
     }
@@ -69,17 +91,30 @@ fn one_network(
     let networks = service.networks().count();
     let published = service.ports.iter().find(|port| port.value.ingress);
     let (number, why) = match published {
-        Some(port) => (port.line, "a published port adds the ingress network".to_owned()),
-        None if networks > 1 => (service.name.line, format!("it is attached to {networks} networks")),
+        Some(port) => (
+            port.line,
+            "a published port adds the ingress network".to_owned(),
+        ),
+        None if networks > 1 => (
+            service.name.line,
+            format!("it is attached to {networks} networks"),
+        ),
         None => return,
     };
     let summary = format!("peers may not reach {name} because it {how} ({setting}) and {why}");
     let finding = out.report(subject(service), summary, member.evidence(setting));
-    finding.with(line(member.stack, number)).confidence(Confidence::Medium);
+    finding
+        .with(line(member.stack, number))
+        .confidence(Confidence::Medium);
     if !certain {
         finding.severity(Severity::Warning);
     }
-    finding.remedy(edit!("stack/advertise-address", &files(member.stack), name, fix));
+    finding.remedy(edit!(
+        "stack/advertise-address",
+        &files(member.stack),
+        name,
+        fix
+    ));
 }
 
 /// It advertises the address of `docker_gwbridge`.
@@ -93,7 +128,12 @@ fn own_interface(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Fi
     );
     out.report(subject(service), summary, member.evidence(setting))
         .confidence(Confidence::Medium)
-        .remedy(edit!("stack/advertise-address", &files(member.stack), name, fix));
+        .remedy(edit!(
+            "stack/advertise-address",
+            &files(member.stack),
+            name,
+            fix
+        ));
 }
 
 /// Its peers take its address from a connection that passes a VIP.
@@ -171,7 +211,11 @@ fn own_entry(member: &Member<'_>, setting: &Setting, hosts: &[String], out: &mut
     let Some(own) = hosts.iter().find(|host| service.is_called(host)) else {
         return;
     };
-    if service.hostname.as_ref().is_some_and(|hostname| hosts.contains(&hostname.value)) {
+    if service
+        .hostname
+        .as_ref()
+        .is_some_and(|hostname| hosts.contains(&hostname.value))
+    {
         return;
     }
     let summary = format!(
@@ -179,7 +223,12 @@ fn own_entry(member: &Member<'_>, setting: &Setting, hosts: &[String], out: &mut
     );
     out.report(subject(service), summary, member.evidence(setting))
         .with(line(member.stack, service.name.line))
-        .remedy(edit!("stack/hostname-for-own-address", &files(member.stack), name, own));
+        .remedy(edit!(
+            "stack/hostname-for-own-address",
+            &files(member.stack),
+            name,
+            own
+        ));
 }
 
 /// It finds its peers at the VIP of its own service.
@@ -194,7 +243,13 @@ fn each_peer(member: &Member<'_>, setting: &Setting, host: &str, out: &mut Findi
     let value = replace_host(&setting.value, host, &format!("tasks.{host}"));
     out.report(subject(service), summary, member.evidence(setting))
         .confidence(Confidence::Medium)
-        .remedy(edit!("stack/discover-tasks", &member.file_of(setting), name, setting = setting.name, value));
+        .remedy(edit!(
+            "stack/discover-tasks",
+            &member.file_of(setting),
+            name,
+            setting = setting.name,
+            value
+        ));
 }
 
 /// It looks for its peers by multicast.
@@ -202,22 +257,32 @@ fn multicast(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Findin
     let (service, name) = (member.service, member.name());
     // A file that is mounted may configure it.
     let by_file = matches!(setting.origin, Origin::Unset)
-        && (!service.mounts.is_empty() || service.uses.iter().any(|(kind, _)| *kind == Kind::Config))
+        && (!service.mounts.is_empty()
+            || service.uses.iter().any(|(kind, _)| *kind == Kind::Config))
         && member.program.name == "hazelcast";
     if !member.several || by_file {
         return;
     }
-    let summary =
-        format!("{name} looks for its peers by multicast ({setting}), which overlay networks do not carry");
-    out.report(subject(service), summary, member.evidence(setting)).confidence(Confidence::Medium).remedy(
-        edit!("stack/configure-discovery", &files(member.stack), name, fix = fix.replace("NAME", name)),
+    let summary = format!(
+        "{name} looks for its peers by multicast ({setting}), which overlay networks do not carry"
     );
+    out.report(subject(service), summary, member.evidence(setting))
+        .confidence(Confidence::Medium)
+        .remedy(edit!(
+            "stack/configure-discovery",
+            &files(member.stack),
+            name,
+            fix = fix.replace("NAME", name)
+        ));
 }
 
 /// It stores its data under a hostname that changes with each container.
 fn stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
     let (service, name) = (member.service, member.name());
-    let mount = service.mounts.iter().find(|mount| mount.value.target.starts_with(data));
+    let mount = service
+        .mounts
+        .iter()
+        .find(|mount| mount.value.target.starts_with(data));
     if service.hostname.is_some() {
         return;
     }
@@ -226,15 +291,23 @@ fn stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
         "{name} stores its data in {} under its hostname, which changes with every new container",
         mount.value.target
     );
-    out.report(subject(service), summary, line(member.stack, mount.line)).severity(Severity::Warning).remedy(
-        edit!("stack/fixed-hostname", &files(member.stack), name, hostname = proposed_hostname(member)),
-    );
+    out.report(subject(service), summary, line(member.stack, mount.line))
+        .severity(Severity::Warning)
+        .remedy(edit!(
+            "stack/fixed-hostname",
+            &files(member.stack),
+            name,
+            hostname = proposed_hostname(member)
+        ));
 }
 
 /// Its peers derive its name from its address.
 fn task_name(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     let (service, name) = (member.service, member.name());
-    let is_task = service.hostname.as_ref().is_some_and(|hostname| hostname.value.contains(".Task.Name"));
+    let is_task = service
+        .hostname
+        .as_ref()
+        .is_some_and(|hostname| hostname.value.contains(".Task.Name"));
     if is_task || !member.several {
         return;
     }
@@ -243,32 +316,37 @@ fn task_name(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
         "{name} derives the names of its peers from their addresses ({setting}), which gives names of tasks and not their \
          hostnames"
     );
-    out.report(subject(service), summary, member.evidence(setting)).remedy(edit!(
-        "stack/list-by-hostnames",
-        &member.file_of(setting),
-        name,
-        first = hostname.replace("{{.Task.Slot}}", "1"),
-        hostname
-    ));
+    out.report(subject(service), summary, member.evidence(setting))
+        .remedy(edit!(
+            "stack/list-by-hostnames",
+            &member.file_of(setting),
+            name,
+            first = hostname.replace("{{.Task.Slot}}", "1"),
+            hostname
+        ));
 }
 
 /// It exits because it has several private addresses.
 fn chosen_address(member: &Member<'_>, fix: &str, folder: &str, out: &mut Findings<'_>) {
     let (service, name) = (member.service, member.name());
-    let by_file = service.mounts.iter().any(|mount| mount.value.target.starts_with(folder))
+    let by_file = service
+        .mounts
+        .iter()
+        .any(|mount| mount.value.target.starts_with(folder))
         || service.networks().any(|network| network == "host")
         || !member.settings.files.is_empty();
     if by_file {
         return;
     }
-    let summary =
-        format!("{name} exits because its task has several private addresses and none is configured");
-    out.report(subject(service), summary, line(member.stack, service.name.line)).remedy(edit!(
-        "stack/bind-address",
-        &files(member.stack),
-        name,
-        fix
-    ));
+    let summary = format!(
+        "{name} exits because its task has several private addresses and none is configured"
+    );
+    out.report(
+        subject(service),
+        summary,
+        line(member.stack, service.name.line),
+    )
+    .remedy(edit!("stack/bind-address", &files(member.stack), name, fix));
 }
 
 /// It uses long node names, and its hostname has no domain.
@@ -280,19 +358,29 @@ fn full_hostname(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>)
         None => "its hostname is the container id, without a domain".to_owned(),
     };
     let summary = format!("{name} uses long node names ({setting}), and {own}");
-    out.report(subject(service), summary, member.evidence(setting)).remedy(edit!(
-        "stack/use-short-node-names",
-        &files(member.stack),
-        name,
-        setting = setting.name,
-        hostname = proposed_hostname(member)
-    ));
+    out.report(subject(service), summary, member.evidence(setting))
+        .remedy(edit!(
+            "stack/use-short-node-names",
+            &files(member.stack),
+            name,
+            setting = setting.name,
+            hostname = proposed_hostname(member)
+        ));
 }
 
 /// Each server of its cluster generates an ID of its own.
-fn common_id(member: &Member<'_>, members: &[Member<'_>], setting: &Setting, out: &mut Findings<'_>) {
+fn common_id(
+    member: &Member<'_>,
+    members: &[Member<'_>],
+    setting: &Setting,
+    out: &mut Findings<'_>,
+) {
     let lacks_id = |other: &&Member<'_>| {
-        other.config.requirements.iter().any(|it| matches!(it, Requirement::CommonId { .. }))
+        other
+            .config
+            .requirements
+            .iter()
+            .any(|it| matches!(it, Requirement::CommonId { .. }))
     };
     let without: Vec<&str> = members.iter().filter(lacks_id).map(Member::name).collect();
     // One report for the cluster.
@@ -303,7 +391,12 @@ fn common_id(member: &Member<'_>, members: &[Member<'_>], setting: &Setting, out
         "the controllers {} share no cluster ID ({setting}), so they cannot elect a leader",
         without.join(", ")
     );
-    out.report(subject(member.service), summary, line(member.stack, member.service.name.line)).remedy(edit!(
+    out.report(
+        subject(member.service),
+        summary,
+        line(member.stack, member.service.name.line),
+    )
+    .remedy(edit!(
         "stack/cluster-id",
         &files(member.stack),
         without = without.join(", "),
@@ -327,9 +420,14 @@ fn node_name(
         });
         set.or_else(|| Some(other.service.hostname.as_ref()?.value.clone()))
     };
-    let known: Vec<String> =
-        members.iter().filter(|other| other.program.name == member.program.name).filter_map(own).collect();
-    let may_match = known.iter().any(|own| own.contains("{{") || names.contains(own));
+    let known: Vec<String> = members
+        .iter()
+        .filter(|other| other.program.name == member.program.name)
+        .filter_map(own)
+        .collect();
+    let may_match = known
+        .iter()
+        .any(|own| own.contains("{{") || names.contains(own));
     if names.is_empty()
         || may_match
         || names.iter().any(|name| name.contains("{{"))
@@ -342,13 +440,24 @@ fn node_name(
         names.join(", ")
     );
     let finding = out.report(subject(service), summary, member.evidence(setting));
-    finding.with(line(member.stack, service.name.line)).confidence(Confidence::Medium);
+    finding
+        .with(line(member.stack, service.name.line))
+        .confidence(Confidence::Medium);
     finding.remedy(edit!("stack/set-node-name", &files(member.stack), name));
 }
 
 /// Its own name is not in the list of the first members.
-fn listed(member: &Member<'_>, setting: &Setting, names: &[String], own: &Setting, out: &mut Findings<'_>) {
-    let has_template = names.iter().chain([&own.value]).any(|name| name.contains(['{', '$']));
+fn listed(
+    member: &Member<'_>,
+    setting: &Setting,
+    names: &[String],
+    own: &Setting,
+    out: &mut Findings<'_>,
+) {
+    let has_template = names
+        .iter()
+        .chain([&own.value])
+        .any(|name| name.contains(['{', '$']));
     if names.is_empty() || names.contains(&own.value) || has_template {
         return;
     }
@@ -360,9 +469,15 @@ fn listed(member: &Member<'_>, setting: &Setting, names: &[String], own: &Settin
         setting.name,
         names.join(", ")
     );
-    out.report(subject(member.service), summary, member.evidence(own)).with(member.evidence(setting)).remedy(
-        edit!("stack/name-from-list", &member.file_of(own), name, own = own.name, setting = setting.name),
-    );
+    out.report(subject(member.service), summary, member.evidence(own))
+        .with(member.evidence(setting))
+        .remedy(edit!(
+            "stack/name-from-list",
+            &member.file_of(own),
+            name,
+            own = own.name,
+            setting = setting.name
+        ));
 }
 
 /// Each of its tasks creates a separate cluster.
@@ -372,10 +487,11 @@ fn first_member(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) 
     }
     let name = member.name();
     let summary = format!("each task of {name} creates a cluster of its own ({setting})");
-    out.report(subject(member.service), summary, member.evidence(setting)).remedy(edit!(
-        "stack/one-founder",
-        &member.file_of(setting),
-        name,
-        setting = setting.name
-    ));
+    out.report(subject(member.service), summary, member.evidence(setting))
+        .remedy(edit!(
+            "stack/one-founder",
+            &member.file_of(setting),
+            name,
+            setting = setting.name
+        ));
 }

@@ -31,25 +31,45 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for service in &compose(stack)?.services {
         let command = service.command.join(" ");
         let found = OPTIONS.iter().find_map(|option| {
-            let rest = command.split_once(option)?.1.trim_start_matches(['=', ' ', '\'', '"']);
-            let path = rest.strip_prefix("/run/secrets/")?.split([' ', '\'', '"', ';']).next()?;
-            Some((option, service.open_secrets.iter().find(|secret| secret.value == path)?))
+            let rest = command
+                .split_once(option)?
+                .1
+                .trim_start_matches(['=', ' ', '\'', '"']);
+            let path = rest
+                .strip_prefix("/run/secrets/")?
+                .split([' ', '\'', '"', ';'])
+                .next()?;
+            Some((
+                option,
+                service
+                    .open_secrets
+                    .iter()
+                    .find(|secret| secret.value == path)?,
+            ))
         });
-        let cookie = || service.open_secrets.iter().find(|secret| secret.value.ends_with("/.erlang.cookie"));
-        let Some((option, secret)) = found.or_else(|| Some((&"the Erlang cookie", cookie()?))) else {
+        let cookie = || {
+            service
+                .open_secrets
+                .iter()
+                .find(|secret| secret.value.ends_with("/.erlang.cookie"))
+        };
+        let Some((option, secret)) = found.or_else(|| Some((&"the Erlang cookie", cookie()?)))
+        else {
             continue;
         };
         let (name, key) = (&service.name.value, &secret.value);
         let source = if key.contains('/') { "NAME" } else { key };
-        let summary =
-            format!("{name} exits at startup because its key {key} ({option}) is readable by other users");
-        out.report(subject(service), summary, line(stack, secret.line)).remedy(edit!(
-            "stack/restrict-secret",
-            &file_and_line(stack, secret.line),
-            name,
-            key,
-            source
-        ));
+        let summary = format!(
+            "{name} exits at startup because its key {key} ({option}) is readable by other users"
+        );
+        out.report(subject(service), summary, line(stack, secret.line))
+            .remedy(edit!(
+                "stack/restrict-secret",
+                &file_and_line(stack, secret.line),
+                name,
+                key,
+                source
+            ));
     }
     Ok(())
 }

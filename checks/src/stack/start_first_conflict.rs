@@ -26,14 +26,31 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
-        let Some(order) = &service.start_first else { continue };
+        let Some(order) = &service.start_first else {
+            continue;
+        };
         let name = &service.name.value;
-        let image = service.image.as_ref().map_or("", |image| image.value.as_str());
-        let port = service.ports.iter().find(|port| !port.value.ingress && port.value.published.is_some());
-        let data = service.mounts.iter().find(|mount| is_stateful(image) && !mount.value.source.is_empty());
+        let image = service
+            .image
+            .as_ref()
+            .map_or("", |image| image.value.as_str());
+        let port = service
+            .ports
+            .iter()
+            .find(|port| !port.value.ingress && port.value.published.is_some());
+        let data = service
+            .mounts
+            .iter()
+            .find(|mount| is_stateful(image) && !mount.value.source.is_empty());
         let (number, what) = match (port, data) {
-            (Some(port), _) => (port.line, format!("host port {}", port.value.published.unwrap_or_default())),
-            (None, Some(mount)) => (mount.line, format!("the data stored in {}", mount.value.source)),
+            (Some(port), _) => (
+                port.line,
+                format!("host port {}", port.value.published.unwrap_or_default()),
+            ),
+            (None, Some(mount)) => (
+                mount.line,
+                format!("the data stored in {}", mount.value.source),
+            ),
             (None, None) => continue,
         };
         // The two tasks then never share a node, and so neither a port nor a local volume.
@@ -48,7 +65,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         out.report(subject(service), summary, line(stack, order.line))
             .with(line(stack, number))
-            .remedy(edit!("stack/stop-first", &file_and_line(stack, order.line), name));
+            .remedy(edit!(
+                "stack/stop-first",
+                &file_and_line(stack, order.line),
+                name
+            ));
     }
     Ok(())
 }

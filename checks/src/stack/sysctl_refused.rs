@@ -37,8 +37,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 !key.starts_with("fs.mqueue.") && !has(&PROGRAMS.container_sysctls, key)
             }
         };
-        let refused: Vec<_> = service.sysctls.iter().filter(|key| is_refused(&key.value)).collect();
-        let Some(first) = refused.first() else { continue };
+        let refused: Vec<_> = service
+            .sysctls
+            .iter()
+            .filter(|key| is_refused(&key.value))
+            .collect();
+        let Some(first) = refused.first() else {
+            continue;
+        };
         let name = &service.name.value;
         let keys = joined(refused.iter().map(|key| key.value.as_str()));
         let summary = format!(
@@ -46,7 +52,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         let finding = out.report(subject(service), summary, line(stack, first.line));
         finding.with_all(refused.iter().skip(1).map(|key| line(stack, key.line)));
-        finding.remedy(edit!("stack/sysctl-on-nodes", &file_and_line(stack, first.line), keys, name));
+        finding.remedy(edit!(
+            "stack/sysctl-on-nodes",
+            &file_and_line(stack, first.line),
+            keys,
+            name
+        ));
     }
     Ok(())
 }

@@ -28,18 +28,33 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let is_prometheus = |service: &&StackService| {
-        service.image.as_ref().is_some_and(|image| base_name(&image.value) == "prometheus")
+        service
+            .image
+            .as_ref()
+            .is_some_and(|image| base_name(&image.value) == "prometheus")
     };
     for service in compose.services.iter().filter(is_prometheus) {
         for file in mounted(stack, service) {
             for (number, text) in (1..).zip(file.text.0.lines()) {
-                let Some((host, port, behind)) = target(text, compose) else { continue };
+                let Some((host, port, behind)) = target(text, compose) else {
+                    continue;
+                };
                 let (name, target) = (&service.name.value, &behind.name.value);
                 let summary = format!(
                     "{name} collects metrics from {host}:{port}, the VIP of {target}: each scrape reaches a different task"
                 );
-                out.report(subject(behind), summary, Evidence::line(file, number, text.trim()))
-                    .remedy(edit!("stack/scrape-tasks", &file.path, target, host, port));
+                out.report(
+                    subject(behind),
+                    summary,
+                    Evidence::line(file, number, text.trim()),
+                )
+                .remedy(edit!(
+                    "stack/scrape-tasks",
+                    &file.path,
+                    target,
+                    host,
+                    port
+                ));
             }
         }
     }
@@ -60,10 +75,9 @@ fn target<'a>(line: &'a str, compose: &'a Compose) -> Option<(&'a str, &'a str, 
     value.split(is_separator).find_map(|word| {
         let (host, port) = word.split_once(':')?;
         let is_port = !port.is_empty() && port.chars().all(|char| char.is_ascii_digit());
-        let behind = compose
-            .services
-            .iter()
-            .find(|service| service.is_called(host) && !service.dnsrr && service.has_several_tasks());
+        let behind = compose.services.iter().find(|service| {
+            service.is_called(host) && !service.dnsrr && service.has_several_tasks()
+        });
         if !is_port {
             return None;
         }

@@ -27,22 +27,39 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
-        let env = service.env.iter().map(|(name, value)| (name.as_str(), value));
+        let env = service
+            .env
+            .iter()
+            .map(|(name, value)| (name.as_str(), value));
         let mut values = env.chain(service.hostname.iter().map(|value| ("hostname", value)));
         let found = values.find_map(|(key, value)| Some((key, value.line, unknown(&value.value)?)));
-        let Some((key, number, (action, word))) = found else { continue };
+        let Some((key, number, (action, word))) = found else {
+            continue;
+        };
         let name = &service.name.value;
-        let summary =
-            format!("docker refuses {name}: swarm reads {key} as a template, in which {word} is unknown");
-        let text = match PROGRAMS.template_fields.iter().find(|field| field.eq_ignore_ascii_case(word)) {
+        let summary = format!(
+            "docker refuses {name}: swarm reads {key} as a template, in which {word} is unknown"
+        );
+        let text = match PROGRAMS
+            .template_fields
+            .iter()
+            .find(|field| field.eq_ignore_ascii_case(word))
+        {
             Some(meant) => format!("write {meant} instead of {word}"),
             None => format!(
                 "to pass it to the program unchanged, write {{{{`{{{{{action}}}}}`}}}}; swarm itself knows {}",
                 PROGRAMS.template_fields.join(", ")
             ),
         };
-        let remedy = edit!("stack/correct-template", &file_and_line(stack, number), key, name, edit = text);
-        out.report(subject(service), summary, line(stack, number)).remedy(remedy);
+        let remedy = edit!(
+            "stack/correct-template",
+            &file_and_line(stack, number),
+            key,
+            name,
+            edit = text
+        );
+        out.report(subject(service), summary, line(stack, number))
+            .remedy(remedy);
     }
     Ok(())
 }
@@ -68,7 +85,9 @@ fn unknown(template: &str) -> Option<(&str, &str)> {
 
 fn is_known(word: &str) -> bool {
     let is_within = |field: &String| {
-        field.strip_prefix(word).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        field
+            .strip_prefix(word)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     };
     word == "."
         || word.starts_with(|char: char| char.is_ascii_digit())
@@ -84,7 +103,10 @@ mod tests {
     #[test]
     fn finds_what_swarm_does_not_know() {
         let word = |template| unknown(template).map(|(_, word)| word);
-        assert_eq!(word("backup-{{.Task.Slot}}.{{ .Extension }}"), Some(".Extension"));
+        assert_eq!(
+            word("backup-{{.Task.Slot}}.{{ .Extension }}"),
+            Some(".Extension")
+        );
         assert_eq!(word("{{- .Node.HostName }}"), Some(".Node.HostName"));
         assert_eq!(word("{{ user_name }}"), Some("user_name"));
         assert_eq!(word("{{.Task.Slo}}"), Some(".Task.Slo"));

@@ -26,24 +26,54 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
-        let image = service.image.as_ref().map_or("", |image| image.value.as_str());
-        let env = service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));
-        let Some(wrong) = wrong_option(image, service.command.iter(), env) else { continue };
+        let image = service
+            .image
+            .as_ref()
+            .map_or("", |image| image.value.as_str());
+        let env = service
+            .env
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.value.as_str()));
+        let Some(wrong) = wrong_option(image, service.command.iter(), env) else {
+            continue;
+        };
         let name = &service.name.value;
         let summary = format!("{name} ({image}) has {}, {}", wrong.name, wrong.effect);
         let option = wrong.name.split('=').next().unwrap_or_default();
-        let own_lines = (1..).zip(stack.text.0.lines()).skip(service.name.line as usize);
-        let mut settings = own_lines
-            .map(|(number, text)| (number, text.split('#').next().unwrap_or_default().to_ascii_lowercase()));
-        let spellings = [format!("--{option}"), format!("traefik_{}", option.replace('.', "_"))];
+        let own_lines = (1..)
+            .zip(stack.text.0.lines())
+            .skip(service.name.line as usize);
+        let mut settings = own_lines.map(|(number, text)| {
+            (
+                number,
+                text.split('#')
+                    .next()
+                    .unwrap_or_default()
+                    .to_ascii_lowercase(),
+            )
+        });
+        let spellings = [
+            format!("--{option}"),
+            format!("traefik_{}", option.replace('.', "_")),
+        ];
         let at = settings
             .find(|(_, text)| spellings.iter().any(|spelling| text.contains(spelling)))
             .map(|(number, _)| number);
-        let finding = out.report(subject(service), summary, line(stack, at.unwrap_or(service.name.line)));
+        let finding = out.report(
+            subject(service),
+            summary,
+            line(stack, at.unwrap_or(service.name.line)),
+        );
         if !wrong.certain {
             finding.confidence(Confidence::Medium);
         }
-        finding.remedy(edit!("stack/correct-traefik-option", &files(stack), option, name, edit = wrong.fix));
+        finding.remedy(edit!(
+            "stack/correct-traefik-option",
+            &files(stack),
+            option,
+            name,
+            edit = wrong.fix
+        ));
     }
     Ok(())
 }

@@ -1,7 +1,9 @@
 use super::{compose, files, line, subject};
 use std::collections::BTreeMap;
 use swarm_facts::stack::{Compose, Kind, Stack, StackService, WithLine};
-use swarm_model::apps::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
+use swarm_model::apps::traefik::{
+    Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw,
+};
 use swarm_model::networks::network_names::{names_are_known, network_name};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity};
 
@@ -32,13 +34,25 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut by_containers = false;
     let mut proxies = Vec::new();
     for service in &compose.services {
-        let image = service.image.as_ref().map_or("", |image| image.value.as_str());
-        let env = service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));
-        let Some(provider) = provider(image, service.command.iter(), env) else { continue };
+        let image = service
+            .image
+            .as_ref()
+            .map_or("", |image| image.value.as_str());
+        let env = service
+            .env
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.value.as_str()));
+        let Some(provider) = provider(image, service.command.iter(), env) else {
+            continue;
+        };
         by_containers |= !provider.swarm;
         let ports = service.ports.iter().map(|port| port.value.ingress);
         if provider.swarm {
-            proxies.push(Proxy::new(provider, networks(service, compose, stack), ports));
+            proxies.push(Proxy::new(
+                provider,
+                networks(service, compose, stack),
+                ports,
+            ));
         }
     }
     // The proxy is often in another stack.
@@ -46,17 +60,35 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut named = Ok(());
     for service in services.iter().flat_map(|services| services.iter()) {
         let words = service.command.iter().chain(&service.args);
-        let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let Some(provider) = provider(&service.image, words, env) else { continue };
+        let env = service
+            .env
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
+        let Some(provider) = provider(&service.image, words, env) else {
+            continue;
+        };
         by_containers |= !provider.swarm;
         named = names_are_known(ctx);
-        let networks = service.networks.iter().map(|id| network_name(id, ctx)).collect();
+        let networks = service
+            .networks
+            .iter()
+            .map(|id| network_name(id, ctx))
+            .collect();
         if provider.swarm {
-            proxies.push(Proxy::new(provider, networks, service.ports.iter().map(|port| port.ingress)));
+            proxies.push(Proxy::new(
+                provider,
+                networks,
+                service.ports.iter().map(|port| port.ingress),
+            ));
         }
     }
-    for service in compose.services.iter().filter(|service| service.global || service.replicas.value > 0) {
-        let without_swarm = || flaw_without_swarm(pairs(&service.labels), pairs(&service.container_labels));
+    for service in compose
+        .services
+        .iter()
+        .filter(|service| service.global || service.replicas.value > 0)
+    {
+        let without_swarm =
+            || flaw_without_swarm(pairs(&service.labels), pairs(&service.container_labels));
         let found = (by_containers && proxies.is_empty())
             .then(without_swarm)
             .flatten()
@@ -65,12 +97,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .or_else(|| proxy_flaw(pairs(&service.labels), &proxies))
             .or_else(|| {
                 let networks = networks(service, compose, stack);
-                named.as_ref().ok().and_then(|()| network_flaw(pairs(&service.labels), &networks, &proxies))
+                named
+                    .as_ref()
+                    .ok()
+                    .and_then(|()| network_flaw(pairs(&service.labels), &networks, &proxies))
             });
         let Some(found) = found else { continue };
         let name = &service.name.value;
         let labels = service.labels.iter().chain(&service.container_labels);
-        let first = labels.clone().find(|(name, _)| name.starts_with("traefik.")).map(|(_, at)| at.line);
+        let first = labels
+            .clone()
+            .find(|(name, _)| name.starts_with("traefik."))
+            .map(|(_, at)| at.line);
         let finding = out.report(
             subject(service),
             format!("{name} {}", found.text()),
@@ -90,39 +128,71 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             (Flaw::OldRule(..), _, Some((label, value))) => {
                 format!("set under deploy.labels of {name}: - {label}={value}")
             }
-            (_, _, Some((label, value))) => format!("add `- {label}={value}` under deploy.labels of {name}"),
+            (_, _, Some((label, value))) => {
+                format!("add `- {label}={value}` under deploy.labels of {name}")
+            }
             (_, _, None) => format!("move the labels of {name} from labels to deploy.labels"),
         };
-        finding.remedy(edit!("stack/correct-route", &files(stack), name, edit = text));
+        finding.remedy(edit!(
+            "stack/correct-route",
+            &files(stack),
+            name,
+            edit = text
+        ));
     }
     services.map(drop).and(named)
 }
 
-fn pairs(labels: &BTreeMap<String, WithLine<String>>) -> impl Iterator<Item = (&str, &str)> + Clone {
-    labels.iter().map(|(name, value)| (name.as_str(), value.value.as_str()))
+fn pairs(
+    labels: &BTreeMap<String, WithLine<String>>,
+) -> impl Iterator<Item = (&str, &str)> + Clone {
+    labels
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.value.as_str()))
 }
 
 /// The name of the stack: as given, or as a label for Traefik has it before the name of a network.
 fn stack_name(compose: &Compose, stack: &Stack) -> String {
     let values = compose.services.iter().flat_map(|service| {
-        let labels = service.labels.iter().filter(|(name, _)| name.ends_with(".network"));
-        labels
-            .map(|(_, at)| at.value.as_str())
-            .chain(service.command.iter().filter_map(|word| Some(word.split_once('=')?.1)))
+        let labels = service
+            .labels
+            .iter()
+            .filter(|(name, _)| name.ends_with(".network"));
+        labels.map(|(_, at)| at.value.as_str()).chain(
+            service
+                .command
+                .iter()
+                .filter_map(|word| Some(word.split_once('=')?.1)),
+        )
     });
     let networks = || {
-        compose.resources.iter().filter(|resource| resource.kind == Kind::Network && resource.name.is_none())
+        compose
+            .resources
+            .iter()
+            .filter(|resource| resource.kind == Kind::Network && resource.name.is_none())
     };
     let named = values.filter_map(|value| {
-        networks().find_map(|network| value.strip_suffix(network.key.value.as_str())?.strip_suffix('_'))
+        networks().find_map(|network| {
+            value
+                .strip_suffix(network.key.value.as_str())?
+                .strip_suffix('_')
+        })
     });
-    stack.name.clone().or(named.map(str::to_owned).next()).unwrap_or_else(|| "STACK".to_owned())
+    stack
+        .name
+        .clone()
+        .or(named.map(str::to_owned).next())
+        .unwrap_or_else(|| "STACK".to_owned())
 }
 
 /// The networks of a service by their names in the swarm.
 fn networks(service: &StackService, compose: &Compose, stack: &Stack) -> Vec<String> {
     let named: Vec<&str> = service.networks().collect();
-    let keys = if named.is_empty() { vec!["default"] } else { named };
+    let keys = if named.is_empty() {
+        vec!["default"]
+    } else {
+        named
+    };
     let name = |key: &str| {
         let resource = compose
             .resources
@@ -132,7 +202,9 @@ fn networks(service: &StackService, compose: &Compose, stack: &Stack) -> Vec<Str
             .filter(|resource| resource.external)
             .map(|resource| resource.name.clone().unwrap_or_else(|| key.to_owned()));
         let given = resource.and_then(|resource| resource.name.clone());
-        external.or(given).unwrap_or_else(|| format!("{}_{key}", stack_name(compose, stack)))
+        external
+            .or(given)
+            .unwrap_or_else(|| format!("{}_{key}", stack_name(compose, stack)))
     };
     keys.into_iter().map(name).collect()
 }

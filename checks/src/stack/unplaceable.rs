@@ -34,39 +34,73 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         Constraint::parse(&text.value).is_some_and(|constraint| !constraint.is_known())
     };
     for service in &compose.services {
-        let Some(text) = service.constraints.iter().find(unknown) else { continue };
+        let Some(text) = service.constraints.iter().find(unknown) else {
+            continue;
+        };
         let name = &service.name.value;
-        let summary =
-            format!("{name} cannot be scheduled because the constraint {} has an unknown key", text.value);
-        out.report(subject(service), summary, line(stack, text.line)).remedy(edit!(
-            "stack/correct-constraint",
-            &file_and_line(stack, text.line),
-            name
-        ));
+        let summary = format!(
+            "{name} cannot be scheduled because the constraint {} has an unknown key",
+            text.value
+        );
+        out.report(subject(service), summary, line(stack, text.line))
+            .remedy(edit!(
+                "stack/correct-constraint",
+                &file_and_line(stack, text.line),
+                name
+            ));
     }
     let nodes = ctx.snapshot.nodes.get()?;
     // `stack/malformed` names a constraint that swarm refuses.
-    let refused = |text: &WithLine<String>| compose.faults.iter().any(|fault| fault.line == text.line);
+    let refused =
+        |text: &WithLine<String>| compose.faults.iter().any(|fault| fault.line == text.line);
     let is_judged = |text: &WithLine<String>| unknown(&text) || refused(text);
-    for service in compose.services.iter().filter(|service| !service.constraints.iter().any(is_judged)) {
-        let constraints: Vec<String> = service.constraints.iter().map(|c| c.value.clone()).collect();
-        let fit: Vec<&Node> = nodes.iter().filter(|node| satisfies(&constraints, node)).collect();
+    for service in compose
+        .services
+        .iter()
+        .filter(|service| !service.constraints.iter().any(is_judged))
+    {
+        let constraints: Vec<String> = service
+            .constraints
+            .iter()
+            .map(|c| c.value.clone())
+            .collect();
+        let fit: Vec<&Node> = nodes
+            .iter()
+            .filter(|node| satisfies(&constraints, node))
+            .collect();
         let open: Vec<&Node> = fit.iter().copied().filter(|node| is_open(node)).collect();
         let name = &service.name.value;
-        let Some((number, reason)) = obstacle(service, nodes, &fit, &open) else { continue };
+        let Some((number, reason)) = obstacle(service, nodes, &fit, &open) else {
+            continue;
+        };
         let finding = out.report(
             subject(service),
             format!("{name} cannot be scheduled because {reason}"),
             line(stack, number),
         );
-        show(finding, service, nodes, |shown| Evidence::value(nodes, shown));
-        finding.on_nodes(fit.iter().filter(|node| !is_open(node)).map(|node| node.name.clone()));
-        finding.remedy(edit!("stack/relax-requirement", &file_and_line(stack, number), name));
+        show(finding, service, nodes, |shown| {
+            Evidence::value(nodes, shown)
+        });
+        finding.on_nodes(
+            fit.iter()
+                .filter(|node| !is_open(node))
+                .map(|node| node.name.clone()),
+        );
+        finding.remedy(edit!(
+            "stack/relax-requirement",
+            &file_and_line(stack, number),
+            name
+        ));
     }
     Ok(())
 }
 
-fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node]) -> Option<(u32, String)> {
+fn obstacle(
+    service: &StackService,
+    nodes: &[Node],
+    fit: &[&Node],
+    open: &[&Node],
+) -> Option<(u32, String)> {
     let nowhere = |text: &&WithLine<String>| match Constraint::parse(&text.value) {
         Some(constraint) => !nodes.iter().any(|node| constraint.holds(node)),
         // `stack/malformed` names a text that is no constraint.
@@ -75,17 +109,28 @@ fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node
     if let Some(text) = service.constraints.iter().find(nowhere) {
         return Some((text.line, format!("no node matches {}", text.value)));
     }
-    let first = service.constraints.first().map_or(service.name.line, |text| text.line);
+    let first = service
+        .constraints
+        .first()
+        .map_or(service.name.line, |text| text.line);
     if fit.is_empty() {
         return Some((first, "no node satisfies all its constraints".into()));
     }
     if open.is_empty() {
-        let standing =
-            joined(fit.iter().filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?))));
-        return Some((first, format!("the matching nodes accept no tasks ({standing})")));
+        let standing = joined(
+            fit.iter()
+                .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?))),
+        );
+        return Some((
+            first,
+            format!("the matching nodes accept no tasks ({standing})"),
+        ));
     }
     let most = |of: fn(&Node) -> i64| open.iter().map(|node| of(node)).max().unwrap_or(0);
-    let (memory, cpus) = (most(|node| node.resources.memory_bytes), most(|node| node.resources.nano_cpus));
+    let (memory, cpus) = (
+        most(|node| node.resources.memory_bytes),
+        most(|node| node.resources.nano_cpus),
+    );
     let asked = service.reserved.value;
     if asked.memory_bytes > memory {
         let mib = |bytes: i64| bytes / (1 << 20);
@@ -108,7 +153,10 @@ fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node
     let (most, wanted) = (service.max_replicas.value, service.replicas.value);
     let places = most.saturating_mul(open.len() as u64);
     (!service.global && most > 0 && wanted > places).then(|| {
-        let words = format!("it needs {wanted} replicas, but {} nodes may run only {most} each", open.len());
+        let words = format!(
+            "it needs {wanted} replicas, but {} nodes may run only {most} each",
+            open.len()
+        );
         (service.max_replicas.line, words)
     })
 }
@@ -119,11 +167,18 @@ fn show(
     nodes: &[Node],
     evidence: impl Fn(String) -> Evidence,
 ) {
-    for constraint in service.constraints.iter().filter_map(|text| Constraint::parse(&text.value)) {
+    for constraint in service
+        .constraints
+        .iter()
+        .filter_map(|text| Constraint::parse(&text.value))
+    {
         for node in nodes.iter().take(8).filter(|node| !constraint.holds(node)) {
             if let Some(found) = constraint.found_on(node) {
                 let found = if found.is_empty() { "not set" } else { found };
-                finding.with(evidence(format!("{}: {}: {found}", node.name, constraint.key)));
+                finding.with(evidence(format!(
+                    "{}: {}: {found}",
+                    node.name, constraint.key
+                )));
             }
         }
     }

@@ -59,13 +59,24 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// Values with quotes that docker does not remove.
 fn quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let quoted: Vec<_> =
-        service.quoted.iter().filter(|variable| !PROGRAMS.is_code(&variable.value)).collect();
-    let Some(first) = quoted.iter().min_by_key(|variable| variable.line) else { return };
+    let quoted: Vec<_> = service
+        .quoted
+        .iter()
+        .filter(|variable| !PROGRAMS.is_code(&variable.value))
+        .collect();
+    let Some(first) = quoted.iter().min_by_key(|variable| variable.line) else {
+        return;
+    };
     let name = &service.name.value;
-    let file = service.env_files.iter().find(|file| file.line == first.line);
+    let file = service
+        .env_files
+        .iter()
+        .find(|file| file.line == first.line);
     let more = and_more(quoted.len() - 1);
-    let summary = format!("the quotes around {}{more} become part of the value in {name}", first.value);
+    let summary = format!(
+        "the quotes around {}{more} become part of the value in {name}",
+        first.value
+    );
     let text = match file {
         Some(file) => format!(
             "remove the quotes in {}: docker stack deploy takes what follows the = as it is, unlike docker compose",
@@ -75,41 +86,81 @@ fn quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>
     };
     let finding = out.report(subject(service), summary, line(stack, first.line));
     // Some programs remove them.
-    finding.severity(Severity::Warning).confidence(Confidence::Medium);
-    finding.remedy(edit!("stack/remove-quotes", &file_and_line(stack, first.line), name, edit = text));
+    finding
+        .severity(Severity::Warning)
+        .confidence(Confidence::Medium);
+    finding.remedy(edit!(
+        "stack/remove-quotes",
+        &file_and_line(stack, first.line),
+        name,
+        edit = text
+    ));
 }
 
 /// Values of an `env_file` with blanks at their end, which docker does not remove.
 fn blanks(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let Some(first) = service.blank_ends.first() else { return };
+    let Some(first) = service.blank_ends.first() else {
+        return;
+    };
     let name = &service.name.value;
-    let file = service.env_files.iter().find(|file| file.line == first.line);
+    let file = service
+        .env_files
+        .iter()
+        .find(|file| file.line == first.line);
     let file = file.map_or("the env_file", |file| &file.value);
-    let names = joined(service.blank_ends.iter().map(|variable| variable.value.as_str()));
+    let names = joined(
+        service
+            .blank_ends
+            .iter()
+            .map(|variable| variable.value.as_str()),
+    );
     let summary = format!("{name} gets {names} with trailing spaces from {file}");
 
     let finding = out.report(subject(service), summary, line(stack, first.line));
     // Many programs remove them.
-    finding.severity(Severity::Warning).confidence(Confidence::Medium);
-    finding.remedy(edit!("stack/trailing-spaces", &file_and_line(stack, first.line), name, file));
+    finding
+        .severity(Severity::Warning)
+        .confidence(Confidence::Medium);
+    finding.remedy(edit!(
+        "stack/trailing-spaces",
+        &file_and_line(stack, first.line),
+        name,
+        file
+    ));
 }
 
 /// Values of an `env_file` with a comment or a reference.
 fn literal(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let Some(first) = service.literal.first() else { return };
+    let Some(first) = service.literal.first() else {
+        return;
+    };
     let name = &service.name.value;
-    let names = joined(service.literal.iter().map(|variable| variable.value.as_str()));
-    let summary = format!("{name} gets {names} literally from its env_file, including comments and ${{...}}");
+    let names = joined(
+        service
+            .literal
+            .iter()
+            .map(|variable| variable.value.as_str()),
+    );
+    let summary =
+        format!("{name} gets {names} literally from its env_file, including comments and ${{...}}");
     out.report(subject(service), summary, line(stack, first.line))
         .severity(Severity::Warning)
         .confidence(Confidence::Medium)
-        .remedy(edit!("stack/plain-values", &file_and_line(stack, first.line), name));
+        .remedy(edit!(
+            "stack/plain-values",
+            &file_and_line(stack, first.line),
+            name
+        ));
 }
 
 /// A health check of which the engine runs nothing.
 fn health_check(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let known = ["CMD", "CMD-SHELL", "NONE"];
-    let Some(first) = service.health_kind.as_ref().filter(|it| !known.contains(&it.value.as_str())) else {
+    let Some(first) = service
+        .health_kind
+        .as_ref()
+        .filter(|it| !known.contains(&it.value.as_str()))
+    else {
         return;
     };
     let name = &service.name.value;
@@ -117,73 +168,101 @@ fn health_check(stack: &Sourced<Stack>, service: &StackService, out: &mut Findin
         "{name} has no health check: test starts with {:?} instead of CMD, so the engine ignores it",
         first.value
     );
-    out.report(subject(service), summary, line(stack, first.line)).severity(if_deployable(stack)).remedy(
-        edit!(
+    out.report(subject(service), summary, line(stack, first.line))
+        .severity(if_deployable(stack))
+        .remedy(edit!(
             "stack/health-check-form",
             &file_and_line(stack, first.line),
             name,
             quoted = format!("{:?}", first.value)
-        ),
-    );
+        ));
 }
 
 /// Variables such as `NAME = value`, whose name ends with a blank.
 fn blank_in_name(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
     let wrong = workload.variables_with(Mistake::SpaceInName).into_iter();
-    let Some((variable, at)) = wrong.min_by_key(|(_, at)| at.line) else { return };
+    let Some((variable, at)) = wrong.min_by_key(|(_, at)| at.line) else {
+        return;
+    };
     let name = &service.name.value;
     let summary = format!(
         "{name} does not get the variable {}: the space before the = becomes part of its name",
         variable.trim_end()
     );
-    out.report(subject(service), summary, line(stack, at.line)).severity(if_deployable(stack)).remedy(edit!(
-        "stack/correct-environment",
-        &file_and_line(stack, at.line),
-        name,
-        variable = variable.trim_end()
-    ));
+    out.report(subject(service), summary, line(stack, at.line))
+        .severity(if_deployable(stack))
+        .remedy(edit!(
+            "stack/correct-environment",
+            &file_and_line(stack, at.line),
+            name,
+            variable = variable.trim_end()
+        ));
 }
 
 /// A variable that has the path of a secret where its image expects the secret.
 fn path_as_value(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
-    let Some((variable, at)) =
-        workload.variables_with(Mistake::PathAsValue).into_iter().min_by_key(|(_, at)| at.line)
+    let Some((variable, at)) = workload
+        .variables_with(Mistake::PathAsValue)
+        .into_iter()
+        .min_by_key(|(_, at)| at.line)
     else {
         return;
     };
     let name = &service.name.value;
-    let summary =
-        format!("{name} uses the path {} as the value of {variable} instead of reading the file", at.value);
+    let summary = format!(
+        "{name} uses the path {} as the value of {variable} instead of reading the file",
+        at.value
+    );
 
-    let remedy = edit!("stack/secret-file", &file_and_line(stack, at.line), name, variable);
-    out.report(subject(service), summary, line(stack, at.line)).severity(if_deployable(stack)).remedy(remedy);
+    let remedy = edit!(
+        "stack/secret-file",
+        &file_and_line(stack, at.line),
+        name,
+        variable
+    );
+    out.report(subject(service), summary, line(stack, at.line))
+        .severity(if_deployable(stack))
+        .remedy(remedy);
 }
 
 /// Passwords and hashes whose parts docker takes for variables.
 fn dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
-    for variable in compose.variables.iter().filter(|variable| variable.is_part_of_secret()) {
+    for variable in compose
+        .variables
+        .iter()
+        .filter(|variable| variable.is_part_of_secret())
+    {
         let has_it = |service: &&StackService| {
-            let mut values =
-                service.env.values().chain(service.labels.values()).chain(service.container_labels.values());
+            let mut values = service
+                .env
+                .values()
+                .chain(service.labels.values())
+                .chain(service.container_labels.values());
             values.any(|value| value.line == variable.line)
         };
-        let subject = compose.services.iter().find(has_it).map_or(Subject::Cluster, subject);
+        let subject = compose
+            .services
+            .iter()
+            .find(has_it)
+            .map_or(Subject::Cluster, subject);
         let (what, advice) = if variable.name == SINGLE_DOLLAR_HASH {
             ("password hash", "such as $$apr1$$ or $$2y$$")
         } else {
             ("secret", "or ${NAME} where a variable is meant")
         };
         let place = place(stack, variable.line);
-        let summary =
-            format!("docker cuts the {what} on {place}: it reads what follows a single $ as a variable");
-        out.report(subject, summary, line(stack, variable.line)).remedy(edit!(
-            "stack/double-dollars",
-            &file_and_line(stack, variable.line),
-            what,
-            advice
-        ));
+        let summary = format!(
+            "docker cuts the {what} on {place}: it reads what follows a single $ as a variable"
+        );
+        out.report(subject, summary, line(stack, variable.line))
+            .remedy(edit!(
+                "stack/double-dollars",
+                &file_and_line(stack, variable.line),
+                what,
+                advice
+            ));
     }
 }
 
@@ -191,13 +270,17 @@ fn dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
 fn without_equals_sign(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
     let lost = workload.variables_with(Mistake::Colon);
-    let Some((first, at)) = lost.iter().min_by_key(|(_, at)| at.line).copied() else { return };
+    let Some((first, at)) = lost.iter().min_by_key(|(_, at)| at.line).copied() else {
+        return;
+    };
     let name = &service.name.value;
     let more = and_more(lost.len() - 1);
     let summary = format!(
         "{name} does not get the variable {first:?}{more}: a list entry needs NAME=value, not a colon"
     );
-    let finding = out.report(subject(service), summary, line(stack, at.line)).severity(if_deployable(stack));
+    let finding = out
+        .report(subject(service), summary, line(stack, at.line))
+        .severity(if_deployable(stack));
     for (_, other) in lost.iter().filter(|(entry, _)| *entry != first).take(4) {
         finding.with(line(stack, other.line));
     }
@@ -213,23 +296,41 @@ fn without_equals_sign(stack: &Sourced<Stack>, service: &StackService, out: &mut
 /// A template in the command.
 fn in_command(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     // `docker ... --format` has templates of its own.
-    if service.command.iter().any(|word| word.ends_with("docker") || word.contains("--format")) {
+    if service
+        .command
+        .iter()
+        .any(|word| word.ends_with("docker") || word.contains("--format"))
+    {
         return;
     }
     let command = service.command.join(" ");
     let found = command.split("{{").skip(1).find_map(|rest| {
         let (template, _) = rest.split_once("}}")?;
-        TEMPLATES.iter().any(|known| template.trim().starts_with(known)).then_some(template)
+        TEMPLATES
+            .iter()
+            .any(|known| template.trim().starts_with(known))
+            .then_some(template)
     });
     let Some(template) = found else { return };
     // Its script compares a variable with the template.
-    if service.env.values().any(|value| value.value.contains(template)) {
+    if service
+        .env
+        .values()
+        .any(|value| value.value.contains(template))
+    {
         return;
     }
     let name = &service.name.value;
-    let number =
-        (service.name.line..).zip(stack.text.0.lines().skip(service.name.line.saturating_sub(1) as usize));
-    let number = number.into_iter().find(|(_, text)| text.contains(template) && !text.contains("hostname"));
+    let number = (service.name.line..).zip(
+        stack
+            .text
+            .0
+            .lines()
+            .skip(service.name.line.saturating_sub(1) as usize),
+    );
+    let number = number
+        .into_iter()
+        .find(|(_, text)| text.contains(template) && !text.contains("hostname"));
     let summary = format!(
         "{{{{{template}}}}} stays literal text in the command of {name}: swarm expands templates only in the environment, the \
          hostname and mounts"
@@ -237,7 +338,8 @@ fn in_command(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings
     let number = number.map_or(service.name.line, |(number, _)| number);
     let template = format!("{{{{{template}}}}}");
     let remedy = edit!("stack/pass-in-variable", &files(stack), name, template);
-    out.report(subject(service), summary, line(stack, number)).remedy(remedy);
+    out.report(subject(service), summary, line(stack, number))
+        .remedy(remedy);
 }
 
 /// A global service whose members are listed by numbers.
@@ -245,23 +347,43 @@ fn slot_of_global(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
     if !service.global {
         return;
     }
-    let hostname = service.hostname.iter().map(|hostname| ("hostname", hostname));
-    let values = service.env.iter().map(|(name, value)| (name.as_str(), value)).chain(hostname);
+    let hostname = service
+        .hostname
+        .iter()
+        .map(|hostname| ("hostname", hostname));
+    let values = service
+        .env
+        .iter()
+        .map(|(name, value)| (name.as_str(), value))
+        .chain(hostname);
     for (_, own) in values.clone() {
-        let Some((before, after)) = own.value.split_once(SLOT).filter(|(before, _)| !before.is_empty())
+        let Some((before, after)) = own
+            .value
+            .split_once(SLOT)
+            .filter(|(before, _)| !before.is_empty())
         else {
             continue;
         };
         let member = format!("{before}1{after}");
-        let lists = |text: &str| text.split([',', ' ', '/', ':', '@']).any(|word| word == member);
-        let Some((list, at)) = values.clone().find(|(_, value)| lists(&value.value)) else { continue };
+        let lists = |text: &str| {
+            text.split([',', ' ', '/', ':', '@'])
+                .any(|word| word == member)
+        };
+        let Some((list, at)) = values.clone().find(|(_, value)| lists(&value.value)) else {
+            continue;
+        };
         let name = &service.name.value;
         let summary = format!(
             "{list} lists {member}, but no task has that name: {name} is global, so {SLOT} is the node ID"
         );
         out.report(subject(service), summary, line(stack, own.line))
             .with(line(stack, at.line))
-            .remedy(edit!("stack/match-task-names", &files(stack), name, slot = SLOT));
+            .remedy(edit!(
+                "stack/match-task-names",
+                &files(stack),
+                name,
+                slot = SLOT
+            ));
         return;
     }
 }

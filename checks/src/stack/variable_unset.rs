@@ -44,20 +44,44 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut unset: Vec<&Variable> = unset_variables(compose, known).collect();
     // `stack/value-lost` reports the parts of a secret that look like variables.
     unset.retain(|it| !it.is_part_of_secret());
-    let required: BTreeSet<&str> = unset.iter().filter(|it| it.required).map(|it| it.name.as_str()).collect();
-    let (required, others): (Vec<_>, Vec<_>) =
-        unset.iter().partition(|it| required.contains(it.name.as_str()));
-    report(stack, &required, Severity::Error, "docker refuses the file", out)?;
+    let required: BTreeSet<&str> = unset
+        .iter()
+        .filter(|it| it.required)
+        .map(|it| it.name.as_str())
+        .collect();
+    let (required, others): (Vec<_>, Vec<_>) = unset
+        .iter()
+        .partition(|it| required.contains(it.name.as_str()));
+    report(
+        stack,
+        &required,
+        Severity::Error,
+        "docker refuses the file",
+        out,
+    )?;
     // Without its value docker refuses the line, as it does an image without a tag behind the colon.
     let lines: BTreeSet<u32> = others.iter().map(|it| it.line).collect();
-    let refused = compose.faults.iter().find(|fault| lines.contains(&fault.line));
+    let refused = compose
+        .faults
+        .iter()
+        .find(|fault| lines.contains(&fault.line));
     let prefixes = volume_lines(compose);
-    let others = others.into_iter().filter(|it| !(it.is_prefix && prefixes.contains(&it.line)));
+    let others = others
+        .into_iter()
+        .filter(|it| !(it.is_prefix && prefixes.contains(&it.line)));
     // An author who gives other variables a default leaves one without it to pass a setting on only where the user has one.
-    let has_defaults = compose.variables.iter().any(|variable| variable.has_default);
-    let values = compose.services.iter().flat_map(|service| service.env.values());
-    let passed_on: BTreeSet<u32> =
-        values.filter(|it| it.value.replace("***", "").is_empty()).map(|it| it.line).collect();
+    let has_defaults = compose
+        .variables
+        .iter()
+        .any(|variable| variable.has_default);
+    let values = compose
+        .services
+        .iter()
+        .flat_map(|service| service.env.values());
+    let passed_on: BTreeSet<u32> = values
+        .filter(|it| it.value.replace("***", "").is_empty())
+        .map(|it| it.line)
+        .collect();
     let (optional, empty): (Vec<&Variable>, Vec<_>) = others.partition(|it| {
         let has = |words: &[&str]| it.name.split('_').any(|word| words.contains(&word));
         let is_optional =
@@ -68,21 +92,44 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     });
     match refused {
         Some(fault) => {
-            let effect = format!("docker refuses {}: {}", place(stack, fault.line), fault.what);
+            let effect = format!(
+                "docker refuses {}: {}",
+                place(stack, fault.line),
+                fault.what
+            );
             report(stack, &empty, Severity::Error, &effect, out)?;
         }
-        None => report(stack, &empty, Severity::Warning, "the stack gets an empty value", out)?,
+        None => report(
+            stack,
+            &empty,
+            Severity::Warning,
+            "the stack gets an empty value",
+            out,
+        )?,
     }
-    report(stack, &optional, Severity::Info, "the program gets an empty value, which may be intended", out)
+    report(
+        stack,
+        &optional,
+        Severity::Info,
+        "the program gets an empty value, which may be intended",
+        out,
+    )
 }
 
 /// The lines that mount a volume which the file defines. `${PREFIX}data:/data` there is a bind mount for those who set the prefix.
 fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
-    let volumes = compose.resources.iter().filter(|resource| resource.kind == Kind::Volume);
+    let volumes = compose
+        .resources
+        .iter()
+        .filter(|resource| resource.kind == Kind::Volume);
     let volumes: BTreeSet<&str> = volumes.map(|it| it.key.value.as_str()).collect();
     let mounts = compose.services.iter().flat_map(|service| &service.mounts);
-    let mounts = mounts.filter(|it| volumes.contains(it.value.source.as_str())).map(|it| it.line);
-    mounts.filter(|line| compose.faults.iter().all(|fault| fault.line != *line)).collect()
+    let mounts = mounts
+        .filter(|it| volumes.contains(it.value.source.as_str()))
+        .map(|it| it.line);
+    mounts
+        .filter(|line| compose.faults.iter().all(|fault| fault.line != *line))
+        .collect()
 }
 
 fn report(
@@ -93,21 +140,31 @@ fn report(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     // They are sorted by name and line.
-    let firsts: Vec<&Variable> =
-        unset.chunk_by(|a, b| a.name == b.name).filter_map(|it| it.first().copied()).collect();
+    let firsts: Vec<&Variable> = unset
+        .chunk_by(|a, b| a.name == b.name)
+        .filter_map(|it| it.first().copied())
+        .collect();
     let lines: BTreeSet<u32> = firsts.iter().map(|it| it.line).collect();
     let mut lines = lines.into_iter().map(|number| line(stack, number));
-    let Some(first) = lines.next() else { return Ok(()) };
+    let Some(first) = lines.next() else {
+        return Ok(());
+    };
     let names: Vec<&str> = firsts.iter().map(|it| it.name.as_str()).collect();
     let listed = match names.split_at_checked(MAX_LISTED) {
         Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
         _ => names.join(", "),
     };
-    let summary = format!("{listed} {} not set, so {effect}", if names.len() == 1 { "is" } else { "are" });
+    let summary = format!(
+        "{listed} {} not set, so {effect}",
+        if names.len() == 1 { "is" } else { "are" }
+    );
     let absent = format!("no value for {} in the environment", names.join(", "));
     let absent = Evidence::absent(stack.surroundings.get()?, absent);
     let known = surroundings(stack)?;
-    let is_in_dotenv = known.in_dotenv.iter().any(|name| names.contains(&name.as_str()));
+    let is_in_dotenv = known
+        .in_dotenv
+        .iter()
+        .any(|name| names.contains(&name.as_str()));
     let file = shell_quote(&format!("{}/.env", known.directory));
     let text = match known.dotenv_flaw {
         _ if !is_in_dotenv => {
@@ -124,8 +181,15 @@ fn report(
     let commands = Vec::from_iter(
         (is_in_dotenv && known.dotenv_flaw.is_none()).then(|| format!("set -a; . {file}; set +a")),
     );
-    let step = Step::manual(Target::Described("this host"), Effect::Configures, text, commands);
-    let finding = lines.chain([absent]).fold(out.report(Subject::Cluster, summary, first), Finding::with);
+    let step = Step::manual(
+        Target::Described("this host"),
+        Effect::Configures,
+        text,
+        commands,
+    );
+    let finding = lines
+        .chain([absent])
+        .fold(out.report(Subject::Cluster, summary, first), Finding::with);
     finding
         .severity(severity)
         .remedy(remedy!("stack/set-variables", Target::AnyManager, listed).then([step]));

@@ -28,35 +28,55 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let compose = compose(stack)?;
     let services = ctx.snapshot.services.get()?;
     let is_local = |driver: &str| matches!(driver, "" | "local");
-    let before: Vec<_> = deployed(stack, compose, services).map(|(_, service)| service).collect();
-    for volume in
-        compose.resources.iter().filter(|resource| resource.kind == Kind::Volume && !resource.external)
+    let before: Vec<_> = deployed(stack, compose, services)
+        .map(|(_, service)| service)
+        .collect();
+    for volume in compose
+        .resources
+        .iter()
+        .filter(|resource| resource.kind == Kind::Volume && !resource.external)
     {
         let namespace = before.first().and_then(|service| service.stack());
-        let Some(name) = volume.name_in(namespace) else { continue };
-        let mounts =
-            before.iter().flat_map(|service| service.mounts.iter().map(move |mount| (service, mount)));
+        let Some(name) = volume.name_in(namespace) else {
+            continue;
+        };
+        let mounts = before
+            .iter()
+            .flat_map(|service| service.mounts.iter().map(move |mount| (service, mount)));
         let mut mounts = mounts.filter(|(_, mount)| mount.kind == "volume" && mount.source == name);
-        let Some((service, mount)) = mounts.next() else { continue };
+        let Some((service, mount)) = mounts.next() else {
+            continue;
+        };
         if !is_local(&mount.driver) || !is_local(volume.driver.as_deref().unwrap_or_default()) {
             continue;
         }
-        let changed =
-            volume.driver_opts.iter().find(|(key, value)| mount.options.get(*key) != Some(&value.value));
-        let gone = mount.options.keys().find(|key| !volume.driver_opts.contains_key(*key));
+        let changed = volume
+            .driver_opts
+            .iter()
+            .find(|(key, value)| mount.options.get(*key) != Some(&value.value));
+        let gone = mount
+            .options
+            .keys()
+            .find(|key| !volume.driver_opts.contains_key(*key));
         let (key, number) = match (changed, gone) {
             (Some((key, value)), _) => (key, value.line),
             (None, Some(key)) => (key, volume.key.line),
             (None, None) => continue,
         };
         let old = mount.options.get(key).map_or("not set", String::as_str);
-        let new = volume.driver_opts.get(key).map_or("not set", |value| value.value.as_str());
+        let new = volume
+            .driver_opts
+            .get(key)
+            .map_or("not set", |value| value.value.as_str());
         let summary = format!(
             "volume {name} keeps its old options on the nodes that have it: {key} is {old}, not {new}"
         );
         let next = format!("{}_v2", volume.key.value);
         out.report(Subject::Cluster, summary, line(stack, number))
-            .with(Evidence::value(services, format!("{} mounts {name} with {key}: {old}", service.name)))
+            .with(Evidence::value(
+                services,
+                format!("{} mounts {name} with {key}: {old}", service.name),
+            ))
             .remedy(edit!(
                 "stack/rename-volume",
                 &file_and_line(stack, volume.key.line),

@@ -43,16 +43,30 @@ struct Obstacle {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let version = host.version.get().ok().and_then(|version| EngineVersion::parse(&version.engine));
+    let version = host
+        .version
+        .get()
+        .ok()
+        .and_then(|version| EngineVersion::parse(&version.engine));
     for volume in compose(stack)?
         .resources
         .iter()
         .filter(|resource| resource.kind == Kind::Volume && !resource.external)
     {
-        if volume.driver.as_deref().is_some_and(|driver| driver != "local") {
+        if volume
+            .driver
+            .as_deref()
+            .is_some_and(|driver| driver != "local")
+        {
             continue;
         }
-        let Some(Obstacle { line: number, problem, fix, certain }) = obstacle(volume, version) else {
+        let Some(Obstacle {
+            line: number,
+            problem,
+            fix,
+            certain,
+        }) = obstacle(volume, version)
+        else {
             continue;
         };
         let name = &volume.key.value;
@@ -62,19 +76,39 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             line(stack, number),
         );
         if !certain {
-            finding.severity(Severity::Warning).confidence(Confidence::Medium);
+            finding
+                .severity(Severity::Warning)
+                .confidence(Confidence::Medium);
         }
-        finding.remedy(edit!("stack/volume-options", &file_and_line(stack, number), name, fix));
+        finding.remedy(edit!(
+            "stack/volume-options",
+            &file_and_line(stack, number),
+            name,
+            fix
+        ));
     }
     Ok(())
 }
 
 fn obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Obstacle> {
-    let option = |name: &str| volume.driver_opts.get(name).filter(|option| !option.value.is_empty());
-    let certain = |line: u32, problem: String, fix: &str| {
-        Some(Obstacle { line, problem, fix: fix.into(), certain: true })
+    let option = |name: &str| {
+        volume
+            .driver_opts
+            .get(name)
+            .filter(|option| !option.value.is_empty())
     };
-    if let Some((name, found)) = volume.driver_opts.iter().find(|(name, _)| !OPTIONS.contains(&name.as_str()))
+    let certain = |line: u32, problem: String, fix: &str| {
+        Some(Obstacle {
+            line,
+            problem,
+            fix: fix.into(),
+            certain: true,
+        })
+    };
+    if let Some((name, found)) = volume
+        .driver_opts
+        .iter()
+        .find(|(name, _)| !OPTIONS.contains(&name.as_str()))
     {
         let problem = format!("the local driver has no option {name}");
         return certain(
@@ -86,20 +120,30 @@ fn obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Ob
     let (kind, device) = match (option("type"), option("device")) {
         (Some(kind), Some(device)) => (kind, device),
         (Some(found), None) => {
-            return certain(found.line, "it has a type but no device".into(), "add device");
+            return certain(
+                found.line,
+                "it has a type but no device".into(),
+                "add device",
+            );
         }
-        (None, Some(found)) => return certain(found.line, "it has a device but no type".into(), "add type"),
+        (None, Some(found)) => {
+            return certain(found.line, "it has a device but no type".into(), "add type");
+        }
         (None, None) => return None,
     };
     let options = option("o");
     let address = options.and_then(|options| address(&options.value));
-    let at = |options: Option<&WithLine<String>>| options.map_or(device.line, |options| options.line);
+    let at =
+        |options: Option<&WithLine<String>>| options.map_or(device.line, |options| options.line);
     let is_hidden = |text: &str| text.contains("***");
     if matches!(kind.value.as_str(), "nfs" | "nfs4")
         && !device.value.contains(':')
         && !is_hidden(&device.value)
     {
-        let problem = format!("the device of an NFS volume must be :/FOLDER, not {}", device.value);
+        let problem = format!(
+            "the device of an NFS volume must be :/FOLDER, not {}",
+            device.value
+        );
         return Some(Obstacle {
             line: device.line,
             problem,

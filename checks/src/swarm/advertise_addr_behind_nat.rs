@@ -42,11 +42,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if holds(advertised) {
         return private_side(host, advertised, ctx, out);
     }
-    let saved = state.value.as_ref().and_then(|state| saved_ip(&state.local_addr));
+    let saved = state
+        .value
+        .as_ref()
+        .and_then(|state| saved_ip(&state.local_addr));
     let saved = saved.filter(|local| *local != advertised && holds(*local));
-    let Some(local) = saved.or_else(|| private_side_of(advertised, interfaces)) else { return Ok(()) };
+    let Some(local) = saved.or_else(|| private_side_of(advertised, interfaces)) else {
+        return Ok(());
+    };
     // NAT does not translate to an address of the host's own network.
-    let in_own_network = interfaces.iter().flat_map(|i| &i.addresses).any(|own| own.covers(advertised));
+    let in_own_network = interfaces
+        .iter()
+        .flat_map(|i| &i.addresses)
+        .any(|own| own.covers(advertised));
     if in_own_network {
         return Ok(());
     }
@@ -66,33 +74,57 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let answered = host.overlays.get().is_ok_and(|overlays| answers(overlays));
     let seen = node.is_some_and(|node| node.addr == Some(advertised));
     let works = answered || if leads { serves() } else { seen };
-    let encrypted =
-        host.networks.get().is_ok_and(|networks| networks.iter().any(|network| network.encrypted));
+    let encrypted = host
+        .networks
+        .get()
+        .is_ok_and(|networks| networks.iter().any(|network| network.encrypted));
     if works && !encrypted {
         return Ok(());
     }
-    let effect = if works { ", which encrypted overlay networks cannot cross" } else { "" };
+    let effect = if works {
+        ", which encrypted overlay networks cannot cross"
+    } else {
+        ""
+    };
     let summary = format!(
         "this node advertises {advertised} but has the local address {local}, so it is behind 1:1 NAT{effect}"
     );
-    let ports = step!("swarm/check-nat-forwarding", Target::Described("another node"), advertised);
+    let ports = step!(
+        "swarm/check-nat-forwarding",
+        Target::Described("another node"),
+        advertised
+    );
     let connect = step!("swarm/list-addresses", host);
-    out.report(host, summary, Evidence::value(info, format!("Swarm.NodeAddr: {advertised}")))
-        .with(Evidence::value(interfaces, format!("{local}, on an interface")))
-        .with(Evidence::absent(interfaces, format!("an interface with {advertised}")))
-        .confidence(Confidence::Medium)
-        .remedy(remedy!("swarm/connect-without-nat", host).then(if works {
-            vec![connect]
-        } else {
-            vec![ports, connect]
-        }));
+    out.report(
+        host,
+        summary,
+        Evidence::value(info, format!("Swarm.NodeAddr: {advertised}")),
+    )
+    .with(Evidence::value(
+        interfaces,
+        format!("{local}, on an interface"),
+    ))
+    .with(Evidence::absent(
+        interfaces,
+        format!("an interface with {advertised}"),
+    ))
+    .confidence(Confidence::Medium)
+    .remedy(remedy!("swarm/connect-without-nat", host).then(if works {
+        vec![connect]
+    } else {
+        vec![ports, connect]
+    }));
     Ok(())
 }
 
 /// Whether another node answers over an overlay.
 fn answers(overlays: &[Overlay]) -> bool {
-    let planes = overlays.iter().filter_map(|overlay| overlay.data_plane.as_ref().ok());
-    planes.flat_map(|plane| &plane.peers).any(|peer| peer.answers())
+    let planes = overlays
+        .iter()
+        .filter_map(|overlay| overlay.data_plane.as_ref().ok());
+    planes
+        .flat_map(|plane| &plane.peers)
+        .any(|peer| peer.answers())
 }
 
 /// A worker that advertises the private side of a NAT. Its session with the managers works, and no other node can connect to it.
@@ -103,11 +135,19 @@ fn private_side(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let (info, interfaces) = (host.info.get()?, host.interfaces.get()?);
-    let is_near = |addr: IpAddr| interfaces.iter().flat_map(|one| &one.addresses).any(|own| own.covers(addr));
-    let is_far =
-        |addr: IpAddr| addr.is_ipv4() && !addr.is_unspecified() && !is_private(addr) && !is_near(addr);
+    let is_near = |addr: IpAddr| {
+        interfaces
+            .iter()
+            .flat_map(|one| &one.addresses)
+            .any(|own| own.covers(addr))
+    };
+    let is_far = |addr: IpAddr| {
+        addr.is_ipv4() && !addr.is_unspecified() && !is_private(addr) && !is_near(addr)
+    };
     let managers = &info.swarm.managers;
-    let Some(manager) = managers.first().map(|manager| manager.addr.ip()) else { return Ok(()) };
+    let Some(manager) = managers.first().map(|manager| manager.addr.ip()) else {
+        return Ok(());
+    };
     // A manager's list has the address from which the session comes, and `swarm/stale-advertise-addr` compares it.
     if !is_private(advertised)
         || ctx.snapshot.nodes.get().is_ok()
@@ -125,15 +165,27 @@ fn private_side(
     );
     let mut remedy = rejoin(node, "PUBLIC_ADDRESS", ctx);
     remedy.title = format!("Rejoin {node} with its public address").into();
-    remedy
-        .steps
-        .insert(0, step!("swarm/read-public-address", Target::AnyManager, node_id = info.swarm.node_id));
+    remedy.steps.insert(
+        0,
+        step!(
+            "swarm/read-public-address",
+            Target::AnyManager,
+            node_id = info.swarm.node_id
+        ),
+    );
     // The address is a placeholder, so `--fix` must not leave the swarm.
     let remedy = remedy.not_automatic(true);
-    out.report(host, summary, Evidence::value(info, format!("Swarm.NodeAddr: {advertised}")))
-        .with(Evidence::value(overlays, "no other node answers over an overlay"))
-        .severity(Severity::Error)
-        .confidence(Confidence::Medium)
-        .remedy(remedy);
+    out.report(
+        host,
+        summary,
+        Evidence::value(info, format!("Swarm.NodeAddr: {advertised}")),
+    )
+    .with(Evidence::value(
+        overlays,
+        "no other node answers over an overlay",
+    ))
+    .severity(Severity::Error)
+    .confidence(Confidence::Medium)
+    .remedy(remedy);
     Ok(())
 }

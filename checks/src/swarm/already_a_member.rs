@@ -40,26 +40,49 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
     let refused = refused_requests(log).rev().find(|refused| {
-        matches!(refused.request.as_str(), "POST /swarm/join" | "POST /swarm/init")
-            && refused.reason.contains("already part of a swarm")
+        matches!(
+            refused.request.as_str(),
+            "POST /swarm/join" | "POST /swarm/init"
+        ) && refused.reason.contains("already part of a swarm")
     });
-    let Some(refused) = refused.filter(|refused| is_no_older(refused.at, now, MAX_REFUSAL_AGE)) else {
+    let Some(refused) = refused.filter(|refused| is_no_older(refused.at, now, MAX_REFUSAL_AGE))
+    else {
         return Ok(());
     };
     // A certificate issued since then means that the node left and joined again.
     let certificate = host.certificate.get().ok();
-    let issued = certificate.and_then(|seen| seen.value.as_ref()).map(|certificate| certificate.not_before);
+    let issued = certificate
+        .and_then(|seen| seen.value.as_ref())
+        .map(|certificate| certificate.not_before);
     if issued.is_some_and(|issued| refused.at.duration_since(issued) < CERTIFICATE_BACKDATING) {
         return Ok(());
     }
-    let cluster = swarm.cluster_id.clone().filter(|id| !id.is_empty()).or_else(|| {
-        let certificate = certificate?.value.as_ref()?;
-        Some(certificate.organisation.clone())
-    });
-    let command = if refused.request.ends_with("init") { "docker swarm init" } else { "docker swarm join" };
-    let cluster = cluster.map(|id| format!("swarm {id}")).unwrap_or_else(|| "a swarm".into());
-    let managers: Vec<String> = swarm.managers.iter().map(|manager| manager.addr.to_string()).collect();
-    let role = if swarm.control_available { "a manager" } else { "a worker" };
+    let cluster = swarm
+        .cluster_id
+        .clone()
+        .filter(|id| !id.is_empty())
+        .or_else(|| {
+            let certificate = certificate?.value.as_ref()?;
+            Some(certificate.organisation.clone())
+        });
+    let command = if refused.request.ends_with("init") {
+        "docker swarm init"
+    } else {
+        "docker swarm join"
+    };
+    let cluster = cluster
+        .map(|id| format!("swarm {id}"))
+        .unwrap_or_else(|| "a swarm".into());
+    let managers: Vec<String> = swarm
+        .managers
+        .iter()
+        .map(|manager| manager.addr.to_string())
+        .collect();
+    let role = if swarm.control_available {
+        "a manager"
+    } else {
+        "a worker"
+    };
     let at = refused.at.strftime("%H:%M UTC");
     let summary = match swarm.state {
         LocalState::Active => {
@@ -72,13 +95,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let finding = out.report(host, summary, Evidence::log(log, refused.line));
     finding.with(Evidence::value(log, refused.reason));
-    let mut shown = format!("LocalNodeState {}, NodeID {}", swarm.state.as_str(), swarm.node_id.as_str());
+    let mut shown = format!(
+        "LocalNodeState {}, NodeID {}",
+        swarm.state.as_str(),
+        swarm.node_id.as_str()
+    );
     if !managers.is_empty() {
         shown.push_str(&format!(", managers {}", managers.join(", ")));
     }
     finding.with(Evidence::value(info, shown));
     if let (Some(seen), Some(issued)) = (certificate, issued) {
-        let shown = format!("the node certificate is valid from {}", issued.strftime("%Y-%m-%d %H:%M UTC"));
+        let shown = format!(
+            "the node certificate is valid from {}",
+            issued.strftime("%Y-%m-%d %H:%M UTC")
+        );
         finding.with(Evidence::value(seen, shown));
     }
     if swarm.state != LocalState::Active {

@@ -27,13 +27,18 @@ check! {
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let shown = match host.info.get() {
         Ok(info) if info.swarm.state == LocalState::Locked => {
-            let shown = format!("Swarm.LocalNodeState: locked; Swarm.Error: {}", info.swarm.error);
+            let shown = format!(
+                "Swarm.LocalNodeState: locked; Swarm.Error: {}",
+                info.swarm.error
+            );
             Evidence::value(info, shown)
         }
         Ok(_) => return Ok(()),
         Err(gap) if is_copy(host, &gap) => {
             let log = host.log.get()?;
-            let Some((line, error)) = component_error(log) else { return Err(gap) };
+            let Some((line, error)) = component_error(log) else {
+                return Err(gap);
+            };
             if !is_locked(error) {
                 return Ok(());
             }
@@ -41,9 +46,17 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
         Err(gap) => return Err(gap),
     };
-    let steps =
-        [Step::Unlock { node: (&host.name).into() }, step!("swarm/print-unlock-key", Target::OtherManager)];
-    out.report(host, "the swarm state of this manager is encrypted and locked", shown)
-        .remedy(remedy!("swarm/unlock-manager", host).then(steps));
+    let steps = [
+        Step::Unlock {
+            node: (&host.name).into(),
+        },
+        step!("swarm/print-unlock-key", Target::OtherManager),
+    ];
+    out.report(
+        host,
+        "the swarm state of this manager is encrypted and locked",
+        shown,
+    )
+    .remedy(remedy!("swarm/unlock-manager", host).then(steps));
     Ok(())
 }

@@ -37,7 +37,10 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let read = [(false, host.certificate.get()), (true, host.root_certificate.get())];
+    let read = [
+        (false, host.certificate.get()),
+        (true, host.root_certificate.get()),
+    ];
     let (mut gap, mut found) = (None, false);
     for (is_root, certificate) in read {
         match certificate {
@@ -49,7 +52,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !found
         && let Err(asked) = host.info.get()
         && is_copy(host, &asked)
-        && host.certificate.get().is_ok_and(|certificate| certificate.is_none())
+        && host
+            .certificate
+            .get()
+            .is_ok_and(|certificate| certificate.is_none())
     {
         return of_copy(host, asked, out);
     }
@@ -61,10 +67,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let error = &info.swarm.error;
     if shows(Kind::CertificateDates, error) {
-        let summary =
-            "the swarm component does not run because the node certificate is expired or not yet valid";
-        out.report(host, summary, Evidence::value(info, format!("Swarm.Error: {error}")))
-            .remedy(if error.contains("not valid before") { set_clock(host) } else { renew(host, ctx) });
+        let summary = "the swarm component does not run because the node certificate is expired or not yet valid";
+        out.report(
+            host,
+            summary,
+            Evidence::value(info, format!("Swarm.Error: {error}")),
+        )
+        .remedy(if error.contains("not valid before") {
+            set_clock(host)
+        } else {
+            renew(host, ctx)
+        });
         return Ok(());
     }
     match info.swarm.state {
@@ -76,7 +89,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Of a log that was copied without the certificate only the error of the swarm component is known.
 fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let Some((line, error)) = component_error(log) else { return Err(gap) };
+    let Some((line, error)) = component_error(log) else {
+        return Err(gap);
+    };
     let summary = if error.contains("not valid after") {
         "the node certificate expired while dockerd was not running, and the swarm component does not start"
     } else if error.contains("not valid before") {
@@ -96,12 +111,20 @@ fn judge(
     host: &Host,
     out: &mut Findings<'_>,
 ) -> bool {
-    let Some(certificate) = &seen.value else { return false };
+    let Some(certificate) = &seen.value else {
+        return false;
+    };
     let (now, name) = (ctx.snapshot.taken, if is_root { "root CA" } else { "node" });
     let summary = if certificate.not_after < now {
-        format!("the {name} certificate expired at {}", minute(certificate.not_after))
+        format!(
+            "the {name} certificate expired at {}",
+            minute(certificate.not_after)
+        )
     } else if certificate.not_before > now {
-        format!("the {name} certificate is not valid before {}", minute(certificate.not_before))
+        format!(
+            "the {name} certificate is not valid before {}",
+            minute(certificate.not_before)
+        )
     } else {
         return false;
     };
@@ -115,7 +138,10 @@ fn judge(
     if let Ok(info) = host.info.get()
         && !info.swarm.error.is_empty()
     {
-        finding.with(Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)));
+        finding.with(Evidence::value(
+            info,
+            format!("Swarm.Error: {}", info.swarm.error),
+        ));
     }
     finding.remedy(if certificate.not_before > now {
         set_clock(host)
@@ -136,7 +162,10 @@ fn set_clock(host: &Host) -> Remedy {
 fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let node = host.name.clone();
     let is_manager = host.certified_manager().unwrap_or(false);
-    let is_alone = host.remembered_managers.get().is_ok_and(|managers| managers.len() <= 1);
+    let is_alone = host
+        .remembered_managers
+        .get()
+        .is_ok_and(|managers| managers.len() <= 1);
     if is_manager && is_alone {
         return remedy!("swarm/renew-only-manager", host).then([Step::RenewCertificate {
             node: node.into(),
@@ -146,15 +175,28 @@ fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     }
     let shell_old = swarm_model::remedies::rejoin::old_entry(host.own_id().as_ref(), &node);
     let (remedy, remove_old_entry) = if is_manager {
-        let replace = step!("swarm/replace-manager-entry", Target::AnyManager, shell_old, name = node);
+        let replace = step!(
+            "swarm/replace-manager-entry",
+            Target::AnyManager,
+            shell_old,
+            name = node
+        );
         (remedy!("swarm/rejoin-expired-manager", host), replace)
     } else {
         let remove = step!("swarm/remove-worker-entry", Target::AnyManager, shell_old);
         (remedy!("swarm/rejoin-expired-worker", host), remove)
     };
     remedy.then([
-        Step::Leave { node: node.clone().into(), force: true },
-        Step::Join { through: join_target(&node, ctx), node: node.into(), advertise: None, manager: false },
+        Step::Leave {
+            node: node.clone().into(),
+            force: true,
+        },
+        Step::Join {
+            through: join_target(&node, ctx),
+            node: node.into(),
+            advertise: None,
+            manager: false,
+        },
         remove_old_entry,
     ])
 }

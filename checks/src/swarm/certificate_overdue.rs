@@ -33,8 +33,13 @@ const LATEST: f64 = 0.8;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let now = ctx.snapshot.taken;
     let seen = host.certificate.get()?;
-    let Some(certificate) = &seen.value else { return Ok(()) };
-    let life = certificate.not_after.duration_since(certificate.not_before).as_secs_f64();
+    let Some(certificate) = &seen.value else {
+        return Ok(());
+    };
+    let life = certificate
+        .not_after
+        .duration_since(certificate.not_before)
+        .as_secs_f64();
     let spent = now.duration_since(certificate.not_before).as_secs_f64();
     if life <= 0.0 || spent <= life * LATEST || now > certificate.not_after {
         return Ok(());
@@ -49,12 +54,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         100.0 * spent / life,
         minute(certificate.not_after)
     );
-    let shown = format!("valid from {} to {}", minute(certificate.not_before), minute(certificate.not_after));
+    let shown = format!(
+        "valid from {} to {}",
+        minute(certificate.not_before),
+        minute(certificate.not_after)
+    );
     let finding = out.report(host, summary, Evidence::value(seen, shown));
-    let failed = |line: &&Line| line.message.contains("renew") && line.message.contains("certificate");
+    let failed =
+        |line: &&Line| line.message.contains("renew") && line.message.contains("certificate");
     if let Ok(log) = host.log.get()
-        && let Some(line) =
-            log.lines.iter().rev().filter(|line| line.level >= swarm_facts::log::Level::Error).find(failed)
+        && let Some(line) = log
+            .lines
+            .iter()
+            .rev()
+            .filter(|line| line.level >= swarm_facts::log::Level::Error)
+            .find(failed)
     {
         finding.with(Evidence::log(log, line));
     }

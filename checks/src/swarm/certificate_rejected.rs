@@ -48,25 +48,39 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
-    let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
+    let recent =
+        |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
     let mut by_peer: BTreeMap<IpAddr, (u32, &Line)> = BTreeMap::new();
     for line in log.lines.iter().filter(recent) {
-        let Some(peer) = peer(&line.message) else { continue };
+        let Some(peer) = peer(&line.message) else {
+            continue;
+        };
         let entry = by_peer.entry(peer).or_insert((0, line));
         *entry = (entry.0 + line.repeated.max(1), line);
     }
     if by_peer.is_empty() && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 23) {
-        return Err(log.not_applicable("engines from 23.0 do not log that a host rejects their certificate"));
+        return Err(log
+            .not_applicable("engines from 23.0 do not log that a host rejects their certificate"));
     }
-    for (addr, (times, line)) in by_peer.into_iter().filter(|(_, (times, _))| *times >= ENOUGH) {
-        let node = nodes.into_iter().flatten().find(|node| node.addresses().any(|own| own == addr));
+    for (addr, (times, line)) in by_peer
+        .into_iter()
+        .filter(|(_, (times, _))| *times >= ENOUGH)
+    {
+        let node = nodes
+            .into_iter()
+            .flatten()
+            .find(|node| node.addresses().any(|own| own == addr));
         let accepts = ago(line).is_some_and(|seconds| seconds > MAX_RETRY_INTERVAL.as_secs_f64());
         // A node that had a session since then is down for another reason.
         let had_session = |id: &str| {
             let registered = format!("worker {id} was successfully registered");
-            log.lines.iter().any(|later| later.at > line.at && later.message == registered)
+            log.lines
+                .iter()
+                .any(|later| later.at > line.at && later.message == registered)
         };
-        if accepts && node.is_some_and(|node| node.state == NodeState::Ready || had_session(node.id.as_str()))
+        if accepts
+            && node
+                .is_some_and(|node| node.state == NodeState::Ready || had_session(node.id.as_str()))
         {
             continue;
         }
@@ -78,7 +92,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let summary = format!(
             "{who} rejected this manager's certificate {times} times because that node's root CA differs or its clock is wrong"
         );
-        let target = || node.map_or_else(|| Target::Peer(addr.to_string()), |node| node.name.clone().into());
+        let target = || {
+            node.map_or_else(
+                || Target::Peer(addr.to_string()),
+                |node| node.name.clone().into(),
+            )
+        };
         out.report(Subject::Cluster, summary, Evidence::log(log, line))
             .confidence(Confidence::Medium)
             .remedy(remedy!("swarm/check-clock-and-rejoin", target(), addr));
@@ -90,7 +109,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// error: tls: bad certificate`. Newer versions of Go send `unknown certificate authority`.
 fn peer(message: &str) -> Option<IpAddr> {
     let (_, rest) = split_at_part(message, "failed to complete security handshake from ")?;
-    let (addr, error) = rest.trim_start_matches(['\\', '"']).split_once(['\\', '"'])?;
+    let (addr, error) = rest
+        .trim_start_matches(['\\', '"'])
+        .split_once(['\\', '"'])?;
     let rejected = error.contains("remote error") && error.contains("certificate");
     if !rejected {
         return None;
@@ -109,8 +130,16 @@ mod tests {
                 "2026/11/22 19:20:58 grpc: Server.Serve failed to complete security handshake from \"192.0.2.5:45918\": {error}"
             )
         };
-        assert_eq!(peer(&line("remote error: tls: bad certificate")), Some([192, 0, 2, 5].into()));
+        assert_eq!(
+            peer(&line("remote error: tls: bad certificate")),
+            Some([192, 0, 2, 5].into())
+        );
         assert_eq!(peer(&line("EOF")), None);
-        assert_eq!(peer(&line("tls: first record does not look like a TLS handshake")), None);
+        assert_eq!(
+            peer(&line(
+                "tls: first record does not look like a TLS handshake"
+            )),
+            None
+        );
     }
 }

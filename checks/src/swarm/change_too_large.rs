@@ -28,9 +28,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let refused = refused_requests(log)
         .rfind(|request| request.reason.contains("raft message is too large"))
         .filter(|request| is_no_older(request.at, ctx.snapshot.taken, freshness::EVENT));
-    let Some(refused) = refused else { return Ok(()) };
-    let summary =
-        format!("the managers refuse {}: the change is too large for one raft message", refused.request);
+    let Some(refused) = refused else {
+        return Ok(());
+    };
+    let summary = format!(
+        "the managers refuse {}: the change is too large for one raft message",
+        refused.request
+    );
     out.report(Subject::Cluster, summary, Evidence::log(log, refused.line))
         .remedy(remedy!("swarm/shrink-records", Target::AnyManager));
     Ok(())

@@ -31,15 +31,23 @@ const AGREEMENT_MS: i64 = 2_000;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clocks = host.clocks.get()?;
-    let answers: Vec<(IpAddr, i64)> =
-        clocks.iter().filter_map(|clock| Some((clock.addr, clock.ahead_ms?))).collect();
+    let answers: Vec<(IpAddr, i64)> = clocks
+        .iter()
+        .filter_map(|clock| Some((clock.addr, clock.ahead_ms?)))
+        .collect();
     if answers.is_empty() {
         return Err(clocks.not_applicable("no other node answered an ICMP timestamp request"));
     }
-    let skewed: Vec<_> =
-        answers.iter().filter(|(_, ahead)| ahead.abs() >= swarm_model::Thresholds::CLOCK_SKEW_MS).collect();
-    let Some((_, first)) = skewed.first() else { return Ok(()) };
-    let agree = answers.iter().all(|(_, ahead)| (ahead - first).abs() <= AGREEMENT_MS);
+    let skewed: Vec<_> = answers
+        .iter()
+        .filter(|(_, ahead)| ahead.abs() >= swarm_model::Thresholds::CLOCK_SKEW_MS)
+        .collect();
+    let Some((_, first)) = skewed.first() else {
+        return Ok(());
+    };
+    let agree = answers
+        .iter()
+        .all(|(_, ahead)| (ahead - first).abs() <= AGREEMENT_MS);
     if answers.len() > 1 && agree {
         // All others agree, so the clock of this node is wrong.
         let summary = format!(
@@ -48,14 +56,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             relation(-first),
             answers.len()
         );
-        let shown = answers.iter().map(|(addr, ahead)| format!("{}: {}", ctx.name_of(*addr), offset(*ahead)));
+        let shown = answers
+            .iter()
+            .map(|(addr, ahead)| format!("{}: {}", ctx.name_of(*addr), offset(*ahead)));
         let evidence = Evidence::value(clocks, shown.collect::<Vec<_>>().join(", "));
         report(host.name.clone(), summary, evidence, *first, out);
         return Ok(());
     }
     for (addr, ahead) in skewed {
         let name = ctx.name_of(*addr);
-        let summary = format!("the clock of {name} is {} the clock of {}", relation(*ahead), host.name);
+        let summary = format!(
+            "the clock of {name} is {} the clock of {}",
+            relation(*ahead),
+            host.name
+        );
         let evidence = Evidence::value(clocks, format!("{addr}: {}", offset(*ahead)));
         report(name, summary, evidence, *ahead, out).also_affects(host);
     }
@@ -73,7 +87,9 @@ fn report<'f>(
     if ahead.abs() >= ERROR_MS {
         finding.severity(Severity::Error);
     }
-    finding.confidence(Confidence::Medium).remedy(remedy!("swarm/synchronise-clock", node.clone()))
+    finding
+        .confidence(Confidence::Medium)
+        .remedy(remedy!("swarm/synchronise-clock", node.clone()))
 }
 
 /// `90.0 s ahead of`.

@@ -51,12 +51,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if has_own_check(error, host, ctx) {
         return Ok(());
     }
-    if error.contains("bind: cannot assign requested address") && started_before_address(host, info, out)? {
+    if error.contains("bind: cannot assign requested address")
+        && started_before_address(host, info, out)?
+    {
         return Ok(());
     }
     let shown = format!("LocalNodeState: error; Swarm.Error: {error}");
     let finding = report(host, error, Evidence::value(info, shown), ctx, out);
-    let is_exit = |line: &&Line| line.program == Program::Engine && shows(Kind::ComponentExit, &line.message);
+    let is_exit =
+        |line: &&Line| line.program == Program::Engine && shows(Kind::ComponentExit, &line.message);
     if let Ok(log) = host.log.get()
         && let Some(line) = log.lines.iter().rev().find(is_exit)
     {
@@ -68,9 +71,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Of a copy the error is known only from its log.
 fn of_copy(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let Some((line, error)) = component_error(log) else { return Err(gap) };
-    let joining = JoinProgress::is_requested(log) && join_failure(error, None, ctx.errors).is_some();
-    if !shows(Kind::CertificateDates, error) && !joining && !is_locked(error) && !is_about_state(error, host)
+    let Some((line, error)) = component_error(log) else {
+        return Err(gap);
+    };
+    let joining =
+        JoinProgress::is_requested(log) && join_failure(error, None, ctx.errors).is_some();
+    if !shows(Kind::CertificateDates, error)
+        && !joining
+        && !is_locked(error)
+        && !is_about_state(error, host)
     {
         report(host, error, Evidence::log(log, line), ctx, out);
     }
@@ -86,7 +95,10 @@ fn report<'f>(
 ) -> &'f mut Finding {
     let cause = ctx.errors.find(ErrorSource::Component, error);
     let summary = match &cause {
-        Some(cause) => format!("the swarm component does not run{}", because(&cause.cause())),
+        Some(cause) => format!(
+            "the swarm component does not run{}",
+            because(&cause.cause())
+        ),
         None if error.is_empty() => {
             "the swarm component does not run, and dockerd reports no error for it".to_owned()
         }
@@ -100,15 +112,22 @@ fn report<'f>(
 
 /// What to do before the restart.
 fn first_step(host: &Host, cause: Option<ErrorMatch>) -> Step {
-    cause.map(|cause| cause.step(&host.name)).unwrap_or_else(|| step!("swarm/read-component-error", host))
+    cause
+        .map(|cause| cause.step(&host.name))
+        .unwrap_or_else(|| step!("swarm/read-component-error", host))
 }
 
 /// A command such as `docker swarm init --force-new-cluster` first ends the component. If the new one fails, the engine is in no swarm,
 /// and keeps the state with which it starts again. `docker swarm leave` removes that state.
 fn ended_by_command(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -> CheckResult {
     let (state, certificate) = (host.swarm_state.get()?, host.certificate.get()?);
-    let joined = state.value.as_ref().is_some_and(|state| !state.join_in_progress);
-    let Some(holds) = certificate.value.as_ref() else { return Ok(()) };
+    let joined = state
+        .value
+        .as_ref()
+        .is_some_and(|state| !state.join_in_progress);
+    let Some(holds) = certificate.value.as_ref() else {
+        return Ok(());
+    };
     if !joined {
         return Ok(());
     }
@@ -118,13 +137,17 @@ fn ended_by_command(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -
         holds.common_name
     );
     let shown = "docker-state.json and the node certificate exist";
-    out.report(host, summary, Evidence::value(info, "LocalNodeState: inactive"))
-        .with(Evidence::value(state, shown))
-        .remedy(remedy!(
-            "swarm/restart-and-force-new-cluster",
-            node.clone(),
-            shell_backup = swarm_model::remedies::BACKUP
-        ));
+    out.report(
+        host,
+        summary,
+        Evidence::value(info, "LocalNodeState: inactive"),
+    )
+    .with(Evidence::value(state, shown))
+    .remedy(remedy!(
+        "swarm/restart-and-force-new-cluster",
+        node.clone(),
+        shell_backup = swarm_model::remedies::BACKUP
+    ));
     Ok(())
 }
 
@@ -138,11 +161,19 @@ fn started_with_wrong_clock(
 ) -> CheckResult {
     let certificate = host.certificate.get()?;
     let now = ctx.snapshot.taken;
-    let valid = certificate.value.as_ref().filter(|valid| valid.not_before <= now && now <= valid.not_after);
+    let valid = certificate
+        .value
+        .as_ref()
+        .filter(|valid| valid.not_before <= now && now <= valid.not_after);
     let Some(valid) = valid else { return Ok(()) };
-    let summary = "the swarm component does not run because this host's clock was wrong when dockerd started";
+    let summary =
+        "the swarm component does not run because this host's clock was wrong when dockerd started";
 
-    let shown = format!("valid from {} to {}", minute(valid.not_before), minute(valid.not_after));
+    let shown = format!(
+        "valid from {} to {}",
+        minute(valid.not_before),
+        minute(valid.not_after)
+    );
     let first = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
     out.report(host, summary, first).with(Evidence::value(certificate, shown)).remedy(start_later(
         host,
@@ -156,13 +187,25 @@ fn started_with_wrong_clock(
 }
 
 /// The component listens once, when dockerd starts. At boot that may be before DHCP or a VPN gives the host its address.
-fn started_before_address(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -> Result<bool, Gap> {
+fn started_before_address(
+    host: &Host,
+    info: &Sourced<Info>,
+    out: &mut Findings<'_>,
+) -> Result<bool, Gap> {
     let error = info.swarm.error.as_str();
-    let listen = error.split_once("listen tcp ").and_then(|(_, rest)| rest.split_once(": "));
+    let listen = error
+        .split_once("listen tcp ")
+        .and_then(|(_, rest)| rest.split_once(": "));
     let listen = listen.and_then(|(addr, _)| addr.parse::<SocketAddr>().ok());
     let interfaces = host.interfaces.get()?;
-    let holder = listen.and_then(|addr| interfaces.iter().find(|interface| interface.holds(addr.ip())));
-    let Some((listen, holder)) = listen.zip(holder) else { return Ok(false) };
+    let holder = listen.and_then(|addr| {
+        interfaces
+            .iter()
+            .find(|interface| interface.holds(addr.ip()))
+    });
+    let Some((listen, holder)) = listen.zip(holder) else {
+        return Ok(false);
+    };
     let addr = listen.ip();
     let summary = format!(
         "the swarm component does not run because this host did not have {addr} yet when dockerd started ({} has it now)",
@@ -199,10 +242,15 @@ fn start_later(host: &Host, at_boot: &str, commands: [&str; 2]) -> Remedy {
 
 /// Whether another check explains this error.
 fn has_own_check(error: &str, host: &Host, ctx: &CheckContext<'_>) -> bool {
-    let joining = host.swarm_state.get().ok().and_then(|state| state.value.as_ref());
+    let joining = host
+        .swarm_state
+        .get()
+        .ok()
+        .and_then(|state| state.value.as_ref());
     let join_in_progress = joining.is_some_and(|state| state.join_in_progress);
     is_about_state(error, host)
-        || ((join_in_progress || is_about_raft(error)) && join_failure(error, None, ctx.errors).is_some())
+        || ((join_in_progress || is_about_raft(error))
+            && join_failure(error, None, ctx.errors).is_some())
 }
 
 /// Whether the managers have no leader, or a state file is damaged.

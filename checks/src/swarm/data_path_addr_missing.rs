@@ -28,11 +28,19 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = host.swarm_state.get()?;
-    let Some(saved) = &state.value else { return Ok(()) };
-    let Ok(addr) = saved.data_path_addr.parse::<IpAddr>() else { return Ok(()) };
+    let Some(saved) = &state.value else {
+        return Ok(());
+    };
+    let Ok(addr) = saved.data_path_addr.parse::<IpAddr>() else {
+        return Ok(());
+    };
     let info = host.info.get()?;
     // The advertised address is stale-advertise-addr.
-    let advertised = saved.advertise_addr.parse::<SocketAddr>().map(|addr| addr.ip()).ok();
+    let advertised = saved
+        .advertise_addr
+        .parse::<SocketAddr>()
+        .map(|addr| addr.ip())
+        .ok();
     if info.swarm.state != LocalState::Active || advertised == Some(addr) || addr.is_unspecified() {
         return Ok(());
     }
@@ -40,18 +48,30 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if interfaces.iter().any(|interface| interface.holds(addr)) {
         return Ok(());
     }
-    let network = interfaces.iter().find(|i| i.addresses.iter().any(|own| own.covers(addr)));
-    let device = network.or_else(|| uplink_without_address(interfaces)).map(|i| i.name.as_str());
+    let network = interfaces
+        .iter()
+        .find(|i| i.addresses.iter().any(|own| own.covers(addr)));
+    let device = network
+        .or_else(|| uplink_without_address(interfaces))
+        .map(|i| i.name.as_str());
     let summary = format!(
         "overlay traffic cannot reach this node because no interface has its data path address {addr}"
     );
     let held: Vec<String> = interfaces
         .iter()
         .filter(|interface| interface.name != "lo")
-        .flat_map(|i| i.addresses.iter().map(move |own| format!("{} {}/{}", i.name, own.addr, own.prefix)))
+        .flat_map(|i| {
+            i.addresses
+                .iter()
+                .map(move |own| format!("{} {}/{}", i.name, own.addr, own.prefix))
+        })
         .collect();
     let finding = out
-        .report(host, summary, Evidence::value(state, format!("DataPathAddr: {addr}")))
+        .report(
+            host,
+            summary,
+            Evidence::value(state, format!("DataPathAddr: {addr}")),
+        )
         .with(Evidence::value(interfaces, held.join(", ")));
     if device.is_none() {
         finding.confidence(Confidence::Medium);

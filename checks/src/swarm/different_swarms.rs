@@ -61,20 +61,28 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         }
         if let Some(one) = known {
-            by_swarm.entry(one.swarm).or_default().push((host, one.evidence));
+            by_swarm
+                .entry(one.swarm)
+                .or_default()
+                .push((host, one.evidence));
         }
     }
     // The larger group is taken as the intended swarm; of two equal groups the first.
-    let Some(most) =
-        by_swarm.iter().max_by_key(|(id, hosts)| (hosts.len(), std::cmp::Reverse((*id).clone())))
+    let Some(most) = by_swarm
+        .iter()
+        .max_by_key(|(id, hosts)| (hosts.len(), std::cmp::Reverse((*id).clone())))
     else {
         return Ok(());
     };
     let (intended, names) = (most.0.clone(), names(most.1));
     for (swarm, hosts) in by_swarm.iter().filter(|(swarm, _)| **swarm != intended) {
         for (host, evidence) in hosts {
-            let summary = format!("{} is a member of swarm {swarm}; {names} of swarm {intended}", host.name);
-            out.report(*host, summary, evidence.clone()).remedy(rejoin(host));
+            let summary = format!(
+                "{} is a member of swarm {swarm}; {names} of swarm {intended}",
+                host.name
+            );
+            out.report(*host, summary, evidence.clone())
+                .remedy(rejoin(host));
         }
     }
     Ok(())
@@ -89,7 +97,11 @@ fn split(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         let only_itself =
             |managers: &[RemoteManager]| matches!(managers, [one] if one.node_id == swarm.node_id);
         let alone = swarm.control_available && only_itself(&swarm.managers);
-        let Some(other) = ctx.snapshot.hosts.iter().find(|other| alone && goes_on_without(other, info))
+        let Some(other) = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .find(|other| alone && goes_on_without(other, info))
         else {
             continue;
         };
@@ -99,8 +111,12 @@ fn split(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             host.name, other.name
         );
         let shown = |info: &Sourced<Info>| {
-            let managers: Vec<_> =
-                info.swarm.managers.iter().map(|manager| manager.addr.to_string()).collect();
+            let managers: Vec<_> = info
+                .swarm
+                .managers
+                .iter()
+                .map(|manager| manager.addr.to_string())
+                .collect();
             format!("Swarm.RemoteManagers: {}", managers.join(", "))
         };
         let finding = out.report(host, summary, Evidence::value(info, shown(info)));
@@ -118,13 +134,18 @@ fn split(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
 
 /// Whether a host is a manager of the same swarm ID beside the one that knows only itself.
 fn goes_on_without(other: &Host, alone: &Info) -> bool {
-    let (Ok(info), alone) = (other.info.get(), &alone.swarm) else { return false };
+    let (Ok(info), alone) = (other.info.get(), &alone.swarm) else {
+        return false;
+    };
     let swarm = &info.swarm;
     swarm.control_available
         && swarm.node_id != alone.node_id
         && swarm.cluster_id.is_some()
         && swarm.cluster_id == alone.cluster_id
-        && swarm.managers.iter().any(|manager| manager.node_id == swarm.node_id)
+        && swarm
+            .managers
+            .iter()
+            .any(|manager| manager.node_id == swarm.node_id)
 }
 
 fn engine_swarm(host: &Host) -> Result<Option<Membership>, Gap> {
@@ -138,8 +159,11 @@ fn engine_swarm(host: &Host) -> Result<Option<Membership>, Gap> {
 
 fn certificate_swarm(host: &Host) -> Result<Option<Membership>, Gap> {
     let seen = host.certificate.get()?;
-    let id =
-        seen.value.as_ref().map(|certificate| certificate.organisation.clone()).filter(|id| !id.is_empty());
+    let id = seen
+        .value
+        .as_ref()
+        .map(|certificate| certificate.organisation.clone())
+        .filter(|id| !id.is_empty());
     Ok(id.map(|swarm| Membership {
         evidence: Evidence::value(seen, format!("node certificate: O={swarm}")),
         swarm,
@@ -147,8 +171,16 @@ fn certificate_swarm(host: &Host) -> Result<Option<Membership>, Gap> {
 }
 
 fn names(hosts: &[(&Host, Evidence)]) -> String {
-    let list = hosts.iter().map(|(host, _)| host.name.as_str()).collect::<Vec<_>>().join(", ");
-    if hosts.len() == 1 { format!("{list} is a member") } else { format!("{list} are members") }
+    let list = hosts
+        .iter()
+        .map(|(host, _)| host.name.as_str())
+        .collect::<Vec<_>>()
+        .join(", ");
+    if hosts.len() == 1 {
+        format!("{list} is a member")
+    } else {
+        format!("{list} are members")
+    }
 }
 
 fn rejoin(host: &Host) -> Remedy {

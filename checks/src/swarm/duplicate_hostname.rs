@@ -36,10 +36,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             None => node.id.to_string(),
         };
         let list = joined(same.iter().map(one));
-        let summary = format!("{} ready nodes have the hostname {name}: {list}", same.len());
+        let summary = format!(
+            "{} ready nodes have the hostname {name}: {list}",
+            same.len()
+        );
         let shown = format!("Description.Hostname: {name} for {list}");
-        let last = same.last().map_or("NODE-ID", |node| node.id.as_str()).to_owned();
-        out.report(Subject::Node(name.into()), summary, Evidence::value(nodes, shown)).remedy(remedy!(
+        let last = same
+            .last()
+            .map_or("NODE-ID", |node| node.id.as_str())
+            .to_owned();
+        out.report(
+            Subject::Node(name.into()),
+            summary,
+            Evidence::value(nodes, shown),
+        )
+        .remedy(remedy!(
             "swarm/set-unique-hostname",
             swarm_facts::NodeName(last),
             name

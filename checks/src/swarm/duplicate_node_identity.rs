@@ -47,13 +47,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let now = log.now(ctx.snapshot.taken);
     let invalid = |error: &str| error.contains("session invalid");
     let starts = LazyCell::new(|| {
-        log.lines.iter().filter(|line| line.is_engine_start()).filter_map(|line| line.at).collect::<Vec<_>>()
+        log.lines
+            .iter()
+            .filter(|line| line.is_engine_start())
+            .filter_map(|line| line.at)
+            .collect::<Vec<_>>()
     });
     let recent: Vec<(&Line, &str)> = log
         .lines
         .iter()
         .filter(|line| {
-            line.at.is_some_and(|at| now.duration_since(at).as_secs() <= COUNTING_WINDOW.as_secs())
+            line.at
+                .is_some_and(|at| now.duration_since(at).as_secs() <= COUNTING_WINDOW.as_secs())
         })
         .filter_map(|line| Some((line, lost_session(line, id)?)))
         .filter(|(line, error)| invalid(error) || !follows_restarts(line, &starts))
@@ -67,12 +72,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let times = count(true);
     // One of the two is rate limited, and the other loses one session after another.
-    let throttled = if times > 0 { recent.iter().rev().find(|(_, error)| !invalid(error)) } else { None };
+    let throttled = if times > 0 {
+        recent.iter().rev().find(|(_, error)| !invalid(error))
+    } else {
+        None
+    };
     if times < ENOUGH && throttled.is_none() && count(false) < ENOUGH {
         return Ok(());
     }
-    let last = recent.iter().rev().find(|(_, error)| invalid(error)).or(recent.last());
-    let Some((last, error)) = last else { return Ok(()) };
+    let last = recent
+        .iter()
+        .rev()
+        .find(|(_, error)| invalid(error))
+        .or(recent.last());
+    let Some((last, error)) = last else {
+        return Ok(());
+    };
     let clone = match addr {
         Some(addr) => {
             let interfaces = host.interfaces.get()?;
@@ -93,8 +108,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     finding.with(Evidence::value(
         log,
         match times {
-            0 => format!("{} registrations rejected within {} s", count(false), COUNTING_WINDOW.as_secs()),
-            _ => format!("{times} sessions lost within {} s", COUNTING_WINDOW.as_secs()),
+            0 => format!(
+                "{} registrations rejected within {} s",
+                count(false),
+                COUNTING_WINDOW.as_secs()
+            ),
+            _ => format!(
+                "{times} sessions lost within {} s",
+                COUNTING_WINDOW.as_secs()
+            ),
         },
     ));
     if let Some((line, error)) = throttled {
@@ -113,7 +135,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Some(other) => Target::Node(other.name.clone()),
         None => Target::Described("the cloned host"),
     };
-    finding.remedy(remedy!("swarm/reset-clone", Target::Described("both hosts"), other_site = other_site));
+    finding.remedy(remedy!(
+        "swarm/reset-clone",
+        Target::Described("both hosts"),
+        other_site = other_site
+    ));
     Ok(())
 }
 
@@ -123,7 +149,9 @@ fn follows_restarts(line: &Line, starts: &[Timestamp]) -> bool {
     const STARTS: usize = 3;
     const MAX_TIME_AFTER_START: SignedDuration = SignedDuration::from_secs(45);
     let Some(at) = line.at else { return false };
-    let first = starts.partition_point(|start| *start <= at).checked_sub(STARTS);
+    let first = starts
+        .partition_point(|start| *start <= at)
+        .checked_sub(STARTS);
     first
         .and_then(|first| starts.get(first))
         .is_some_and(|start| at.duration_since(*start).as_secs() <= MAX_TIME_AFTER_START.as_secs())
@@ -142,9 +170,17 @@ fn lost_session<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
 
 fn quote(log: &Sourced<Log>, line: &Line, error: &str) -> Evidence {
     match Evidence::log(log, line) {
-        Evidence::Line { source, line, at, text } => {
-            Evidence::Line { source, line, at, text: format!("{text}: {error}") }
-        }
+        Evidence::Line {
+            source,
+            line,
+            at,
+            text,
+        } => Evidence::Line {
+            source,
+            line,
+            at,
+            text: format!("{text}: {error}"),
+        },
         other => other,
     }
 }

@@ -27,7 +27,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let managers: Vec<_> = nodes.iter().filter(|node| node.manager.is_some()).collect();
     // A stale manager entry is removed first, which changes the number.
-    if managers.iter().any(|node| replacement(node, nodes).is_some()) {
+    if managers
+        .iter()
+        .any(|node| replacement(node, nodes).is_some())
+    {
         return Ok(());
     }
     let count = managers.len();
@@ -38,17 +41,25 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         0 => "no failure".to_owned(),
         more => counted(more, "failure"),
     };
-    let summary = format!("{count} managers tolerate {failures}, the same as {}", count - 1);
+    let summary = format!(
+        "{count} managers tolerate {failures}, the same as {}",
+        count - 1
+    );
     let names = joined(managers.iter().map(|node| &node.name));
     let manager = Target::manager(ctx.manager());
     // `docker node promote` refuses a hostname that two entries have.
     let is_unique = |node: &Node| nodes.iter().filter(|other| other.name == node.name).count() == 1;
-    let is_fit = |node: &&Node| node.manager.is_none() && node.state == NodeState::Ready && is_unique(node);
+    let is_fit =
+        |node: &&Node| node.manager.is_none() && node.state == NodeState::Ready && is_unique(node);
     let remedy = match nodes.iter().find(is_fit) {
         Some(worker) => remedy!("swarm/promote-worker", manager, worker = worker.name),
         None => remedy!("swarm/demote-or-add-manager", manager),
     };
-    out.report(Subject::Cluster, summary, Evidence::value(nodes, format!("managers: {names}")))
-        .remedy(remedy);
+    out.report(
+        Subject::Cluster,
+        summary,
+        Evidence::value(nodes, format!("managers: {names}")),
+    )
+    .remedy(remedy);
     Ok(())
 }

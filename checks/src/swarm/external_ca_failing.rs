@@ -38,13 +38,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .filter(|line| line.program == Program::Engine)
         .filter(|line| {
-            line.at.is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
+            line.at
+                .is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
         })
         .filter_map(|line| Some((line, failed_request(line)?)))
         .collect();
-    let Some((last, error)) = failed.last() else { return Ok(()) };
+    let Some((last, error)) = failed.last() else {
+        return Ok(());
+    };
     let requests = counted(failed.len(), "request");
-    let summary = format!("{requests} to the external CA failed in the last hour: {}", cause(error));
+    let summary = format!(
+        "{requests} to the external CA failed in the last hour: {}",
+        cause(error)
+    );
     out.report(Subject::Cluster, summary, Evidence::log(log, last))
         .with(Evidence::value(log, error))
         .remedy(remedy!("swarm/restore-external-ca", host));
@@ -57,12 +63,14 @@ fn failed_request(line: &Line) -> Option<&str> {
     let error = line.fields.get("error").map(String::as_str)?;
     let signing = line.message == "failed to sign CSR"
         && error.contains("unable to perform certificate signing request");
-    let checking =
-        line.message.starts_with("external CA # ") && line.message.ends_with(" is unreachable or invalid");
+    let checking = line.message.starts_with("external CA # ")
+        && line.message.ends_with(" is unreachable or invalid");
     (signing || checking).then_some(error)
 }
 
 /// The part of the error after the name of the operation.
 fn cause(error: &str) -> &str {
-    error.split_once("unable to perform certificate signing request: ").map_or(error, |(_, cause)| cause)
+    error
+        .split_once("unable to perform certificate signing request: ")
+        .map_or(error, |(_, cause)| cause)
 }

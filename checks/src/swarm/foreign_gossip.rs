@@ -38,7 +38,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let known: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
     let recent = |line: &&Line| {
-        let ago = line.at.map(|at| ctx.snapshot.taken.duration_since(at).as_secs_f64());
+        let ago = line
+            .at
+            .map(|at| ctx.snapshot.taken.duration_since(at).as_secs_f64());
         ago.is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64())
     };
     let foreign: Vec<(IpAddr, &Line)> = log
@@ -48,14 +50,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter_map(|line| Some((undecrypted(&line.message)?, line)))
         .filter(|(addr, _)| !known.contains(addr))
         .collect();
-    let Some((_, last)) = foreign.last() else { return Ok(()) };
+    let Some((_, last)) = foreign.last() else {
+        return Ok(());
+    };
     let senders: BTreeSet<IpAddr> = foreign.iter().map(|(addr, _)| *addr).collect();
     let list = joined(senders.iter());
     let summary = match senders.len() {
-        1 => format!("{list} sends gossip with the keys of another swarm and is not a node of this one"),
-        _ => format!("{list} send gossip with the keys of another swarm and are not nodes of this one"),
+        1 => format!(
+            "{list} sends gossip with the keys of another swarm and is not a node of this one"
+        ),
+        _ => format!(
+            "{list} send gossip with the keys of another swarm and are not nodes of this one"
+        ),
     };
-    let steps = senders.iter().map(|addr| step!("swarm/leave-and-join", Target::Peer(addr.to_string())));
+    let steps = senders
+        .iter()
+        .map(|addr| step!("swarm/leave-and-join", Target::Peer(addr.to_string())));
     out.report(Subject::Cluster, summary, Evidence::log(log, last))
         .remedy(remedy!("swarm/bring-in-foreign-nodes", host, list).then(steps));
     Ok(())

@@ -8,7 +8,9 @@ use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, SignedDuration, Sourced};
 use swarm_model::KnownRemedy as _;
 use swarm_model::links::reachability::{Reach, by_peer};
-use swarm_model::members::join_failure::{JoinFailure, is_about_raft, join_failure, unknown_failure};
+use swarm_model::members::join_failure::{
+    JoinFailure, is_about_raft, join_failure, unknown_failure,
+};
 use swarm_model::members::refused_requests::{is_no_older, request_and_reason};
 use swarm_model::phrase::because;
 use swarm_model::remedies::rejoin::join_target;
@@ -57,7 +59,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let state = &info.swarm.state;
     let now = ctx.snapshot.taken;
     let joining = host.swarm_state.get();
-    let begun = joining.as_ref().ok().and_then(|state| state.value.as_ref()).filter(|s| s.join_in_progress);
+    let begun = joining
+        .as_ref()
+        .ok()
+        .and_then(|state| state.value.as_ref())
+        .filter(|s| s.join_in_progress);
     let attempt = match state {
         LocalState::Active | LocalState::Locked => return Ok(()),
         LocalState::Error => {
@@ -67,23 +73,42 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 return Ok(());
             }
             let shown = format!("Swarm.Error: {}", info.swarm.error);
-            Some(Attempt { reason: &info.swarm.error, evidence: Evidence::value(info, shown) })
+            Some(Attempt {
+                reason: &info.swarm.error,
+                evidence: Evidence::value(info, shown),
+            })
         }
         LocalState::Pending => last_attempt(host.log.get()?, now, MAX_RETRY_AGE, true),
         _ => last_attempt(host.log.get()?, now, MAX_FAILURE_AGE, false),
     };
-    let Some(Attempt { reason, evidence }) = attempt else { return Ok(()) };
-    let manager = begun.map(|state| state.remote_addr.clone()).filter(|addr| !addr.is_empty());
-    let Some(failure) = recognise(reason, manager.as_deref(), host, ctx) else { return Ok(()) };
+    let Some(Attempt { reason, evidence }) = attempt else {
+        return Ok(());
+    };
+    let manager = begun
+        .map(|state| state.remote_addr.clone())
+        .filter(|addr| !addr.is_empty());
+    let Some(failure) = recognise(reason, manager.as_deref(), host, ctx) else {
+        return Ok(());
+    };
     let manager = manager.or_else(|| failure.addr.clone());
-    let target = manager.as_ref().and_then(|addr| addr.parse::<SocketAddr>().ok());
+    let target = manager
+        .as_ref()
+        .and_then(|addr| addr.parse::<SocketAddr>().ok());
     let failure = failure.when(When::Proxy, uses_proxy(info, manager.as_deref()));
     let failure = narrow_by_address(failure, reason, target, host);
-    let is_over = !failure.as_manager && failure.error.is(Kind::BlockedPort) && is_open_now(target, host);
+    let is_over =
+        !failure.as_manager && failure.error.is(Kind::BlockedPort) && is_open_now(target, host);
 
-    let through = manager.as_ref().map(|addr| format!(" through {addr}")).unwrap_or_default();
+    let through = manager
+        .as_ref()
+        .map(|addr| format!(" through {addr}"))
+        .unwrap_or_default();
     let is_quoted = failure.error.row.id == "join/unknown";
-    let why = if is_quoted { format!(": {}", failure.story) } else { because(&failure.story) };
+    let why = if is_quoted {
+        format!(": {}", failure.story)
+    } else {
+        because(&failure.story)
+    };
     let summary = match state {
         LocalState::Error if is_over => format!(
             "the join{through} failed while the port was closed; it is open now, and the engine does not try again"
@@ -96,7 +121,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     let finding = out.report(host, summary, evidence);
-    finding.with(Evidence::value(info, format!("LocalNodeState: {}", state.as_str())));
+    finding.with(Evidence::value(
+        info,
+        format!("LocalNodeState: {}", state.as_str()),
+    ));
     if let (Ok(seen), Some(begun)) = (&joining, begun) {
         let shown = format!("JoinInProgress: true, RemoteAddr {}", begun.remote_addr);
         finding.with(Evidence::value(seen, shown));
@@ -116,9 +144,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     finding.remedy(match (state, better.zip(known)) {
         (_, Some((addr, manager))) => remedy!("swarm/join-with-near-address", host, addr, manager),
-        (LocalState::Error, _) if is_over && begun.is_some() => {
-            remedy!("swarm/repeat-join", host).then(join_again(host, true, target, failure.as_manager))
-        }
+        (LocalState::Error, _) if is_over && begun.is_some() => remedy!("swarm/repeat-join", host)
+            .then(join_again(host, true, target, failure.as_manager)),
         // The component tries again by itself.
         (LocalState::Error, _) if begun.is_none() => promotion_remedy(host, &failure),
         _ => retry_join(host, Some(state), manager.as_deref(), &failure),
@@ -136,7 +163,10 @@ fn recognise(
     let is_refusal = |line: &Line| {
         request_and_reason(line).is_some_and(|(to, why)| to == "POST /swarm/join" && why == reason)
     };
-    let was_asked = host.log.get().is_ok_and(|log| log.lines.iter().any(is_refusal));
+    let was_asked = host
+        .log
+        .get()
+        .is_ok_and(|log| log.lines.iter().any(is_refusal));
     match join_failure(reason, manager, ctx.errors) {
         None if was_asked && !is_about_raft(reason) => unknown_failure(reason, ctx.errors),
         known => known,
@@ -157,7 +187,9 @@ fn narrow_by_address(
             && neighbour.state != NeighbourState::Failed
             && !neighbour.mac.is_empty()
     });
-    failure.when(When::OwnAddress, is_itself).when(When::NeighbourAnswers, answers && !is_about_raft(reason))
+    failure
+        .when(When::OwnAddress, is_itself)
+        .when(When::NeighbourAnswers, answers && !is_about_raft(reason))
 }
 
 fn is_open_now(target: Option<SocketAddr>, host: &Host) -> bool {
@@ -170,19 +202,26 @@ fn is_open_now(target: Option<SocketAddr>, host: &Host) -> bool {
 
 /// This node's address in the manager's own network, where the managers have failed to reach another one.
 fn nearer_address(manager: SocketAddr, failure: &JoinFailure, host: &Host) -> Option<IpAddr> {
-    let near = own_addresses(host).find(|own| own.covers(manager.ip()))?.addr;
+    let near = own_addresses(host)
+        .find(|own| own.covers(manager.ip()))?
+        .addr;
     (failure.unreached?.ip() != near).then_some(near)
 }
 
 fn own_addresses(host: &Host) -> impl Iterator<Item = &Address> {
-    host.interfaces.items().iter().flat_map(|interface| &interface.addresses)
+    host.interfaces
+        .items()
+        .iter()
+        .flat_map(|interface| &interface.addresses)
 }
 
 /// Whether dockerd sends its connections to the managers through a proxy.
 fn uses_proxy(info: &Info, manager: Option<&str>) -> bool {
     let proxy = &info.proxy;
     let set = !proxy.http.is_empty() || !proxy.https.is_empty();
-    let ip = manager.and_then(|addr| addr.rsplit_once(':')).map(|(ip, _)| ip);
+    let ip = manager
+        .and_then(|addr| addr.rsplit_once(':'))
+        .map(|(ip, _)| ip);
     let bypassed = ip.is_some_and(|ip| proxy.bypass.split(',').any(|entry| entry.trim() == ip));
     set && !bypassed
 }
@@ -194,15 +233,28 @@ fn last_attempt<'a>(
     max_age: SignedDuration,
     in_progress: bool,
 ) -> Option<Attempt<'a>> {
-    for line in log.lines.iter().rev().filter(|line| line.program == Program::Engine) {
-        if line.message.starts_with("manager selected by agent for new session") {
+    for line in log
+        .lines
+        .iter()
+        .rev()
+        .filter(|line| line.program == Program::Engine)
+    {
+        if line
+            .message
+            .starts_with("manager selected by agent for new session")
+        {
             return None;
         }
-        let Some(reason) = error_of_join(line, in_progress) else { continue };
+        let Some(reason) = error_of_join(line, in_progress) else {
+            continue;
+        };
         if !is_no_older(line.at?, now, max_age) {
             return None;
         }
-        return Some(Attempt { reason, evidence: Evidence::log(log, line) });
+        return Some(Attempt {
+            reason,
+            evidence: Evidence::log(log, line),
+        });
     }
     None
 }

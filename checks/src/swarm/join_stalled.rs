@@ -50,14 +50,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Ok(info) if matches!(info.swarm.state, LocalState::Pending | LocalState::Error) => {}
         Ok(info) => {
             let reason = format!("the node's swarm state is {}", info.swarm.state.as_str());
-            return Err(Gap { source: info.source.clone(), why: GapReason::NotApplicable { reason } });
+            return Err(Gap {
+                source: info.source.clone(),
+                why: GapReason::NotApplicable { reason },
+            });
         }
         // For a copied log there is no engine to ask; the log is all there is.
         Err(gap) if !matches!(gap.why, GapReason::NotApplicable { .. }) => return Err(gap.clone()),
         Err(_) => {}
     }
     let log = host.log.get()?;
-    let Some(join) = JoinProgress::of(log) else { return Ok(()) };
+    let Some(join) = JoinProgress::of(log) else {
+        return Ok(());
+    };
     let copied = info.is_err();
     let error = info.ok().filter(|info| !info.swarm.error.is_empty());
     if join.missing.is_none() && join.error.is_none() {
@@ -65,7 +70,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     // A member whose session fails is no stalled join, and must not leave its swarm: `swarm/session-failed` reports it. A copied log
     // shows that the node was joining only by the request.
-    let is_session = join.error.is_some_and(|line| line.message.starts_with("agent: session failed"));
+    let is_session = join
+        .error
+        .is_some_and(|line| line.message.starts_with("agent: session failed"));
     if copied && (is_session || join.missing.is_some() && !JoinProgress::is_requested(log)) {
         return Ok(());
     }
@@ -86,14 +93,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         None => join.error.map(|line| format!(": {}", message(line))),
     };
     let without = match join.reached {
-        Some((step, _)) if step >= JoinStep::CertificateReceived => ", so it has no ingress network",
+        Some((step, _)) if step >= JoinStep::CertificateReceived => {
+            ", so it has no ingress network"
+        }
         _ => "",
     };
-    let summary = format!("{}{without}{}", progress(&join), trouble.unwrap_or_default());
-    let last = join.error.or(join.reached.map(|(_, line)| line)).or(join.response);
+    let summary = format!(
+        "{}{without}{}",
+        progress(&join),
+        trouble.unwrap_or_default()
+    );
+    let last = join
+        .error
+        .or(join.reached.map(|(_, line)| line))
+        .or(join.response);
     let Some(last) = last else { return Ok(()) };
     let age = |at: swarm_facts::Timestamp| ctx.snapshot.taken.as_second() - at.as_second();
-    if join.error.is_none() && last.at.is_some_and(|at| age(at) < MAX_STEP_DURATION.as_secs()) {
+    if join.error.is_none()
+        && last
+            .at
+            .is_some_and(|at| age(at) < MAX_STEP_DURATION.as_secs())
+    {
         return Ok(());
     }
     // A step that is absent from the log proves nothing where lines are missing.
@@ -103,23 +123,37 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let finding = out.report(host, summary, Evidence::log(log, last));
     add_evidence(&join, log, finding);
     if let Some(info) = error {
-        finding.with(Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)));
+        finding.with(Evidence::value(
+            info,
+            format!("Swarm.Error: {}", info.swarm.error),
+        ));
     }
     finding.known_error(failure.as_ref().map(|failure| &failure.error));
-    finding.confidence(Confidence::Medium).remedy(match failure {
-        Some(failure) => {
-            let manager = if is_about_raft(&last.message) { None } else { failure.addr.clone() };
-            retry_join(host, None, manager.as_deref(), &failure)
-        }
-        None => remedy(host, &join, ctx),
-    });
+    finding
+        .confidence(Confidence::Medium)
+        .remedy(match failure {
+            Some(failure) => {
+                let manager = if is_about_raft(&last.message) {
+                    None
+                } else {
+                    failure.addr.clone()
+                };
+                retry_join(host, None, manager.as_deref(), &failure)
+            }
+            None => remedy(host, &join, ctx),
+        });
     Ok(())
 }
 
 /// Whether the last join of the node ended well.
 fn has_joined(host: &Host) -> bool {
     let state = host.swarm_state.get();
-    state.is_ok_and(|state| state.value.as_ref().is_some_and(|state| !state.join_in_progress))
+    state.is_ok_and(|state| {
+        state
+            .value
+            .as_ref()
+            .is_some_and(|state| !state.join_in_progress)
+    })
 }
 
 fn remedy(host: &Host, join: &JoinProgress<'_>, ctx: &CheckContext<'_>) -> Remedy {
@@ -131,6 +165,8 @@ fn remedy(host: &Host, join: &JoinProgress<'_>, ctx: &CheckContext<'_>) -> Remed
         Some(_) => step!("swarm/check-gossip-port", host),
     };
     let join = join_command(None, join_target(&host.name, ctx));
-    remedy!("swarm/repeat-stalled-join", host)
-        .then([first, step!("swarm/join-with-new-token", host, role, shell_join = join)])
+    remedy!("swarm/repeat-stalled-join", host).then([
+        first,
+        step!("swarm/join-with-new-token", host, role, shell_join = join),
+    ])
 }

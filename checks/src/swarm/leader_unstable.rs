@@ -44,20 +44,34 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .filter(|line| line.program == Program::Engine)
         .filter(|line| {
-            line.at.is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
+            line.at
+                .is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
         })
         .collect();
     let elections = elections(&recent);
     let terms: BTreeSet<u64> = elections.iter().map(|(term, _)| *term).collect();
-    let wedged = recent.iter().rev().find(|line| line.message.starts_with("data store lock held too long"));
+    let wedged = recent
+        .iter()
+        .rev()
+        .find(|line| line.message.starts_with("data store lock held too long"));
     let (summary, line) = match (elections.last(), wedged) {
         (Some((_, last)), _) if terms.len() >= ENOUGH => {
             let (first, latest) = (terms.first().copied(), terms.last().copied());
-            let range = first.zip(latest).map(|(a, b)| format!(" (terms {a} to {b})")).unwrap_or_default();
-            (format!("the managers elected a leader {} times in the last hour{range}", terms.len()), *last)
+            let range = first
+                .zip(latest)
+                .map(|(a, b)| format!(" (terms {a} to {b})"))
+                .unwrap_or_default();
+            (
+                format!(
+                    "the managers elected a leader {} times in the last hour{range}",
+                    terms.len()
+                ),
+                *last,
+            )
         }
         (_, Some(wedged)) => (
-            "the leader transferred leadership because its data store was locked too long".to_owned(),
+            "the leader transferred leadership because its data store was locked too long"
+                .to_owned(),
             *wedged,
         ),
         _ => return Ok(()),
@@ -67,7 +81,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if let Some(line) = recent.iter().rev().find(ignored) {
         finding.with(Evidence::log(log, line));
     }
-    finding.remedy(remedy!("swarm/measure-managers", Target::Described("each manager")));
+    finding.remedy(remedy!(
+        "swarm/measure-managers",
+        Target::Described("each manager")
+    ));
     Ok(())
 }
 
@@ -77,8 +94,8 @@ fn elections<'a>(lines: &[&'a Line]) -> Vec<(u64, &'a Line)> {
     let mut elections = Vec::new();
     for line in lines {
         started |= line.is_engine_start();
-        if let Some(term) =
-            match_signature(Kind::Elected, &line.message).and_then(|it| it.value("term")?.parse().ok())
+        if let Some(term) = match_signature(Kind::Elected, &line.message)
+            .and_then(|it| it.value("term")?.parse().ok())
             && !std::mem::take(&mut started)
         {
             elections.push((term, *line));

@@ -27,10 +27,13 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = host.swarm_state.get()?;
-    let Some(written) = &state.value else { return Ok(()) };
-    let (Ok(listen), Ok(advertised)) =
-        (written.listen_addr.parse::<SocketAddr>(), written.advertise_addr.parse::<SocketAddr>())
-    else {
+    let Some(written) = &state.value else {
+        return Ok(());
+    };
+    let (Ok(listen), Ok(advertised)) = (
+        written.listen_addr.parse::<SocketAddr>(),
+        written.advertise_addr.parse::<SocketAddr>(),
+    ) else {
         return Ok(());
     };
     let other_address = !listen.ip().is_unspecified() && listen.ip() != advertised.ip();
@@ -41,7 +44,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let info = host.info.get()?;
     let interfaces = host.interfaces.get()?;
     // Behind NAT the two always differ.
-    let own = interfaces.iter().any(|interface| interface.holds(advertised.ip()));
+    let own = interfaces
+        .iter()
+        .any(|interface| interface.holds(advertised.ip()));
     if !info.swarm.control_available || !own {
         return Ok(());
     }
@@ -49,14 +54,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let finding = out.report(
         host,
         summary,
-        Evidence::value(state, format!("ListenAddr: {listen}, AdvertiseAddr: {advertised}")),
+        Evidence::value(
+            state,
+            format!("ListenAddr: {listen}, AdvertiseAddr: {advertised}"),
+        ),
     );
     if !listen.ip().is_loopback() {
         finding.confidence(Confidence::Medium);
     }
     let only = info.swarm.managers.len() <= 1;
-    let through =
-        join_target(&host.name, ctx).map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
+    let through = join_target(&host.name, ctx)
+        .map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
     let (ip, port) = (advertised.ip(), advertised.port());
     finding.remedy(if only {
         remedy!(
@@ -67,7 +75,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             port
         )
     } else {
-        remedy!("swarm/listen-after-rejoin", host, ip, shell_through = through)
+        remedy!(
+            "swarm/listen-after-rejoin",
+            host,
+            ip,
+            shell_through = through
+        )
     });
     Ok(())
 }

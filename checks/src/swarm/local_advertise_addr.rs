@@ -5,15 +5,16 @@ use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host, NodeName, SignedDuration};
 use swarm_model::links::gossip::gossip_datagrams::member_without_udp;
 use swarm_model::links::local_addresses::{
-    is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder, routable_address,
-    uplink_address,
+    is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder,
+    routable_address, uplink_address,
 };
 use swarm_model::members::moved_manager::supplanted;
 use swarm_model::members::moved_worker::moved_workers;
 use swarm_model::members::node_entries::{is_former_self, replacement};
 use swarm_model::remedies::rejoin::{rejoin_manager, rejoin_worker};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
+    Target,
 };
 
 /// The age up to which a gossip warning counts; memberlist repeats it every 1 to 5 s.
@@ -76,12 +77,21 @@ fn own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
         None => return Ok(()),
     };
     let summary = format!("this node advertises {addr}, {what}, which other nodes cannot reach");
-    let alone = info.swarm.managers.len() <= 1 && info.swarm.control_available && info.swarm.node_count <= 1;
+    let alone = info.swarm.managers.len() <= 1
+        && info.swarm.control_available
+        && info.swarm.node_count <= 1;
     let finding = out
-        .report(host, summary, Evidence::value(info, format!("Swarm.NodeAddr: {addr}")))
+        .report(
+            host,
+            summary,
+            Evidence::value(info, format!("Swarm.NodeAddr: {addr}")),
+        )
         .remedy(remedy(host, info.swarm.control_available, None, ctx));
     if let Some(holder) = holder {
-        finding.with(Evidence::value(interfaces, format!("{}: {addr}", holder.name)));
+        finding.with(Evidence::value(
+            interfaces,
+            format!("{}: {addr}", holder.name),
+        ));
     }
     if alone {
         finding.severity(Severity::Info);
@@ -99,30 +109,45 @@ fn separate_network(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>)
         return Ok(());
     };
     let interfaces = host.interfaces.get()?;
-    let Some(advertised) =
-        interfaces.iter().find(|interface| interface.holds(addr) && !is_docker_bridge(interface))
+    let Some(advertised) = interfaces
+        .iter()
+        .find(|interface| interface.holds(addr) && !is_docker_bridge(interface))
     else {
         return Ok(());
     };
-    let managers = info.swarm.managers.iter().filter(|manager| manager.node_id != info.swarm.node_id);
+    let managers = info
+        .swarm
+        .managers
+        .iter()
+        .filter(|manager| manager.node_id != info.swarm.node_id);
     let mut paths: Vec<(&Interface, IpAddr)> = Vec::new();
     for manager in managers {
-        let leads =
-            |interface: &&Interface| interface.addresses.iter().any(|own| own.covers(manager.addr.ip()));
+        let leads = |interface: &&Interface| {
+            interface
+                .addresses
+                .iter()
+                .any(|own| own.covers(manager.addr.ip()))
+        };
         match interfaces.iter().find(leads) {
             Some(path) if path.name != advertised.name => paths.push((path, manager.addr.ip())),
             // A manager in the network of the advertised address can answer it; behind a router it is not known.
             _ => return Ok(()),
         }
     }
-    let Some((path, manager)) = paths.first() else { return Ok(()) };
+    let Some((path, manager)) = paths.first() else {
+        return Ok(());
+    };
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
     let unanswered = |line: &&Line| {
         member_without_udp(&line.message).is_some()
-            && line.at.is_some_and(|at| now.duration_since(at).as_secs() <= MAX_WARNING_AGE.as_secs())
+            && line
+                .at
+                .is_some_and(|at| now.duration_since(at).as_secs() <= MAX_WARNING_AGE.as_secs())
     };
-    let Some(line) = log.lines.iter().rev().find(unanswered) else { return Ok(()) };
+    let Some(line) = log.lines.iter().rev().find(unanswered) else {
+        return Ok(());
+    };
     let summary = format!(
         "gossip to this node gets no answer because it advertises {addr} of {} but reaches manager {manager} through {}",
         advertised.name, path.name
@@ -130,7 +155,10 @@ fn separate_network(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>)
     out.report(
         host,
         summary,
-        Evidence::value(info, format!("Swarm.NodeAddr: {addr}; Swarm.RemoteManagers: {manager}")),
+        Evidence::value(
+            info,
+            format!("Swarm.NodeAddr: {addr}; Swarm.RemoteManagers: {manager}"),
+        ),
     )
     .with(Evidence::log(log, line))
     .confidence(Confidence::Medium)
@@ -141,7 +169,12 @@ fn separate_network(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>)
 /// The addresses of the managers that this node knows.
 fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
-    for manager in info.swarm.managers.iter().filter(|manager| manager.node_id != info.swarm.node_id) {
+    for manager in info
+        .swarm
+        .managers
+        .iter()
+        .filter(|manager| manager.node_id != info.swarm.node_id)
+    {
         let addr = manager.addr.ip();
         // stale-manager-entry reports an entry that this host left behind.
         let listed = ctx.snapshot.nodes.get().ok();
@@ -157,7 +190,9 @@ fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -
         if is_hidden_by_bridge(host, addr)? || supplanted(host) == Some(addr) {
             continue;
         }
-        let Some(holder) = local_holder(host, addr) else { continue };
+        let Some(holder) = local_holder(host, addr) else {
+            continue;
+        };
         let name = match ctx.node(&manager.node_id) {
             Ok(Some(node)) => node.name.clone(),
             _ => NodeName(addr.to_string()),
@@ -166,33 +201,56 @@ fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -
             "this node knows a manager as {}, the address of its own {holder}: it dials itself",
             manager.addr
         );
-        let shown = format!("Swarm.RemoteManagers: {} at {}", manager.node_id, manager.addr);
-        out.report(Subject::Node(name.clone()), summary, Evidence::value(info, shown))
-            .remedy(remedy!("swarm/change-advertised-address", &name))
-            .also_affects(host);
+        let shown = format!(
+            "Swarm.RemoteManagers: {} at {}",
+            manager.node_id, manager.addr
+        );
+        out.report(
+            Subject::Node(name.clone()),
+            summary,
+            Evidence::value(info, shown),
+        )
+        .remedy(remedy!("swarm/change-advertised-address", &name))
+        .also_affects(host);
     }
     Ok(())
 }
 
 /// Workers that gossip lost, as a manager sees them.
-fn lost_from_gossip(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Result<(), Gap> {
+fn lost_from_gossip(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> Result<(), Gap> {
     let nodes = ctx.snapshot.nodes.get()?;
     for worker in moved_workers(host, ctx)? {
-        let Some(holder) = local_holder(host, worker.old) else { continue };
+        let Some(holder) = local_holder(host, worker.old) else {
+            continue;
+        };
         let node = worker.node.name.clone();
         let summary = format!(
             "gossip lost {node}, which connects from {} but advertised {}, an address that {holder} on this host also has",
             worker.present, worker.old
         );
-        let finding =
-            out.report(Subject::Node(node.clone()), summary, Evidence::value(nodes, worker.entry()));
-        worker.add_evidence(finding).remedy(rejoin_worker(&node, &worker.present.to_string(), ctx));
+        let finding = out.report(
+            Subject::Node(node.clone()),
+            summary,
+            Evidence::value(nodes, worker.entry()),
+        );
+        worker
+            .add_evidence(finding)
+            .remedy(rejoin_worker(&node, &worker.present.to_string(), ctx));
     }
     Ok(())
 }
 
 /// `path` is the interface that leads to the managers, where it is known.
-fn remedy(host: &Host, is_manager: bool, path: Option<&Interface>, ctx: &CheckContext<'_>) -> Remedy {
+fn remedy(
+    host: &Host,
+    is_manager: bool,
+    path: Option<&Interface>,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
     let interfaces = host.interfaces.items();
     let address = match path {
         Some(path) => routable_address(path),
@@ -213,8 +271,14 @@ fn remedy(host: &Host, is_manager: bool, path: Option<&Interface>, ctx: &CheckCo
 /// For the only manager: no flag changes the address that raft has saved.
 fn create_again(node: &NodeName, new: &str) -> Remedy {
     remedy!("swarm/create-swarm-again", node, new).then([
-        Step::Leave { node: node.clone().into(), force: true },
-        Step::Init { node: node.clone().into(), advertise: new.to_owned() },
+        Step::Leave {
+            node: node.clone().into(),
+            force: true,
+        },
+        Step::Init {
+            node: node.clone().into(),
+            advertise: new.to_owned(),
+        },
         step!("swarm/join-new-swarm", Target::EachOtherNode),
     ])
 }

@@ -11,7 +11,8 @@ use swarm_model::phrase::join_names;
 use swarm_model::remedies::init_flags::init_flags;
 use swarm_model::remedies::new_cluster::forced_cluster;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Subject,
+    Target,
 };
 
 check! {
@@ -62,40 +63,69 @@ fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) -> 
     }
     let roster = ctx.roster();
     let mut departed = Vec::new();
-    for manager in managers.silent().filter(|manager| manager.standing == Standing::EngineOff) {
-        departed.extend(roster.outsider_at(manager.addr).map(|outsider| (&outsider.name, manager)));
+    for manager in managers
+        .silent()
+        .filter(|manager| manager.standing == Standing::EngineOff)
+    {
+        departed.extend(
+            roster
+                .outsider_at(manager.addr)
+                .map(|outsider| (&outsider.name, manager)),
+        );
     }
     // With another survivor, a person has to choose the one with the newest state.
     if departed.is_empty() || departed.len() < managers.others.len() {
         return None;
     }
     let lost: Vec<String> = departed.iter().map(|(name, _)| name.to_string()).collect();
-    finding.summary =
-        format!("the swarm has no leader because {} left it without being demoted", join_names(&lost));
-    let mut steps = vec![Step::ForceNewCluster { node: host.into(), lost, flags: init_flags(host) }];
+    finding.summary = format!(
+        "the swarm has no leader because {} left it without being demoted",
+        join_names(&lost)
+    );
+    let mut steps = vec![Step::ForceNewCluster {
+        node: host.into(),
+        lost,
+        flags: init_flags(host),
+    }];
     for (name, manager) in departed {
         let source = Source {
             need: FactGroup::Info,
             artifact: Info::PATH.into(),
             origin: format!("GET /info of {name}"),
         };
-        finding.with(Evidence::Value { source, shown: "Swarm.LocalNodeState: inactive".into() });
-        steps.extend(manager.id.iter().map(|id| step!("swarm/remove-departed-manager", host, name, id)));
+        finding.with(Evidence::Value {
+            source,
+            shown: "Swarm.LocalNodeState: inactive".into(),
+        });
+        steps.extend(
+            manager
+                .id
+                .iter()
+                .map(|id| step!("swarm/remove-departed-manager", host, name, id)),
+        );
     }
-    finding.confidence(Confidence::High).remedy(forced_cluster(&host.name).then(steps));
+    finding
+        .confidence(Confidence::High)
+        .remedy(forced_cluster(&host.name).then(steps));
     Some(())
 }
 
 fn find_leaderless(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     match host.info.get() {
         Ok(info) if shows(Kind::Leaderless, &info.swarm.error) => {
-            report(host, Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)), out);
+            report(
+                host,
+                Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)),
+                out,
+            );
             return Ok(());
         }
         Err(gap) if is_copy(host, &gap) => return from_log(host, gap, None, out),
         _ => {}
     }
-    let Err(gap) = ctx.snapshot.nodes.get() else { return Ok(()) };
+    let Err(gap) = ctx.snapshot.nodes.get() else {
+        return Ok(());
+    };
     match &gap.why {
         GapReason::Refused { what, .. } if shows(Kind::Leaderless, what) => {
             report(host, Evidence::gap(&gap), out)
@@ -130,44 +160,70 @@ fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_
     let log = host.log.get()?;
     let lines = last_without_leader(log, now);
     let is_fresh = |line: &&&Line| now.is_none_or(|now| line.age(now) <= MAX_LINE_AGE.as_secs());
-    let Some(last) = lines.first().filter(is_fresh) else { return Err(gap) };
+    let Some(last) = lines.first().filter(is_fresh) else {
+        return Err(gap);
+    };
     let mut refused: Vec<String> = lines.iter().filter_map(|line| unreached(line)).collect();
     refused.sort();
     refused.dedup();
     let others = match refused.as_slice() {
         [] => String::new(),
         [one] => format!(", and manager {one} does not accept connections"),
-        many => format!(", and the managers {} do not accept connections", many.join(" and ")),
+        many => format!(
+            ", and the managers {} do not accept connections",
+            many.join(" and ")
+        ),
     };
-    let when = if now.is_some() { "" } else { " when the log ends" };
+    let when = if now.is_some() {
+        ""
+    } else {
+        " when the log ends"
+    };
     let summary = format!("the managers have no leader{when}{others}");
     out.report(Subject::Cluster, summary, Evidence::log(log, last))
         .confidence(Confidence::Medium)
-        .remedy(remedy!("swarm/restore-other-managers", Target::OtherManager));
+        .remedy(remedy!(
+            "swarm/restore-other-managers",
+            Target::OtherManager
+        ));
     Ok(())
 }
 
 /// The lines at the end of a log, the newest first, that show managers without a leader: elections, refusals, and connections to other
 /// managers that fail. None where a leader was elected since.
 fn last_without_leader(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
-    let Some(end) = now.or(log.ends) else { return Vec::new() };
-    let recent =
-        |line: &&Line| line.at.is_none_or(|at| end.duration_since(at).as_secs() <= SEARCH_WINDOW.as_secs());
+    let Some(end) = now.or(log.ends) else {
+        return Vec::new();
+    };
+    let recent = |line: &&Line| {
+        line.at
+            .is_none_or(|at| end.duration_since(at).as_secs() <= SEARCH_WINDOW.as_secs())
+    };
 
     let lines = since_start(log).iter().rev().take_while(recent);
-    let lines: Vec<&Line> = lines.take_while(|line| !shows(Kind::Elected, &line.message)).collect();
+    let lines: Vec<&Line> = lines
+        .take_while(|line| !shows(Kind::Elected, &line.message))
+        .collect();
     let is_sign = |line: &Line| {
-        shows(Kind::Leaderless, line.error()) || line.message.contains(" is starting a new election at term ")
+        shows(Kind::Leaderless, line.error())
+            || line
+                .message
+                .contains(" is starting a new election at term ")
     };
     // The first election begins up to 20 s after the loss.
     let is_just_lost = now.is_some()
-        && lines.iter().any(|line| line.message.contains(" lost leader "))
+        && lines
+            .iter()
+            .any(|line| line.message.contains(" lost leader "))
         && lines.iter().any(|line| unreached(line).is_some());
     // A worker whose session fails writes only about connections.
     if !is_just_lost && lines.iter().filter(|line| is_sign(line)).count() < FAILED {
         return Vec::new();
     }
-    lines.into_iter().filter(|line| is_sign(line) || unreached(line).is_some()).collect()
+    lines
+        .into_iter()
+        .filter(|line| is_sign(line) || unreached(line).is_some())
+        .collect()
 }
 
 /// The address of a manager to which a connection failed.
@@ -184,7 +240,10 @@ fn from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
         return Err(gap);
     }
     let first = Evidence::value(host.probes.get()?, managers.states());
-    let summary = format!("the managers have no quorum because only {}", managers.count());
+    let summary = format!(
+        "the managers have no quorum because only {}",
+        managers.count()
+    );
     out.report(Subject::Cluster, summary, first)
         .confidence(Confidence::Medium)
         .remedy(restore(&managers, None));
@@ -196,7 +255,11 @@ fn from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
 fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     let mut steps = Vec::new();
     for manager in managers.silent() {
-        steps.push(manager.standing.advice(Target::Peer(manager.label.to_string())));
+        steps.push(
+            manager
+                .standing
+                .advice(Target::Peer(manager.label.to_string())),
+        );
     }
     steps.extend(
         managers
@@ -206,16 +269,31 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     );
     if managers.present() + managers.recoverable() >= managers.needed() {
         // A host whose engine left the swarm refuses connections like one whose engine is stopped.
-        if managers.silent().any(|manager| matches!(manager.standing, Standing::EngineOff)) {
-            steps.push(step!("swarm/find-departed-managers", Target::RemainingManager));
+        if managers
+            .silent()
+            .any(|manager| matches!(manager.standing, Standing::EngineOff))
+        {
+            steps.push(step!(
+                "swarm/find-departed-managers",
+                Target::RemainingManager
+            ));
         }
         return remedy!("swarm/restore-unreachable-managers", Target::AnyManager).then(steps);
     }
-    let node = own.map_or(Target::RemainingManager, |host| Target::Node(host.name.clone()));
-    let lost = managers.silent().map(|manager| manager.label.to_string()).collect();
+    let node = own.map_or(Target::RemainingManager, |host| {
+        Target::Node(host.name.clone())
+    });
+    let lost = managers
+        .silent()
+        .map(|manager| manager.label.to_string())
+        .collect();
     let flags = own.map(init_flags).unwrap_or_default();
     steps.push(Step::ForceNewCluster { node, lost, flags });
-    remedy!("swarm/restore-managers-or-force-cluster", Target::AnyManager).then(steps)
+    remedy!(
+        "swarm/restore-managers-or-force-cluster",
+        Target::AnyManager
+    )
+    .then(steps)
 }
 
 /// For a manager that sees no leader although enough managers accept connections, or that could not probe them.
@@ -225,7 +303,9 @@ fn run_on_another_manager(host: &Host) -> Remedy {
 
 fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mut Finding {
     let managers = Managers::seen_from(host, 1);
-    let enough = managers.as_ref().is_ok_and(|managers| managers.present() >= managers.needed());
+    let enough = managers
+        .as_ref()
+        .is_ok_and(|managers| managers.present() >= managers.needed());
     let (subject, summary) = match &managers {
         Ok(managers) if enough => {
             let others = managers.present().saturating_sub(1);
@@ -237,10 +317,15 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
                     managers.known() - 1
                 ),
             };
-            (Subject::Node(host.name.clone()), format!("this manager sees no leader, {all}"))
+            (
+                Subject::Node(host.name.clone()),
+                format!("this manager sees no leader, {all}"),
+            )
         }
         // From outside, an engine that has left looks like one that is stopped.
-        Ok(Managers { others, .. }) if others.len() == 1 && others[0].standing == Standing::EngineOff => {
+        Ok(Managers { others, .. })
+            if others.len() == 1 && others[0].standing == Standing::EngineOff =>
+        {
             let other = &others[0].label;
             (
                 Subject::Cluster,
@@ -249,9 +334,13 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
                 ),
             )
         }
-        Ok(managers) => {
-            (Subject::Cluster, format!("the managers have no leader because only {}", managers.count()))
-        }
+        Ok(managers) => (
+            Subject::Cluster,
+            format!(
+                "the managers have no leader because only {}",
+                managers.count()
+            ),
+        ),
         Err(_) => (Subject::Cluster, "the managers have no leader".to_owned()),
     };
     let finding = out.report(subject, summary, first);
@@ -261,12 +350,19 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
         if let Ok(log) = host.raft_log.get()
             && let Some(end) = &log.value
         {
-            finding.with(Evidence::value(log, format!("the raft log of {} ends with {end}", host.name)));
+            finding.with(Evidence::value(
+                log,
+                format!("the raft log of {} ends with {end}", host.name),
+            ));
         }
         if enough && managers.known() == 1 {
-            finding.confidence(Confidence::Medium).remedy(remedy!("swarm/relieve-only-manager", host));
+            finding
+                .confidence(Confidence::Medium)
+                .remedy(remedy!("swarm/relieve-only-manager", host));
         } else if enough {
-            finding.confidence(Confidence::Medium).remedy(run_on_another_manager(host));
+            finding
+                .confidence(Confidence::Medium)
+                .remedy(run_on_another_manager(host));
         } else {
             finding.remedy(restore(managers, Some(host)));
         }

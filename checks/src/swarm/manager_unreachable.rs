@@ -30,15 +30,20 @@ check! {
 }
 
 fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some(manager) = &node.manager else { return Ok(()) };
+    let Some(manager) = &node.manager else {
+        return Ok(());
+    };
     let nodes = ctx.snapshot.nodes.get()?;
     // stale-manager-entry reports an entry that a rejoined node left behind.
     if manager.reachable || manager.leader || replacement(node, nodes).is_some() {
         return Ok(());
     }
     let all = nodes.iter().filter(|node| node.manager.is_some()).count();
-    let left =
-        nodes.iter().filter_map(|node| node.manager.as_ref()).filter(|m| m.reachable || m.leader).count();
+    let left = nodes
+        .iter()
+        .filter_map(|node| node.manager.as_ref())
+        .filter(|m| m.reachable || m.leader)
+        .count();
     let needed = all / 2 + 1;
     let margin = match left.saturating_sub(needed) {
         0 if left < needed => "the swarm has no quorum".to_owned(),
@@ -50,7 +55,10 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         "the leader cannot reach {}, so {margin} ({left} of {all} managers are reachable and {needed} are needed)",
         node.name
     );
-    let raft = manager.addr.map(|addr| addr.to_string()).unwrap_or_default();
+    let raft = manager
+        .addr
+        .map(|addr| addr.to_string())
+        .unwrap_or_default();
     let shown = format!(
         "{} {}: Status.State: {}; ManagerStatus: {raft}, unreachable",
         node.name,
@@ -60,12 +68,21 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let finding = out.report(node, summary, Evidence::value(nodes, shown));
     let mut advice = step!("swarm/check-host", &node.name);
     for host in &ctx.snapshot.hosts {
-        let Ok(managers) = Managers::seen_from(host, 1) else { continue };
-        let Some(seen) = managers.others.iter().find(|other| other.id.as_ref() == Some(&node.id)) else {
+        let Ok(managers) = Managers::seen_from(host, 1) else {
+            continue;
+        };
+        let Some(seen) = managers
+            .others
+            .iter()
+            .find(|other| other.id.as_ref() == Some(&node.id))
+        else {
             continue;
         };
         if let Ok(probes) = host.probes.get() {
-            finding.with(Evidence::value(probes, format!("from {}: {}", host.name, seen.standing.story())));
+            finding.with(Evidence::value(
+                probes,
+                format!("from {}: {}", host.name, seen.standing.story()),
+            ));
         }
         advice = seen.standing.advice(&node.name);
         // A hint only, which the run on that node confirms or refutes.
@@ -83,7 +100,9 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if left >= needed {
         steps.push(step!(
             "swarm/replace-lost-manager",
-            ctx.manager().filter(|name| *name != node.name).map_or(Target::RemainingManager, Target::Node),
+            ctx.manager()
+                .filter(|name| *name != node.name)
+                .map_or(Target::RemainingManager, Target::Node),
             id = node.id
         ));
     }

@@ -5,7 +5,8 @@ use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::members::departure::Departure;
 use swarm_model::phrase::{counted, minute};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Severity, Step, Target, freshness,
+    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Severity, Step, Target,
+    freshness,
 };
 
 check! {
@@ -48,11 +49,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
     let at = |at: Option<Timestamp>| {
-        at.map_or_else(|| "an unknown time".to_owned(), |at| at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string())
+        at.map_or_else(
+            || "an unknown time".to_owned(),
+            |at| at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
+        )
     };
-    let root = if info.data_root.is_empty() { DEFAULT_ROOT } else { &info.data_root };
-    let remapping =
-        host.daemon_json.get()?.value.as_ref().filter(|file| file.key(REMAP).is_some_and(|user| user != ""));
+    let root = if info.data_root.is_empty() {
+        DEFAULT_ROOT
+    } else {
+        &info.data_root
+    };
+    let remapping = host
+        .daemon_json
+        .get()?
+        .value
+        .as_ref()
+        .filter(|file| file.key(REMAP).is_some_and(|user| user != ""));
     let summary = match remapping {
         Some(_) => format!(
             "node {id} lost its swarm: {REMAP} has moved its data root to {root}, which has no swarm state"
@@ -68,13 +80,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Some(file) => {
             let (node, file) = (Target::from(&host.name), file.path.clone());
             let pointer = format!("/{REMAP}");
-            let edit = Step::EditJson { node: node.clone(), file, pointer, to: None, rejected: false };
+            let edit = Step::EditJson {
+                node: node.clone(),
+                file,
+                pointer,
+                to: None,
+                rejected: false,
+            };
             remedy!("swarm/end-remapping", host).then([edit, Step::restart_engine(node)])
         }
         None => {
-            let mut remedy = remedy!("swarm/restore-data-root", host, root, id, other_site = manager);
+            let mut remedy = remedy!(
+                "swarm/restore-data-root",
+                host,
+                root,
+                id,
+                other_site = manager
+            );
             if root != DEFAULT_ROOT {
-                remedy.steps.insert(1, step!("swarm/copy-data-root", host, root));
+                remedy
+                    .steps
+                    .insert(1, step!("swarm/copy-data-root", host, root));
             }
             remedy
         }
@@ -82,7 +108,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let finding = out.report(
         host,
         summary,
-        Evidence::value(info, format!("LocalNodeState: inactive; DockerRootDir: {root}")),
+        Evidence::value(
+            info,
+            format!("LocalNodeState: inactive; DockerRootDir: {root}"),
+        ),
     );
     finding
         .with(Evidence::absent(state, "docker-state.json"))
@@ -93,24 +122,43 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn report_departure(host: &Host, log: &Sourced<Log>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    let Some(Departure { line, abandoned, managers }) = Departure::find(log) else { return };
+fn report_departure(
+    host: &Host,
+    log: &Sourced<Log>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let Some(Departure {
+        line,
+        abandoned,
+        managers,
+    }) = Departure::find(log)
+    else {
+        return;
+    };
     // The past of a host does not keep it from joining another swarm.
     if managers > Some(1) || ctx.age_of(line.at) > freshness::EVENT || host.join.peek().is_some() {
         return;
     }
-    let (name, at, nodes) = (&host.name, line.at.map(minute).unwrap_or_default(), counted(abandoned, "node"));
+    let (name, at, nodes) = (
+        &host.name,
+        line.at.map(minute).unwrap_or_default(),
+        counted(abandoned, "node"),
+    );
     let (summary, severity) = match managers {
         Some(_) => (
             format!("the only manager, {name}, left the swarm at {at} and left {nodes} behind"),
             Severity::Error,
         ),
-        None => {
-            (format!("the manager {name} left the swarm at {at}, while it served {nodes}"), Severity::Warning)
-        }
+        None => (
+            format!("the manager {name} left the swarm at {at}, while it served {nodes}"),
+            Severity::Warning,
+        ),
     };
     let finding = out.report(host, summary, Evidence::log(log, line));
-    finding.severity(severity).remedy(remedy!("swarm/replace-departed-manager", host));
+    finding
+        .severity(severity)
+        .remedy(remedy!("swarm/replace-departed-manager", host));
     if managers.is_some() {
         finding.role.shows = &[Condition::Membership, Condition::Quorum];
     }
@@ -138,7 +186,8 @@ fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
     let now = log.lines.iter().rposition(Line::is_engine_start)?;
     let started = log.lines.get(now)?;
     let (past, present) = log.lines.split_at(now);
-    let of_node = |line: &Line| line.program == Program::Engine && line.fields.contains_key("node.id");
+    let of_node =
+        |line: &Line| line.program == Program::Engine && line.fields.contains_key("node.id");
     // A later join was followed by a leave, and a failed swarm component has state left.
     let swarm = |line: &Line| {
         of_node(line) || line.message.contains("swarm") || line.message.contains("cluster exited")
@@ -147,18 +196,29 @@ fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
         return None;
     }
     let life = past.get(past.iter().rposition(Line::is_engine_start).unwrap_or(0)..)?;
-    let asked = life.iter().position(|line| line.message.starts_with("Processing signal '"));
-    let ended = life.iter().rposition(|line| shows(Kind::AgentEnds, &line.message));
+    let asked = life
+        .iter()
+        .position(|line| line.message.starts_with("Processing signal '"));
+    let ended = life
+        .iter()
+        .rposition(|line| shows(Kind::AgentEnds, &line.message));
     let left = ended.filter(|ended| asked.is_none_or(|asked| asked > *ended));
     let last = life.iter().rposition(of_node)?;
     let line = life.get(last)?;
     if let Some(left) = left.and_then(|left| life.get(left)) {
-        let after = line.at.zip(left.at).map(|(line, left)| line.duration_since(left).as_secs());
+        let after = line
+            .at
+            .zip(left.at)
+            .map(|(line, left)| line.duration_since(left).as_secs());
         if after.is_none_or(|seconds| seconds <= LEAVE_GRACE.as_secs()) {
             return None;
         }
     }
-    Some(EarlierMembership { id: line.fields.get("node.id")?, line, started })
+    Some(EarlierMembership {
+        id: line.fields.get("node.id")?,
+        line,
+        started,
+    })
 }
 
 #[cfg(test)]
@@ -176,7 +236,15 @@ mod tests {
             })
             .collect();
         let written = "2026-11-22T22:00:00Z".parse().unwrap();
-        read("messages", &text, &Reading { written, offset_seconds: 0, since: None })
+        read(
+            "messages",
+            &text,
+            &Reading {
+                written,
+                offset_seconds: 0,
+                since: None,
+            },
+        )
     }
 
     const UP: (u32, &str, bool) = (1, "Starting up", false);
@@ -187,7 +255,10 @@ mod tests {
 
     #[test]
     fn a_node_that_did_not_leave_was_a_member_to_the_end() {
-        assert_eq!(earlier_membership(&log(&[UP, SELECTED, AGAIN])).unwrap().id, "abc");
+        assert_eq!(
+            earlier_membership(&log(&[UP, SELECTED, AGAIN])).unwrap().id,
+            "abc"
+        );
         assert!(earlier_membership(&log(&[UP, SELECTED, ASKED, ENDED, AGAIN])).is_some());
     }
 
@@ -195,8 +266,14 @@ mod tests {
     fn a_node_that_left_or_joined_since_has_lost_nothing() {
         assert!(earlier_membership(&log(&[UP, SELECTED, ENDED, AGAIN])).is_none());
         assert!(
-            earlier_membership(&log(&[UP, SELECTED, ENDED, (35, "session was closed", true), AGAIN]))
-                .is_none()
+            earlier_membership(&log(&[
+                UP,
+                SELECTED,
+                ENDED,
+                (35, "session was closed", true),
+                AGAIN
+            ]))
+            .is_none()
         );
         assert!(earlier_membership(&log(&[UP, SELECTED, AGAIN, (41, "session", true)])).is_none());
         assert!(earlier_membership(&log(&[UP, AGAIN])).is_none());

@@ -31,12 +31,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         ("node list", snapshot.nodes.get().err()),
     ];
     let mut open = None;
-    for (name, gap) in lists.into_iter().filter_map(|(name, gap)| Some((name, gap?))) {
+    for (name, gap) in lists
+        .into_iter()
+        .filter_map(|(name, gap)| Some((name, gap?)))
+    {
         let Some((size, limit)) = sizes(&gap) else {
             open = open.or(Some(gap));
             continue;
         };
-        let summary = format!("the {name} is too large for one message: {size} bytes, the limit is {limit}");
+        let summary =
+            format!("the {name} is too large for one message: {size} bytes, the limit is {limit}");
         out.report(Subject::Cluster, summary, Evidence::gap(&gap))
             .remedy(remedy!("swarm/lower-task-history", Target::AnyManager));
     }
@@ -45,7 +49,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// Size and limit of `grpc: received message larger than max (4825921 vs. 4194304)`.
 fn sizes(gap: &Gap) -> Option<(u64, u64)> {
-    let GapReason::Refused { what, .. } = &gap.why else { return None };
+    let GapReason::Refused { what, .. } = &gap.why else {
+        return None;
+    };
     let (_, numbers) = what.split_once("message larger than max (")?;
     let (size, limit) = numbers.split_once(')')?.0.split_once(" vs. ")?;
     Some((size.trim().parse().ok()?, limit.trim().parse().ok()?))

@@ -5,7 +5,9 @@ use swarm_model::members::node_entries::{is_promoted, replacement};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::remove_node::remove_node;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Step, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Step, Subject, Target,
+};
 
 check! {
     /// The managers receive no heartbeat from a node.
@@ -43,7 +45,10 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let subject = Subject::Node(node.name.clone());
-    let shown = format!("{} {}: Status.State: down; Status.Message: {}", node.name, node.id, node.message);
+    let shown = format!(
+        "{} {}: Status.State: down; Status.Message: {}",
+        node.name, node.id, node.message
+    );
     let first = Evidence::value(nodes, shown);
     if let Some(present) = replacement(node, nodes) {
         // stale-manager-entry reports a manager's entry.
@@ -55,16 +60,29 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             node.name, present.id, node.id
         );
         // Only a manager lists nodes, so the host that was examined is one.
-        let here =
-            ctx.snapshot.hosts.first().map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
+        let here = ctx
+            .snapshot
+            .hosts
+            .first()
+            .map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
         let labels = lost_labels(node, present);
         let mut steps = Vec::new();
-        let finding = out.report(subject, summary, first).severity(Severity::Warning).of_object(&node.id);
+        let finding = out
+            .report(subject, summary, first)
+            .severity(Severity::Warning)
+            .of_object(&node.id);
         if !labels.is_empty() {
-            let shown = format!("labels of {} that {} lacks: {}", node.id, present.id, labels.join(", "));
+            let shown = format!(
+                "labels of {} that {} lacks: {}",
+                node.id,
+                present.id,
+                labels.join(", ")
+            );
             finding.with(Evidence::value(nodes, shown));
-            let flags: Vec<_> =
-                labels.iter().map(|label| format!("--label-add {}", shell_quote(label))).collect();
+            let flags: Vec<_> = labels
+                .iter()
+                .map(|label| format!("--label-add {}", shell_quote(label)))
+                .collect();
             steps.push(step!(
                 "swarm/copy-labels",
                 here.clone(),
@@ -77,13 +95,21 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         finding.remedy(remedy!("swarm/remove-stale-entry", &node.name).then(steps));
         return Ok(());
     }
-    let role = if node.manager.is_some() { "manager" } else { "worker" };
+    let role = if node.manager.is_some() {
+        "manager"
+    } else {
+        "worker"
+    };
     if let Some(host) = examined(node, ctx) {
         report_without_session(role, host, first, out)
             .also_affects_all(cut_off_manager(nodes, ctx).map(Subject::Node));
         return Ok(());
     }
-    let message = if node.message.is_empty() { "no heartbeat" } else { &node.message };
+    let message = if node.message.is_empty() {
+        "no heartbeat"
+    } else {
+        &node.message
+    };
     let summary = format!("{role} {} is down: {message}", node.name);
     let finding = out.report(subject, summary, first);
     // A problem of that manager then shows here.
@@ -92,16 +118,24 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let mut steps = vec![step!("swarm/check-host", &node.name)];
     for host in &ctx.snapshot.hosts {
-        let Ok(probes) = host.probes.get() else { continue };
-        let own: Vec<_> =
-            probes.iter().filter(|probe| probe.peer.node_id.as_ref() == Some(&node.id)).collect();
+        let Ok(probes) = host.probes.get() else {
+            continue;
+        };
+        let own: Vec<_> = probes
+            .iter()
+            .filter(|probe| probe.peer.node_id.as_ref() == Some(&node.id))
+            .collect();
         if own.is_empty() {
             continue;
         }
         let shown = joined(own.iter().map(|p| format!("{} {}", p.attempt, p.outcome)));
-        finding.with(Evidence::value(probes, format!("from {}: {shown}", host.name)));
+        finding.with(Evidence::value(
+            probes,
+            format!("from {}: {shown}", host.name),
+        ));
         let connect = |outcome: fn(&Outcome) -> bool| {
-            own.iter().any(|p| matches!(p.attempt, Attempt::Connect { .. }) && outcome(&p.outcome))
+            own.iter()
+                .any(|p| matches!(p.attempt, Attempt::Connect { .. }) && outcome(&p.outcome))
         };
         if connect(|o| *o == Outcome::Open) {
             steps = vec![step!("swarm/check-session", &node.name)];
@@ -118,14 +152,30 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// `docker service logs` asks the node of each old task, even after that node was removed (moby#37336).
 fn read_logs_by_task(gone: &Node, ctx: &CheckContext<'_>) -> Option<Step> {
-    let task = ctx.snapshot.tasks.peek()?.iter().find(|task| task.node.as_ref() == Some(&gone.id))?;
-    let service = ctx.snapshot.services.peek()?.iter().find(|service| service.id == task.service)?;
-    Some(step!("swarm/read-logs-by-task", Target::AnyManager, service = service.name))
+    let task = ctx
+        .snapshot
+        .tasks
+        .peek()?
+        .iter()
+        .find(|task| task.node.as_ref() == Some(&gone.id))?;
+    let service = ctx
+        .snapshot
+        .services
+        .peek()?
+        .iter()
+        .find(|service| service.id == task.service)?;
+    Some(step!(
+        "swarm/read-logs-by-task",
+        Target::AnyManager,
+        service = service.name
+    ))
 }
 
 /// Whether a host received a certificate and began no session since. manager-unreachable reports a manager.
 fn never_connected(node: &Node) -> bool {
-    node.name.as_str() == node.id.as_str() && node.state != NodeState::Ready && node.manager.is_none()
+    node.name.as_str() == node.id.as_str()
+        && node.state != NodeState::Ready
+        && node.manager.is_none()
 }
 
 fn report_unfinished_join(node: &Node, first: Evidence, out: &mut Findings<'_>) {
@@ -133,16 +183,22 @@ fn report_unfinished_join(node: &Node, first: Evidence, out: &mut Findings<'_>) 
         "node {} received its certificate but never connected to the managers, so its join did not complete",
         node.id
     );
-    out.report(node, summary, first).severity(Severity::Warning).remedy(remedy!(
-        "swarm/complete-join",
-        Target::Described("the host that joined last"),
-        id = node.id
-    ));
+    out.report(node, summary, first)
+        .severity(Severity::Warning)
+        .remedy(remedy!(
+            "swarm/complete-join",
+            Target::Described("the host that joined last"),
+            id = node.id
+        ));
 }
 
 /// The host of the node, where it was examined and its engine answers.
 fn examined<'a>(node: &Node, ctx: &'a CheckContext<'_>) -> Option<&'a Host> {
-    let answers = |host: &&Host| host.info.get().is_ok_and(|info| info.swarm.node_id == node.id);
+    let answers = |host: &&Host| {
+        host.info
+            .get()
+            .is_ok_and(|info| info.swarm.node_id == node.id)
+    };
     ctx.snapshot.hosts.iter().find(answers)
 }
 
@@ -154,21 +210,30 @@ fn report_without_session<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let node = &host.name;
-    let summary = format!("{role} {node} is listed as down while its engine runs: its agent has no session");
-    out.report(Subject::Node(node.clone()), summary, first).remedy(remedy!("swarm/restart-agent", host))
+    let summary =
+        format!("{role} {node} is listed as down while its engine runs: its agent has no session");
+    out.report(Subject::Node(node.clone()), summary, first)
+        .remedy(remedy!("swarm/restart-agent", host))
 }
 
 /// The labels of the stale entry that the present entry does not have, as `key=value`.
 fn lost_labels(old: &Node, present: &Node) -> Vec<String> {
-    let lost = old.labels.iter().filter(|(key, _)| !present.labels.contains_key(*key));
+    let lost = old
+        .labels
+        .iter()
+        .filter(|(key, _)| !present.labels.contains_key(*key));
     lost.map(|(key, value)| format!("{key}={value}")).collect()
 }
 
 /// The manager that was examined, where every other node is down, and accepts connections or was left behind with an address that
 /// the manager no longer has: the nodes have nothing in common but this manager and the path to it.
 fn cut_off_manager(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> {
-    let is_manager =
-        |host: &&Host| ctx.node_of(host).ok().flatten().is_some_and(|node| node.manager.is_some());
+    let is_manager = |host: &&Host| {
+        ctx.node_of(host)
+            .ok()
+            .flatten()
+            .is_some_and(|node| node.manager.is_some())
+    };
     let host = ctx.snapshot.hosts.iter().find(is_manager)?;
     let own = ctx.node_of(host).ok().flatten()?;
     let others = || nodes.iter().filter(|node| node.id != own.id);

@@ -43,7 +43,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
         .filter(|refused| shows(Kind::NotManager, refused.reason) && shows(kind, refused.reason))
         .collect();
-    let Some(last) = refused.last() else { return Ok(()) };
+    let Some(last) = refused.last() else {
+        return Ok(());
+    };
     let state = match swarm.state {
         LocalState::Active => "is a worker".to_owned(),
         LocalState::Inactive => "is in no swarm".to_owned(),
@@ -52,18 +54,35 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let at = last.at.strftime("%H:%M UTC");
     let summary = match refused.len() {
         1 => format!("1 manager command failed here at {at}: this node {state}"),
-        times => format!("{times} manager commands failed here, the last at {at}: this node {state}"),
+        times => {
+            format!("{times} manager commands failed here, the last at {at}: this node {state}")
+        }
     };
-    let managers: Vec<String> = swarm.managers.iter().map(|manager| manager.addr.to_string()).collect();
+    let managers: Vec<String> = swarm
+        .managers
+        .iter()
+        .map(|manager| manager.addr.to_string())
+        .collect();
     let finding = out.report(host, summary, Evidence::log(log, last.line));
-    finding.with(Evidence::value(log, format!("{}: {}", last.request, last.reason)));
-    let mut shown = format!("LocalNodeState {}, ControlAvailable false", swarm.state.as_str());
+    finding.with(Evidence::value(
+        log,
+        format!("{}: {}", last.request, last.reason),
+    ));
+    let mut shown = format!(
+        "LocalNodeState {}, ControlAvailable false",
+        swarm.state.as_str()
+    );
     if !managers.is_empty() {
         shown.push_str(&format!(", managers {}", managers.join(", ")));
     }
     finding.with(Evidence::value(info, shown));
     let node = match managers.first() {
-        Some(first) => Target::Peer(first.rsplit_once(':').map_or(first.as_str(), |(addr, _)| addr).into()),
+        Some(first) => Target::Peer(
+            first
+                .rsplit_once(':')
+                .map_or(first.as_str(), |(addr, _)| addr)
+                .into(),
+        ),
         None => Target::AnyManager,
     };
     finding.remedy(remedy!("swarm/run-on-manager", node));

@@ -32,17 +32,34 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // A promoted node has no session until it is in raft.
     let down = node.state == NodeState::Down;
     let summary = if down {
-        format!("{} has the manager role, but it is down and not a member of raft", node.name)
+        format!(
+            "{} has the manager role, but it is down and not a member of raft",
+            node.name
+        )
     } else {
-        format!("{} was promoted, but raft has not added it as a manager", node.name)
+        format!(
+            "{} was promoted, but raft has not added it as a manager",
+            node.name
+        )
     };
     let manager = Target::manager(ctx.manager());
-    let shown = format!("{} {}: Spec.Role: manager; no ManagerStatus", node.name, node.id);
+    let shown = format!(
+        "{} {}: Spec.Role: manager; no ManagerStatus",
+        node.name, node.id
+    );
     out.report(node, summary, Evidence::value(nodes, shown))
-        .severity(if down { Severity::Error } else { Severity::Warning })
+        .severity(if down {
+            Severity::Error
+        } else {
+            Severity::Warning
+        })
         .confidence(Confidence::Medium)
         .remedy(if down {
-            remedy!("swarm/restore-or-remove-promoted-node", &node.name, other_site = manager)
+            remedy!(
+                "swarm/restore-or-remove-promoted-node",
+                &node.name,
+                other_site = manager
+            )
         } else {
             remedy!("swarm/unblock-promotion", &node.name, other_site = manager)
         });

@@ -42,25 +42,37 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let now = log.now(ctx.snapshot.taken);
     // The raw line of etcd has no timestamp; journald and syslog add one.
     let recent = |line: &&Line| {
-        line.at.is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
+        line.at
+            .is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
     };
     let is_manager = host.info.get().is_ok();
     let recent = |line: &&Line| recent(line) && (is_manager || line.program != Program::Kernel);
-    let slow: Vec<(&Line, f64)> =
-        log.lines.iter().filter(recent).filter_map(|line| Some((line, stall_seconds(line)?))).collect();
+    let slow: Vec<(&Line, f64)> = log
+        .lines
+        .iter()
+        .filter(recent)
+        .filter_map(|line| Some((line, stall_seconds(line)?)))
+        .collect();
     if slow.is_empty() && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 23) {
         return Err(log.not_applicable("engines from 23.0 do not log slow writes of the raft log"));
     }
-    let Some((last, _)) = slow.last() else { return Ok(()) };
+    let Some((last, _)) = slow.last() else {
+        return Ok(());
+    };
     let longest = slow.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max);
     // One short stall is a busy moment, not a slow disk.
-    let writes = slow.iter().map(|(line, _)| u64::from(line.repeated.max(1))).sum::<u64>();
+    let writes = slow
+        .iter()
+        .map(|(line, _)| u64::from(line.repeated.max(1)))
+        .sum::<u64>();
     if writes < MIN_SLOW_WRITES && longest < MIN_LONG_STALL.as_secs_f64() {
         return Ok(());
     }
     let times = counted(writes, "write stall");
-    let summary = format!("{times} on the disk of this manager in the last hour, the longest {longest:.1} s");
-    out.report(host, summary, Evidence::log(log, last)).remedy(remedy!("swarm/use-faster-disk", host));
+    let summary =
+        format!("{times} on the disk of this manager in the last hour, the longest {longest:.1} s");
+    out.report(host, summary, Evidence::log(log, last))
+        .remedy(remedy!("swarm/use-faster-disk", host));
     Ok(())
 }
 
@@ -107,12 +119,16 @@ mod tests {
     #[test]
     fn reads_the_stalls_of_etcd_and_of_the_kernel() {
         let etcd = |duration: &str| {
-            stall(Program::Engine, &format!("sync duration of {duration}, expected less than 1s"))
+            stall(
+                Program::Engine,
+                &format!("sync duration of {duration}, expected less than 1s"),
+            )
         };
         assert_eq!(etcd("6.5s"), Some(6.5));
         assert_eq!(etcd("1m2.5s"), Some(62.5));
         assert_eq!(etcd("1500ms"), Some(1.5));
-        let kernel = |task: &str| format!("INFO: task {task}:812 blocked for more than 120 seconds.");
+        let kernel =
+            |task: &str| format!("INFO: task {task}:812 blocked for more than 120 seconds.");
         assert_eq!(stall(Program::Kernel, &kernel("dockerd")), Some(120.0));
         assert_eq!(stall(Program::Kernel, &kernel("jbd2/sda1-8")), None);
         assert_eq!(etcd("soon"), None);

@@ -40,12 +40,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let cluster = ctx.snapshot.cluster.get()?;
     let certificate = host.certificate.get()?;
-    let (Some(created), Some(own)) = (cluster.created, &certificate.value) else { return Ok(()) };
+    let (Some(created), Some(own)) = (cluster.created, &certificate.value) else {
+        return Ok(());
+    };
     let later = |than: Timestamp| created.duration_since(than).as_secs();
-    let issued =
-        Timestamp::from_second(own.not_before.as_second().saturating_add(CERTIFICATE_BACKDATING.as_secs()))
-            .unwrap_or(Timestamp::MAX);
-    let earlier = match own.written.filter(|written| later(*written) > FILE_TIME_TOLERANCE.as_secs()) {
+    let issued = Timestamp::from_second(
+        own.not_before
+            .as_second()
+            .saturating_add(CERTIFICATE_BACKDATING.as_secs()),
+    )
+    .unwrap_or(Timestamp::MAX);
+    let earlier = match own
+        .written
+        .filter(|written| later(*written) > FILE_TIME_TOLERANCE.as_secs())
+    {
         Some(written) => written,
         None if later(issued) > ISSUE_TIME_TOLERANCE.as_secs() => issued,
         None => return Ok(()),
@@ -56,17 +64,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         second(created),
         second(earlier)
     );
-    out.report(host, summary, Evidence::value(cluster, format!("CreatedAt: {created}")))
-        .with(Evidence::value(
-            certificate,
-            format!(
-                "of node {}, issued {}, written {}",
-                own.common_name,
-                second(issued),
-                own.written.map_or_else(|| "unknown".into(), second)
-            ),
-        ))
-        .with(Evidence::value(info, format!("Managers: 1, Nodes: {}", info.swarm.node_count)))
-        .remedy(remedy!("swarm/restore-raft", host));
+    out.report(
+        host,
+        summary,
+        Evidence::value(cluster, format!("CreatedAt: {created}")),
+    )
+    .with(Evidence::value(
+        certificate,
+        format!(
+            "of node {}, issued {}, written {}",
+            own.common_name,
+            second(issued),
+            own.written.map_or_else(|| "unknown".into(), second)
+        ),
+    ))
+    .with(Evidence::value(
+        info,
+        format!("Managers: 1, Nodes: {}", info.swarm.node_count),
+    ))
+    .remedy(remedy!("swarm/restore-raft", host));
     Ok(())
 }

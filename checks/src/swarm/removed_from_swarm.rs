@@ -27,7 +27,11 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get();
-    let by_engine = info.as_ref().ok().map(|info| info.swarm.node_id.as_str()).filter(|id| !id.is_empty());
+    let by_engine = info
+        .as_ref()
+        .ok()
+        .map(|info| info.swarm.node_id.as_str())
+        .filter(|id| !id.is_empty());
     let id = match by_engine {
         Some(id) => id.to_owned(),
         // An engine that does not answer, or without swarm component, still has its ID in its certificate.
@@ -44,20 +48,31 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         },
     };
     let log = host.log.get()?;
-    let Some((line, what)) = log.lines.iter().rev().find_map(|line| Some((line, rejection(line, &id)?)))
+    let Some((line, what)) = log
+        .lines
+        .iter()
+        .rev()
+        .find_map(|line| Some((line, rejection(line, &id)?)))
     else {
         return Ok(());
     };
-    let summary = format!("the managers reject this node ({id}) because it was removed from the swarm");
+    let summary =
+        format!("the managers reject this node ({id}) because it was removed from the swarm");
     let finding = out.report(host, summary, Evidence::log(log, line));
     finding.with(Evidence::value(log, what));
     if let Ok(info) = info {
-        let shown =
-            format!("LocalNodeState {}, NodeID {}", info.swarm.state.as_str(), info.swarm.node_id.as_str());
+        let shown = format!(
+            "LocalNodeState {}, NodeID {}",
+            info.swarm.state.as_str(),
+            info.swarm.node_id.as_str()
+        );
         finding.with(Evidence::value(info, shown));
     }
     finding.remedy(remedy!("swarm/rejoin-removed-node", host).then([
-        Step::Leave { node: host.name.clone().into(), force: true },
+        Step::Leave {
+            node: host.name.clone().into(),
+            force: true,
+        },
         Step::Join {
             node: host.name.clone().into(),
             advertise: None,
@@ -73,8 +88,11 @@ fn rejection<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
     if line.program != Program::Engine {
         return None;
     }
-    let what = Some(line.fields.get("error").unwrap_or(&line.message)).filter(|what| what.contains(id))?;
+    let what =
+        Some(line.fields.get("error").unwrap_or(&line.message)).filter(|what| what.contains(id))?;
     let removed = what.contains(&format!("node {id} was removed from swarm"));
-    let unknown = what.contains(&format!("node {id} not found when attempting to renew certificate"));
+    let unknown = what.contains(&format!(
+        "node {id} not found when attempting to renew certificate"
+    ));
     (removed || unknown).then_some(what.as_str())
 }

@@ -35,12 +35,23 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Of a pasted message it is unknown whether the refusal is over.
     let state = match host.info.get() {
-        Err(_) if host.log.get().is_ok_and(|log| log.extent == Extent::OneMessage) => None,
+        Err(_)
+            if host
+                .log
+                .get()
+                .is_ok_and(|log| log.extent == Extent::OneMessage) =>
+        {
+            None
+        }
         info => Some(&info?.swarm.state),
     };
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
-    let refused = log.lines.iter().rev().find_map(|line| Some((line, refusal(line, ctx)?)));
+    let refused = log
+        .lines
+        .iter()
+        .rev()
+        .find_map(|line| Some((line, refusal(line, ctx)?)));
     let Some((line, error)) = refused else {
         if state == Some(&LocalState::Inactive) {
             failed_init(host, log, ctx, out);
@@ -48,14 +59,26 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
     let is_member = matches!(state, Some(LocalState::Active | LocalState::Locked));
-    let is_old = line.at.is_none_or(|at| !is_no_older(at, now, freshness::EVENT));
+    let is_old = line
+        .at
+        .is_none_or(|at| !is_no_older(at, now, freshness::EVENT));
     // The last three protect a swarm that works.
     let (failed, over, severity) = match error.row.kind {
-        Some(Kind::Enter) => ("this host could not create or join a swarm", is_member, Severity::Error),
-        Some(Kind::Unlock) => {
-            ("this manager was not unlocked", state == Some(&LocalState::Active), Severity::Error)
-        }
-        Some(Kind::Leave) => ("this manager did not leave the swarm", !is_member || is_old, Severity::Info),
+        Some(Kind::Enter) => (
+            "this host could not create or join a swarm",
+            is_member,
+            Severity::Error,
+        ),
+        Some(Kind::Unlock) => (
+            "this manager was not unlocked",
+            state == Some(&LocalState::Active),
+            Severity::Error,
+        ),
+        Some(Kind::Leave) => (
+            "this manager did not leave the swarm",
+            !is_member || is_old,
+            Severity::Info,
+        ),
         Some(Kind::Demote) => ("a manager was not demoted", is_old, Severity::Info),
         Some(Kind::Remove) => ("a node was not removed", is_old, Severity::Info),
         _ => ("a request was refused", is_old, Severity::Warning),
@@ -72,20 +95,31 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// A `docker swarm init` whose error has no row, in the words of the engine.
 fn failed_init(host: &Host, log: &Sourced<Log>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    let is_recent =
-        |line: &&Line| line.at.is_some_and(|at| is_no_older(at, ctx.snapshot.taken, freshness::EVENT));
+    let is_recent = |line: &&Line| {
+        line.at
+            .is_some_and(|at| is_no_older(at, ctx.snapshot.taken, freshness::EVENT))
+    };
     // A later session shows that the command was repeated successfully, and a later start may have ended the cause.
     let since_last_session = since_start(log)
         .iter()
         .rev()
         .take_while(|line| !line.message.starts_with("manager selected by agent"));
     let failure = since_last_session.filter(is_recent).find_map(|line| {
-        request_and_reason(line).filter(|(to, _)| to == "POST /swarm/init").map(|(_, reason)| (line, reason))
+        request_and_reason(line)
+            .filter(|(to, _)| to == "POST /swarm/init")
+            .map(|(_, reason)| (line, reason))
     });
-    let Some((line, reason)) = failure else { return };
-    let finding =
-        out.report(host, format!("this host could not create a swarm: {reason}"), Evidence::log(log, line));
-    finding.severity(Severity::Error).remedy(remedy!("swarm/repeat-init", host));
+    let Some((line, reason)) = failure else {
+        return;
+    };
+    let finding = out.report(
+        host,
+        format!("this host could not create a swarm: {reason}"),
+        Evidence::log(log, line),
+    );
+    finding
+        .severity(Severity::Error)
+        .remedy(remedy!("swarm/repeat-init", host));
 }
 
 /// The refusal in a line. Engines write it as an answer of the API, and up to 20.10 also as `Error joining
@@ -94,7 +128,13 @@ fn refusal(line: &Line, ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
     if line.program != Program::Engine || !shows(Kind::Answer, &line.message) {
         return None;
     }
-    let field = line.fields.get("error").or_else(|| line.fields.get("error-response"));
-    let reason = field.map_or_else(|| line.message.clone(), |field| format!("{}: {field}", line.message));
+    let field = line
+        .fields
+        .get("error")
+        .or_else(|| line.fields.get("error-response"));
+    let reason = field.map_or_else(
+        || line.message.clone(),
+        |field| format!("{}: {field}", line.message),
+    );
     ctx.errors.find(ErrorSource::Request, &reason)
 }

@@ -30,31 +30,44 @@ const RENEWAL_GRACE: SignedDuration = SignedDuration::from_mins(2);
 fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
     let behind = cluster.rotating && !node.issuer.is_empty() && node.issuer != cluster.issuer;
-    let begun = cluster.updated.map(|at| ctx.snapshot.taken.duration_since(at).as_secs());
+    let begun = cluster
+        .updated
+        .map(|at| ctx.snapshot.taken.duration_since(at).as_secs());
     let gone = node.state != NodeState::Ready;
     if !behind || !gone && begun.is_some_and(|seconds| seconds < RENEWAL_GRACE.as_secs()) {
         return Ok(());
     }
     let nodes = ctx.snapshot.nodes.get()?;
-    let state = if gone { "is down" } else { "does not request a certificate" };
-    let summary = format!("the root CA rotation is waiting for {}, which {state}", node.name);
+    let state = if gone {
+        "is down"
+    } else {
+        "does not request a certificate"
+    };
+    let summary = format!(
+        "the root CA rotation is waiting for {}, which {state}",
+        node.name
+    );
     let changed = cluster
         .updated
         .map(|at| at.strftime("; UpdatedAt: %Y-%m-%d %H:%M UTC").to_string())
         .unwrap_or_default();
-    out.report(node, summary, Evidence::value(cluster, format!("RootRotationInProgress: true{changed}")))
-        .with(Evidence::value(
-            nodes,
-            format!(
-                "{} {}: CertIssuerPublicKey differs from the new root CA of the swarm",
-                node.name, node.id
-            ),
-        ))
-        .remedy(remedy!(
-            "swarm/unblock-root-rotation",
-            &node.name,
-            id = node.id,
-            other_site = Target::manager(ctx.manager().filter(|name| *name != node.name))
-        ));
+    out.report(
+        node,
+        summary,
+        Evidence::value(cluster, format!("RootRotationInProgress: true{changed}")),
+    )
+    .with(Evidence::value(
+        nodes,
+        format!(
+            "{} {}: CertIssuerPublicKey differs from the new root CA of the swarm",
+            node.name, node.id
+        ),
+    ))
+    .remedy(remedy!(
+        "swarm/unblock-root-rotation",
+        &node.name,
+        id = node.id,
+        other_site = Target::manager(ctx.manager().filter(|name| *name != node.name))
+    ));
     Ok(())
 }

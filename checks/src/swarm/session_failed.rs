@@ -5,7 +5,9 @@ use swarm_facts::log::Line;
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::phrase::innermost;
 use swarm_model::remedies::rejoin::{join_target, role_name, was_manager};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target,
+};
 
 check! {
     /// The node has no session with the managers of its swarm, and its engine does not report it.
@@ -46,28 +48,42 @@ const ATTEMPT_TOLERANCE: SignedDuration = SignedDuration::from_secs(3);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // An engine that does not run has no session, and its log is old.
-    if host.engine.get().is_ok_and(|engine| engine.running().is_none()) {
+    if host
+        .engine
+        .get()
+        .is_ok_and(|engine| engine.running().is_none())
+    {
         return Ok(());
     }
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
-    let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
-    let failures: Vec<&Line> =
-        since_start(log).iter().filter(|line| line.message == FAILED).filter(recent).collect();
-    let Some(last) = failures.last() else { return Ok(()) };
+    let recent =
+        |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
+    let failures: Vec<&Line> = since_start(log)
+        .iter()
+        .filter(|line| line.message == FAILED)
+        .filter(recent)
+        .collect();
+    let Some(last) = failures.last() else {
+        return Ok(());
+    };
     let times: u32 = failures.iter().map(|line| line.repeated.max(1)).sum();
-    let overdue =
-        |seconds: f64| seconds > next_failure_within(&failures).min(MAX_RETRY_INTERVAL.as_secs_f64());
+    let overdue = |seconds: f64| {
+        seconds > next_failure_within(&failures).min(MAX_RETRY_INTERVAL.as_secs_f64())
+    };
     // The agent logs no success. A failure that is due and did not happen means that the last attempt succeeded.
     if log.shows_less(times, ENOUGH) || ago(last).is_none_or(overdue) {
         return Ok(());
     }
     let error = last.error();
-    let managers = host
-        .info
-        .get()
-        .map(|info| info.swarm.managers.iter().map(|manager| manager.addr.to_string()).collect::<Vec<_>>());
+    let managers = host.info.get().map(|info| {
+        info.swarm
+            .managers
+            .iter()
+            .map(|manager| manager.addr.to_string())
+            .collect::<Vec<_>>()
+    });
     let managers = managers.ok().filter(|list| !list.is_empty());
     let names = match managers.as_deref() {
         None => "the managers".to_owned(),
@@ -77,12 +93,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let (summary, remedy, confidence) = match first_sign(&REFUSALS, error) {
         Some((kind, found)) => {
             let is_one = managers.is_some_and(|list| list.len() == 1);
-            let found = VERBS
-                .into_iter()
-                .fold(found, |found, (many, one)| found.with(many, if is_one { one } else { many }));
-            let found =
-                found.with("managers", names).with("times", times.to_string()).with("why", innermost(error));
-            (found.cause(), after_refusal(kind, host, ctx), Confidence::High)
+            let found = VERBS.into_iter().fold(found, |found, (many, one)| {
+                found.with(many, if is_one { one } else { many })
+            });
+            let found = found
+                .with("managers", names)
+                .with("times", times.to_string())
+                .with("why", innermost(error));
+            (
+                found.cause(),
+                after_refusal(kind, host, ctx),
+                Confidence::High,
+            )
         }
         None => {
             let summary = format!(
@@ -91,14 +113,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             );
             let remedy = match unreachable(last) {
                 Some(manager) => {
-                    remedy!("swarm/reach-manager", host, manager, ip = manager.ip(), port = manager.port())
+                    remedy!(
+                        "swarm/reach-manager",
+                        host,
+                        manager,
+                        ip = manager.ip(),
+                        port = manager.port()
+                    )
                 }
                 None => ask_a_manager(host, ctx, error),
             };
             (summary, remedy, Confidence::Medium)
         }
     };
-    let known = host.info.get().into_iter().flat_map(|info| &info.value.swarm.managers);
+    let known = host
+        .info
+        .get()
+        .into_iter()
+        .flat_map(|info| &info.value.swarm.managers);
     let finding = out.report(host, summary, Evidence::log(log, last));
     if first_sign(&REFUSALS, error).is_none_or(|(_, found)| found.row.cause.contains("{times}")) {
         finding.counts_lines(innermost(error));
@@ -121,7 +153,12 @@ const REFUSALS: [Kind; 6] = [
 ];
 
 /// The verbs of their causes, for several managers and for one.
-const VERBS: [(&str, &str); 4] = [("have", "has"), ("are", "is"), ("know", "knows"), ("reject", "rejects")];
+const VERBS: [(&str, &str); 4] = [
+    ("have", "has"),
+    ("are", "is"),
+    ("know", "knows"),
+    ("reject", "rejects"),
+];
 
 fn after_refusal(kind: Kind, host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     match kind {
@@ -129,14 +166,22 @@ fn after_refusal(kind: Kind, host: &Host, ctx: &CheckContext<'_>) -> Remedy {
         Kind::NodeUnknown => check_and_rejoin(host, ctx),
         Kind::NoManager => remedy!("swarm/check-manager-port", host),
         Kind::TasksTooLarge => remedy!("swarm/shrink-configs", manager(host, ctx)),
-        Kind::ClockDisagrees => remedy!("swarm/compare-clocks", host, other_site = manager(host, ctx)),
+        Kind::ClockDisagrees => remedy!(
+            "swarm/compare-clocks",
+            host,
+            other_site = manager(host, ctx)
+        ),
         _ => remedy!("swarm/check-certificate", host),
     }
 }
 
 fn check_and_rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let mut remedy = rejoin(host, ctx);
-    remedy.title = format!("Check the node list of a manager, then rejoin {}", host.name).into();
+    remedy.title = format!(
+        "Check the node list of a manager, then rejoin {}",
+        host.name
+    )
+    .into();
     let check = step!("swarm/check-node-list", manager(host, ctx));
     remedy.steps.insert(0, check);
     remedy
@@ -151,8 +196,11 @@ fn unreachable(line: &Line) -> Option<SocketAddr> {
 fn ask_a_manager(host: &Host, ctx: &CheckContext<'_>, error: &str) -> Remedy {
     let ask = step!("swarm/run-doctor-on-manager", manager(host, ctx));
     // The connection exists, and no answer follows (moby#45428).
-    let measure = error.contains("session initiation timed out").then(|| full_packets(host, ctx));
-    remedy!("swarm/diagnose-refused-session", host).then(std::iter::once(ask).chain(measure.flatten()))
+    let measure = error
+        .contains("session initiation timed out")
+        .then(|| full_packets(host, ctx));
+    remedy!("swarm/diagnose-refused-session", host)
+        .then(std::iter::once(ask).chain(measure.flatten()))
 }
 
 /// Sends packets as large as the interface allows: a network without jumbo frames drops them, and the session never begins.
@@ -160,9 +208,17 @@ fn full_packets(host: &Host, ctx: &CheckContext<'_>) -> Option<Step> {
     let own = host.info.get().ok()?.swarm.node_addr?;
     let interfaces = host.interfaces.get().ok()?;
     let interface = interfaces.iter().find(|interface| interface.holds(own))?;
-    let to = join_target(&host.name, ctx).map_or_else(|| "MANAGER".to_owned(), |addr| addr.ip().to_string());
+    let to = join_target(&host.name, ctx)
+        .map_or_else(|| "MANAGER".to_owned(), |addr| addr.ip().to_string());
     let (mtu, size) = (interface.mtu, interface.mtu.saturating_sub(IP_AND_ICMP));
-    Some(step!("swarm/send-full-packets", host, mtu, interface = interface.name, size, to))
+    Some(step!(
+        "swarm/send-full-packets",
+        host,
+        mtu,
+        interface = interface.name,
+        size,
+        to
+    ))
 }
 
 /// The time in seconds after the last failure within which the next one is due: the pause that the last failure announces,
@@ -188,7 +244,9 @@ fn seconds(text: &str) -> Option<f64> {
     while !rest.is_empty() {
         let unit_at = rest.find(|c: char| c != '.' && !c.is_ascii_digit())?;
         let (number, tail) = rest.split_at(unit_at);
-        let unit_end = tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len());
+        let unit_end = tail
+            .find(|c: char| c.is_ascii_digit())
+            .unwrap_or(tail.len());
         let (unit, next) = tail.split_at(unit_end);
         let factor = match unit {
             "h" => 3600.0,
@@ -247,10 +305,12 @@ mod tests {
 
     #[test]
     fn takes_the_layers_off_an_error() {
-        let error =
-            r#"rpc error: code = Unavailable desc = connection error: desc = "transport: dial: timeout""#;
+        let error = r#"rpc error: code = Unavailable desc = connection error: desc = "transport: dial: timeout""#;
         assert_eq!(innermost(error), "transport: dial: timeout");
-        assert_eq!(innermost("session initiation timed out"), "session initiation timed out");
+        assert_eq!(
+            innermost("session initiation timed out"),
+            "session initiation timed out"
+        );
     }
 
     #[test]
@@ -263,8 +323,14 @@ mod tests {
 
     #[test]
     fn the_next_failure_is_due_after_the_pause_and_the_slowest_attempt() {
-        let failures = [failure("2026-11-22T19:00:00Z", "2s"), failure("2026-11-22T19:00:07Z", "4s")];
+        let failures = [
+            failure("2026-11-22T19:00:00Z", "2s"),
+            failure("2026-11-22T19:00:07Z", "4s"),
+        ];
         let failures: Vec<&Line> = failures.iter().collect();
-        assert_eq!(next_failure_within(&failures), 4.0 + 5.0 + super::ATTEMPT_TOLERANCE.as_secs_f64());
+        assert_eq!(
+            next_failure_within(&failures),
+            4.0 + 5.0 + super::ATTEMPT_TOLERANCE.as_secs_f64()
+        );
     }
 }

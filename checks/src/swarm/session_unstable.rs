@@ -4,7 +4,9 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
 use swarm_model::freshness;
 use swarm_model::phrase::joined;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject,
+};
 
 check! {
     /// A node loses its session with the managers again and again, and gets it back within seconds.
@@ -39,9 +41,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let lines = || {
-        log.lines
-            .iter()
-            .filter(|line| line.program == Program::Engine && line.age(now) <= freshness::DAMAGE.as_secs())
+        log.lines.iter().filter(|line| {
+            line.program == Program::Engine && line.age(now) <= freshness::DAMAGE.as_secs()
+        })
     };
     let own = Losses::new(lines().filter(|line| is_lost(line)));
     if own.are_many() {
@@ -50,7 +52,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             host.name,
             own.count(now)
         );
-        own.report(&host.name, summary, log, out).remedy(find_the_pause(&host.name));
+        own.report(&host.name, summary, log, out)
+            .remedy(find_the_pause(&host.name));
         return Ok(());
     }
     let nodes = match ctx.snapshot.nodes.get() {
@@ -60,15 +63,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Err(_) => return Ok(()),
     };
     // All nodes register with a new leader.
-    let elected: Vec<Timestamp> =
-        lines().filter(|line| line.message == "dispatcher starting").filter_map(|line| line.at).collect();
+    let elected: Vec<Timestamp> = lines()
+        .filter(|line| line.message == "dispatcher starting")
+        .filter_map(|line| line.at)
+        .collect();
     let by_itself = |line: &&Line| {
         line.at.is_some_and(|at| {
-            !elected.iter().any(|start| (0..=MAX_GAP_WITHIN_LOSS.as_secs()).contains(&seconds(*start, at)))
+            !elected
+                .iter()
+                .any(|start| (0..=MAX_GAP_WITHIN_LOSS.as_secs()).contains(&seconds(*start, at)))
         })
     };
     for node in nodes.iter() {
-        let registered = Losses::new(lines().filter(|line| registers(line, node)).filter(by_itself));
+        let registered = Losses::new(
+            lines()
+                .filter(|line| registers(line, node))
+                .filter(by_itself),
+        );
         if registered.are_many() {
             let summary = format!(
                 "{} reconnected to this manager {}: it keeps losing its session, or its dockerd keeps restarting",
@@ -93,7 +104,9 @@ impl<'a> Losses<'a> {
         for line in lines {
             let Some(at) = line.at else { continue };
             match losses.last_mut() {
-                Some(last) if seconds(last.0, at) <= MAX_GAP_WITHIN_LOSS.as_secs() => *last = (at, line),
+                Some(last) if seconds(last.0, at) <= MAX_GAP_WITHIN_LOSS.as_secs() => {
+                    *last = (at, line)
+                }
                 _ => losses.push((at, line)),
             }
         }
@@ -103,12 +116,17 @@ impl<'a> Losses<'a> {
     fn are_many(&self) -> bool {
         let ends = self.0.first().zip(self.0.last());
         self.0.len() >= ENOUGH
-            && ends.is_some_and(|(first, last)| seconds(first.0, last.0) >= MIN_SPAN_OF_LOSSES.as_secs())
+            && ends.is_some_and(|(first, last)| {
+                seconds(first.0, last.0) >= MIN_SPAN_OF_LOSSES.as_secs()
+            })
     }
 
     /// `14 times in the last 4 h`.
     fn count(&self, now: Timestamp) -> String {
-        let hours = self.0.first().map_or(0, |(first, _)| (seconds(*first, now) + 3599) / 3600);
+        let hours = self
+            .0
+            .first()
+            .map_or(0, |(first, _)| (seconds(*first, now) + 3599) / 3600);
         format!("{} times in the last {hours} h", self.0.len())
     }
 
@@ -119,9 +137,16 @@ impl<'a> Losses<'a> {
         log: &Sourced<Log>,
         out: &'f mut Findings<'_>,
     ) -> &'f mut Finding {
-        let times = joined(self.0.iter().map(|(at, _)| at.strftime("%m-%d %H:%M").to_string()));
-        let finding =
-            out.report(Subject::Node(node.clone()), summary, Evidence::value(log, format!("at {times} UTC")));
+        let times = joined(
+            self.0
+                .iter()
+                .map(|(at, _)| at.strftime("%m-%d %H:%M").to_string()),
+        );
+        let finding = out.report(
+            Subject::Node(node.clone()),
+            summary,
+            Evidence::value(log, format!("at {times} UTC")),
+        );
         if let Some((_, line)) = self.0.last() {
             finding.with(Evidence::log(log, line));
         }
@@ -136,8 +161,8 @@ fn seconds(from: Timestamp, to: Timestamp) -> i64 {
 /// Whether a heartbeat found no answer, or a manager that had already marked the node as down. A manager that restarts closes its
 /// connections instead.
 fn is_lost(line: &Line) -> bool {
-    let of_session =
-        line.message == "agent: session failed" || line.message.starts_with("heartbeat to manager ");
+    let of_session = line.message == "agent: session failed"
+        || line.message.starts_with("heartbeat to manager ");
     of_session && shows(Kind::HeartbeatMissed, line.error())
 }
 

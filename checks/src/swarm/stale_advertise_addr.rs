@@ -18,7 +18,8 @@ use swarm_model::remedies::restore_address::{
 };
 use swarm_model::remedy::Relocation;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
+    Target,
 };
 
 check! {
@@ -61,7 +62,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let swapped = roster.swapped();
     if !swapped.is_empty() {
         report_swapped(&swapped, host, out)?;
-        return if swapped.iter().any(|node| node.name == host.name) { Ok(()) } else { own(host, ctx, out) };
+        return if swapped.iter().any(|node| node.name == host.name) {
+            Ok(())
+        } else {
+            own(host, ctx, out)
+        };
     }
     match ctx.snapshot.nodes.get() {
         Ok(nodes) => {
@@ -75,14 +80,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 let shown = format!(
                     "ManagerStatus.Addr: {raft}, unreachable; Status.State: ready; Status.Addr: {session}"
                 );
-                let finding = out.report(Subject::Node(name.clone()), summary, Evidence::value(nodes, shown));
+                let finding = out.report(
+                    Subject::Node(name.clone()),
+                    summary,
+                    Evidence::value(nodes, shown),
+                );
                 // A second witness beside the node list: this node's own probes of the old address.
                 if let Ok(probes) = host.probes.get() {
                     let old = probes.iter().filter(|probe| probe.peer.addr == raft.ip());
-                    let tried: Vec<_> =
-                        old.map(|probe| format!("{} {}", probe.attempt, probe.outcome)).collect();
+                    let tried: Vec<_> = old
+                        .map(|probe| format!("{} {}", probe.attempt, probe.outcome))
+                        .collect();
                     if !tried.is_empty() {
-                        finding.with(Evidence::value(probes, format!("{}: {}", raft.ip(), tried.join(", "))));
+                        finding.with(Evidence::value(
+                            probes,
+                            format!("{}: {}", raft.ip(), tried.join(", ")),
+                        ));
                     }
                 }
                 finding.remedy(rejoin_manager(name, &session.to_string(), ctx));
@@ -103,10 +116,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     own(host, ctx, out)
 }
 
-fn report_worker(worker: &MovedWorker<'_>, host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    let Ok(nodes) = ctx.snapshot.nodes.get() else { return };
-    let MovedWorker { node, old, present, .. } = worker;
-    let summary = match host.interfaces.get().ok().filter(|all| is_in_own_network(*old, all)) {
+fn report_worker(
+    worker: &MovedWorker<'_>,
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let Ok(nodes) = ctx.snapshot.nodes.get() else {
+        return;
+    };
+    let MovedWorker {
+        node, old, present, ..
+    } = worker;
+    let summary = match host
+        .interfaces
+        .get()
+        .ok()
+        .filter(|all| is_in_own_network(*old, all))
+    {
         Some(_) => format!(
             "{}'s address changed from {old} to {present}, but gossip still uses the old one",
             node.name
@@ -117,7 +144,9 @@ fn report_worker(worker: &MovedWorker<'_>, host: &Host, ctx: &CheckContext<'_>, 
         ),
     };
     let finding = out.report(*node, summary, Evidence::value(nodes, worker.entry()));
-    worker.add_evidence(finding).remedy(rejoin_worker(&node.name, &present.to_string(), ctx));
+    worker
+        .add_evidence(finding)
+        .remedy(rejoin_worker(&node.name, &present.to_string(), ctx));
 }
 
 fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -126,18 +155,24 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let saved = state.as_ref().ok().and_then(|state| state.value.as_ref());
     // The engine knows the address while the node is a member; the file has it otherwise.
     let by_engine = info.as_ref().ok().and_then(|info| info.swarm.node_addr);
-    let Some(advertised) = by_engine.or_else(|| saved.and_then(|state| saved_ip(&state.advertise_addr)))
+    let Some(advertised) =
+        by_engine.or_else(|| saved.and_then(|state| saved_ip(&state.advertise_addr)))
     else {
         // A node in no swarm advertises nothing.
         return match (info, state) {
             (Ok(info), _) if info.swarm.state == LocalState::Inactive => Ok(()),
             (_, Ok(_)) => Ok(()),
-            (Err(gap), Err(_)) if matches!(gap.why, GapReason::Denied { .. }) => by_log(host, out).ok_or(gap),
+            (Err(gap), Err(_)) if matches!(gap.why, GapReason::Denied { .. }) => {
+                by_log(host, out).ok_or(gap)
+            }
             (Ok(_), Err(gap)) | (Err(gap), Err(_)) => Err(gap),
         };
     };
     let interfaces = host.interfaces.get()?;
-    if interfaces.iter().any(|interface| interface.holds(advertised)) {
+    if interfaces
+        .iter()
+        .any(|interface| interface.holds(advertised))
+    {
         return saved_by_raft(host, advertised, ctx, out);
     }
     let first = match (&info, &state) {
@@ -148,16 +183,19 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         (_, Err(gap)) => Evidence::gap(gap),
     };
     let local = saved.and_then(|state| saved_ip(&state.local_addr));
-    let has_local = local.is_some_and(|local| interfaces.iter().any(|interface| interface.holds(local)));
+    let has_local =
+        local.is_some_and(|local| interfaces.iter().any(|interface| interface.holds(local)));
     let node = ctx.node_of(host).ok().flatten();
-    let seen_elsewhere =
-        node.filter(|node| node.manager.as_ref().is_none_or(|m| !m.leader)).and_then(|node| node.addr);
+    let seen_elsewhere = node
+        .filter(|node| node.manager.as_ref().is_none_or(|m| !m.leader))
+        .and_then(|node| node.addr);
     if seen_elsewhere == Some(advertised) {
         // A manager sees the connection of this node come from that address: NAT that works.
         return Ok(());
     }
     let in_own_network = is_in_own_network(advertised, interfaces);
-    let behind_nat = has_local || local.is_none() && private_side_of(advertised, interfaces).is_some();
+    let behind_nat =
+        has_local || local.is_none() && private_side_of(advertised, interfaces).is_some();
     if behind_nat && !in_own_network && by_engine.is_some() {
         // advertise-addr-behind-nat reports it.
         return Ok(());
@@ -175,22 +213,36 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let is_manager = host.is_manager().unwrap_or(false);
     let role = if is_manager { "manager" } else { "node" };
-    let stopped = if in_own_network { None } else { stopped_uplink(interfaces) };
-    let present = match (uplink_address(interfaces), uplink_without_address(interfaces)) {
+    let stopped = if in_own_network {
+        None
+    } else {
+        stopped_uplink(interfaces)
+    };
+    let present = match (
+        uplink_address(interfaces),
+        uplink_without_address(interfaces),
+    ) {
         (Some((device, address)), _) => match stopped {
-            Some(stopped) => format!("{} is down, and {device} has {}", stopped.name, address.addr),
+            Some(stopped) => format!(
+                "{} is down, and {device} has {}",
+                stopped.name, address.addr
+            ),
             None => format!("{device} has {}", address.addr),
         },
         (None, Some(bare)) => format!("{} has lost its address", bare.name),
         (None, None) => "no interface has an address that other nodes can reach".to_owned(),
     };
     let holder = holder_of(host, advertised, ctx);
-    let moved = holder.as_ref().map(|holder| format!(", and {} has it now", holder.name)).unwrap_or_default();
+    let moved = holder
+        .as_ref()
+        .map(|holder| format!(", and {} has it now", holder.name))
+        .unwrap_or_default();
     let summary = format!(
         "this {role} advertises {advertised}, but none of its interfaces has that address{moved} ({present})"
     );
-    let finding =
-        out.report(host, summary, first).with(Evidence::value(interfaces, held_addresses(interfaces)));
+    let finding = out
+        .report(host, summary, first)
+        .with(Evidence::value(interfaces, held_addresses(interfaces)));
     if let Some(holder) = &holder {
         finding.with(holder.evidence.clone());
     }
@@ -200,11 +252,16 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Some(local) => format!("; LocalAddr: {local}, on no interface"),
             None => String::new(),
         };
-        finding.with(Evidence::value(state, format!("AdvertiseAddr: {}{local}", saved.advertise_addr)));
+        finding.with(Evidence::value(
+            state,
+            format!("AdvertiseAddr: {}{local}", saved.advertise_addr),
+        ));
     }
     if has_local && !in_own_network {
         // The host still has its local address, so the advertised one may belong to NAT.
-        finding.confidence(Confidence::Low).severity(Severity::Warning);
+        finding
+            .confidence(Confidence::Low)
+            .severity(Severity::Warning);
     } else if local.is_none() && !in_own_network {
         finding.confidence(Confidence::Medium);
     }
@@ -225,7 +282,10 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // A swarm component that could not listen at its start does not try again.
     let cannot_listen = info.as_ref().is_ok_and(|info| {
         info.swarm.state == LocalState::Error
-            && info.swarm.error.contains("bind: cannot assign requested address")
+            && info
+                .swarm
+                .error
+                .contains("bind: cannot assign requested address")
     });
     if only_manager && cannot_listen {
         repair.steps.push(Step::restart_engine(&host.name));
@@ -233,35 +293,54 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "All tasks on this node restart. Make the address permanent in the network configuration.".into();
     }
     // A new lease or a new network gives each host another address.
-    let has_others = info
-        .is_ok_and(|info| info.swarm.managers.iter().any(|manager| manager.node_id != info.swarm.node_id));
+    let has_others = info.is_ok_and(|info| {
+        info.swarm
+            .managers
+            .iter()
+            .any(|manager| manager.node_id != info.swarm.node_id)
+    });
     if only_manager && ctx.snapshot.nodes.get().is_ok() && finding.confidence == Confidence::High {
         offer_move(&mut repair, &roster);
     }
-    finding.remedy(repair.then(
-        (only_manager && has_others).then(|| step!("swarm/check-other-addresses", Target::EachOtherNode)),
-    ));
+    finding.remedy(
+        repair.then(
+            (only_manager && has_others)
+                .then(|| step!("swarm/check-other-addresses", Target::EachOtherNode)),
+        ),
+    );
     Ok(())
 }
 
 /// For a user without access to the engine: gossip logs its addresses when it starts. Behind NAT an interface has the local one.
 fn by_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
     let (log, interfaces) = (host.log.get().ok()?, host.interfaces.get().ok()?);
-    let line =
-        since_start(log).iter().rfind(|line| line.message.starts_with("Initializing Libnetwork Agent"))?;
+    let line = since_start(log)
+        .iter()
+        .rfind(|line| line.message.starts_with("Initializing Libnetwork Agent"))?;
     // Older engines write the fields into the message.
     let address = |field: &str, older: &str| {
-        let in_message = || line.message.split(' ').find_map(|word| word.strip_prefix(older));
-        saved_ip(line.fields.get(field).map(String::as_str).or_else(in_message)?)
+        let in_message = || {
+            line.message
+                .split(' ')
+                .find_map(|word| word.strip_prefix(older))
+        };
+        saved_ip(
+            line.fields
+                .get(field)
+                .map(String::as_str)
+                .or_else(in_message)?,
+        )
     };
-    let (advertised, local) =
-        (address("advertise-addr", "Adv-addr=")?, address("local-addr", "Local-addr=")?);
+    let (advertised, local) = (
+        address("advertise-addr", "Adv-addr=")?,
+        address("local-addr", "Local-addr=")?,
+    );
     let holds = |addr| interfaces.iter().any(|interface| interface.holds(addr));
     if holds(advertised) || holds(local) && !is_in_own_network(advertised, interfaces) {
         return None;
     }
-    let present =
-        uplink_address(interfaces).map(|(device, address)| format!(" ({device} has {})", address.addr));
+    let present = uplink_address(interfaces)
+        .map(|(device, address)| format!(" ({device} has {})", address.addr));
     let summary = format!(
         "this node advertises {advertised}, but none of its interfaces has that address{}",
         present.unwrap_or_default()
@@ -269,7 +348,11 @@ fn by_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
     out.report(host, summary, Evidence::log(log, line))
         .with(Evidence::value(interfaces, held_addresses(interfaces)))
         .confidence(Confidence::Medium)
-        .remedy(remedy!("swarm/restore-advertised-address", host, advertised));
+        .remedy(remedy!(
+            "swarm/restore-advertised-address",
+            host,
+            advertised
+        ));
     Some(())
 }
 
@@ -281,11 +364,21 @@ fn saved_by_raft(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     // A missing node list is reported with the other managers.
-    let Ok(nodes) = ctx.snapshot.nodes.get() else { return Ok(()) };
+    let Ok(nodes) = ctx.snapshot.nodes.get() else {
+        return Ok(());
+    };
     let interfaces = host.interfaces.get()?;
-    let Some(node) = ctx.node_of(host)? else { return Ok(()) };
-    let Some(raft) = node.manager.as_ref().and_then(|manager| manager.addr) else { return Ok(()) };
-    if raft.ip() == advertised || interfaces.iter().any(|interface| interface.holds(raft.ip())) {
+    let Some(node) = ctx.node_of(host)? else {
+        return Ok(());
+    };
+    let Some(raft) = node.manager.as_ref().and_then(|manager| manager.addr) else {
+        return Ok(());
+    };
+    if raft.ip() == advertised
+        || interfaces
+            .iter()
+            .any(|interface| interface.holds(raft.ip()))
+    {
         return Ok(());
     }
     let summary = format!(
@@ -295,7 +388,10 @@ fn saved_by_raft(
     out.report(
         host,
         summary,
-        Evidence::value(nodes, format!("ManagerStatus.Addr: {raft}; advertised: {advertised}")),
+        Evidence::value(
+            nodes,
+            format!("ManagerStatus.Addr: {raft}; advertised: {advertised}"),
+        ),
     )
     .with(Evidence::value(interfaces, held_addresses(interfaces)))
     .remedy(remedy(host, raft.ip(), interfaces, true, true, ctx));
@@ -307,13 +403,17 @@ fn another_manager_answers(host: &Host, is_manager: bool, ctx: &CheckContext<'_>
     let seen = Managers::seen_from(host, 1);
     // To demote a manager, the others need a quorum without it.
     let wanted = |managers: &Managers| if is_manager { managers.needed() } else { 1 };
-    let too_few = |managers: &Managers| !managers.others.is_empty() && managers.present() <= wanted(managers);
+    let too_few =
+        |managers: &Managers| !managers.others.is_empty() && managers.present() <= wanted(managers);
     join_target(&host.name, ctx).is_some() && !seen.is_ok_and(|managers| too_few(&managers))
 }
 
 /// NAT translates no address of the host's own network; any other may be its work.
 fn is_in_own_network(addr: IpAddr, interfaces: &[Interface]) -> bool {
-    interfaces.iter().flat_map(|interface| &interface.addresses).any(|own| own.covers(addr))
+    interfaces
+        .iter()
+        .flat_map(|interface| &interface.addresses)
+        .any(|own| own.covers(addr))
 }
 
 fn remedy(
@@ -327,11 +427,14 @@ fn remedy(
     match uplink_address(interfaces) {
         // Without an address that others can reach there is nothing to rejoin with.
         None => {
-            let device = uplink_without_address(interfaces).map(|interface| interface.name.as_str());
+            let device =
+                uplink_without_address(interfaces).map(|interface| interface.name.as_str());
             restore_address(host, old, device, ctx)
         }
         Some((device, _)) if only_manager => restore_address(host, old, Some(device), ctx),
-        Some((_, address)) if is_manager => rejoin_manager(&host.name, &address.addr.to_string(), ctx),
+        Some((_, address)) if is_manager => {
+            rejoin_manager(&host.name, &address.addr.to_string(), ctx)
+        }
         Some((_, address)) => rejoin_worker(&host.name, &address.addr.to_string(), ctx),
     }
 }
@@ -339,20 +442,35 @@ fn remedy(
 /// The addresses of all interfaces but the loopback one.
 fn held_addresses(interfaces: &[Interface]) -> String {
     let all = interfaces.iter().filter(|interface| interface.name != "lo");
-    let all =
-        joined(all.flat_map(|it| {
-            it.addresses.iter().map(|own| format!("{} {}/{}", it.name, own.addr, own.prefix))
-        }));
-    if all.is_empty() { "no interface has an address".to_owned() } else { all }
+    let all = joined(all.flat_map(|it| {
+        it.addresses
+            .iter()
+            .map(|own| format!("{} {}/{}", it.name, own.addr, own.prefix))
+    }));
+    if all.is_empty() {
+        "no interface has an address".to_owned()
+    } else {
+        all
+    }
 }
 
 /// With DHCP the old address is often gone for good. If the swarm has only one manager, it can move to the new one.
 fn offer_move(remedy: &mut Remedy, roster: &Roster) {
-    let managers: Vec<_> = roster.nodes().iter().filter(|node| node.is_manager).collect();
+    let managers: Vec<_> = roster
+        .nodes()
+        .iter()
+        .filter(|node| node.is_manager)
+        .collect();
     if let [manager] = managers[..]
         && let Some((old, new)) = manager.moved()
     {
-        remedy.steps.push(step!("swarm/move-only-manager", &manager.name, old, new));
-        remedy.relocation = Some(Relocation { manager: manager.name.clone(), old, new });
+        remedy
+            .steps
+            .push(step!("swarm/move-only-manager", &manager.name, old, new));
+        remedy.relocation = Some(Relocation {
+            manager: manager.name.clone(),
+            old,
+            new,
+        });
     }
 }

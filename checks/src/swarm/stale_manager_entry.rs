@@ -1,7 +1,9 @@
 use swarm_facts::Host;
 use swarm_model::members::node_entries::{is_former_self, replacement};
 use swarm_model::remedies::remove_node::remove_node;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target,
+};
 
 check! {
     /// A host left the swarm while it was a manager, and its old entry is still a member of raft.
@@ -29,10 +31,20 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     match ctx.snapshot.nodes.get() {
         // Of several hosts that list the nodes, one reports it.
-        Ok(_) if ctx.snapshot.hosts.first().is_some_and(|first| first.name != host.name) => Ok(()),
+        Ok(_)
+            if ctx
+                .snapshot
+                .hosts
+                .first()
+                .is_some_and(|first| first.name != host.name) =>
+        {
+            Ok(())
+        }
         Ok(nodes) => {
             for node in nodes.iter().filter(|node| node.manager.is_some()) {
-                let Some(present) = replacement(node, nodes) else { continue };
+                let Some(present) = replacement(node, nodes) else {
+                    continue;
+                };
                 let summary = format!(
                     "the old entry of {} ({}) still counts as a manager because the node left without being demoted and rejoined as {}",
                     node.name, node.id, present.id
@@ -63,18 +75,34 @@ fn from_itself(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
             "this host left while it was a manager: its old entry {id} at {addr} still counts as a manager, and this node \
              dials itself"
         );
-        let shown = format!("Swarm.RemoteManagers: {id} at {addr}; Swarm.NodeID: {}", info.swarm.node_id);
+        let shown = format!(
+            "Swarm.RemoteManagers: {id} at {addr}; Swarm.NodeID: {}",
+            info.swarm.node_id
+        );
         let other = info.swarm.managers.iter().find(|other| other.addr != addr);
-        let on = other.map_or_else(|| Target::AnyManager, |other| ctx.name_of(other.addr.ip()).into());
-        let finding = out.report(host, summary, Evidence::value(info, shown)).remedy(remove(
-            host.name.as_str(),
-            Step::RemoveNode { node: on, id: id.to_string(), manager: true },
-        ));
+        let on = other.map_or_else(
+            || Target::AnyManager,
+            |other| ctx.name_of(other.addr.ip()).into(),
+        );
+        let finding = out
+            .report(host, summary, Evidence::value(info, shown))
+            .remedy(remove(
+                host.name.as_str(),
+                Step::RemoveNode {
+                    node: on,
+                    id: id.to_string(),
+                    manager: true,
+                },
+            ));
         // A log line with the old node ID proves that this host was that node.
         let log = host.log.get().ok();
         let line = log.and_then(|log| {
             let own = |field: &String| field == id.as_str();
-            let line = log.lines.iter().rev().find(|line| line.fields.get("node.id").is_some_and(own))?;
+            let line = log
+                .lines
+                .iter()
+                .rev()
+                .find(|line| line.fields.get("node.id").is_some_and(own))?;
             Some(Evidence::log(log, line))
         });
         match line {

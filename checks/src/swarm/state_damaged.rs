@@ -35,12 +35,25 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     match host.info.get() {
         Ok(info) if info.swarm.state == LocalState::Error => {
-            let Some((file, why)) = damaged_file(&info.swarm.error, host)? else { return Ok(()) };
+            let Some((file, why)) = damaged_file(&info.swarm.error, host)? else {
+                return Ok(());
+            };
             let first = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
-            report(host, file, &format!("the swarm component does not run because {why}"), first, ctx, out);
+            report(
+                host,
+                file,
+                &format!("the swarm component does not run because {why}"),
+                first,
+                ctx,
+                out,
+            );
         }
-        Ok(info) if info.swarm.state == LocalState::Inactive => docker_state_missing(host, ctx, out)?,
-        Ok(info) if info.swarm.state == LocalState::Pending => no_known_manager(host, info, ctx, out)?,
+        Ok(info) if info.swarm.state == LocalState::Inactive => {
+            docker_state_missing(host, ctx, out)?
+        }
+        Ok(info) if info.swarm.state == LocalState::Pending => {
+            no_known_manager(host, info, ctx, out)?
+        }
         Ok(_) => {}
         Err(gap) => {
             let copied = is_copy(host, &gap);
@@ -49,13 +62,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             }
             let log = host.log.get()?;
             if let Some((file, line)) = crash(log) {
-                let program = if file == StateFile::Containerd { "containerd" } else { "dockerd" };
-                let why = format!("{program} crashed while reading {}: {}", file.path(), line.message);
+                let program = if file == StateFile::Containerd {
+                    "containerd"
+                } else {
+                    "dockerd"
+                };
+                let why = format!(
+                    "{program} crashed while reading {}: {}",
+                    file.path(),
+                    line.message
+                );
                 report(host, file, &why, Evidence::log(log, line), ctx, out);
             } else if !(copied && has_served(log))
                 && let Some((file, line)) = start_error(log, host)
             {
-                let why = format!("dockerd does not start because of {}: {}", file.path(), line.message);
+                let why = format!(
+                    "dockerd does not start because of {}: {}",
+                    file.path(),
+                    line.message
+                );
                 report(host, file, &why, Evidence::log(log, line), ctx, out);
             } else if copied {
                 return component_of_copy(host, gap, log, ctx, out);
@@ -73,7 +98,9 @@ fn component_of_copy(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let Some((line, error)) = component_error(log) else { return Err(gap) };
+    let Some((line, error)) = component_error(log) else {
+        return Err(gap);
+    };
     if let Some((file, why)) = damaged_file(error, host)? {
         let why = format!("the swarm component does not run because {why}");
         report(host, file, &why, Evidence::log(log, line), ctx, out);
@@ -82,9 +109,15 @@ fn component_of_copy(
 }
 
 /// A host with a node certificate whose engine does not know that it is a member.
-fn docker_state_missing(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn docker_state_missing(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let (state, certificate) = (host.swarm_state.get()?, host.certificate.get()?);
-    let (None, Some(holds)) = (&state.value, &certificate.value) else { return Ok(()) };
+    let (None, Some(holds)) = (&state.value, &certificate.value) else {
+        return Ok(());
+    };
     let summary = format!(
         "{} is missing, so dockerd does not know that it is node {} of a swarm",
         StateFile::DockerState.path(),
@@ -92,7 +125,10 @@ fn docker_state_missing(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<
     );
     let first = Evidence::absent(state, "docker-state.json");
     let finding = report(host, StateFile::DockerState, &summary, first, ctx, out);
-    finding.with(Evidence::value(certificate, format!("a certificate of node {}", holds.common_name)));
+    finding.with(Evidence::value(
+        certificate,
+        format!("a certificate of node {}", holds.common_name),
+    ));
     Ok(())
 }
 
@@ -104,19 +140,28 @@ fn no_known_manager(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let (managers, certificate) = (host.remembered_managers.get()?, host.certificate.get()?);
-    let joins = host.swarm_state.get()?.value.as_ref().is_none_or(|state| state.join_in_progress);
+    let joins = host
+        .swarm_state
+        .get()?
+        .value
+        .as_ref()
+        .is_none_or(|state| state.join_in_progress);
     if !managers.is_empty() || joins {
         return Ok(());
     }
-    let Some(holds) = &certificate.value else { return Ok(()) };
+    let Some(holds) = &certificate.value else {
+        return Ok(());
+    };
     let summary = format!(
         "{} lists no manager, so node {} cannot connect to one and waits indefinitely",
         StateFile::Managers.path(),
         holds.common_name
     );
     let first = Evidence::absent(managers, "a manager in state.json");
-    report(host, StateFile::Managers, &summary, first, ctx, out)
-        .with(Evidence::value(info, "LocalNodeState: pending, RemoteManagers: none"));
+    report(host, StateFile::Managers, &summary, first, ctx, out).with(Evidence::value(
+        info,
+        "LocalNodeState: pending, RemoteManagers: none",
+    ));
     Ok(())
 }
 
@@ -144,5 +189,8 @@ fn unreadable(host: &Host) -> Vec<Gap> {
         host.certificate.get().err(),
         host.root_certificate.get().err(),
     ];
-    gaps.into_iter().flatten().filter(|gap| matches!(gap.why, GapReason::Malformed { .. })).collect()
+    gaps.into_iter()
+        .flatten()
+        .filter(|gap| matches!(gap.why, GapReason::Malformed { .. }))
+        .collect()
 }

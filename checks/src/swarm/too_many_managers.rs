@@ -27,15 +27,27 @@ const MAX_MANAGERS: usize = 7;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let managers: Vec<_> =
-        nodes.iter().filter(|node| node.manager.is_some() && replacement(node, nodes).is_none()).collect();
+    let managers: Vec<_> = nodes
+        .iter()
+        .filter(|node| node.manager.is_some() && replacement(node, nodes).is_none())
+        .collect();
     if managers.len() <= MAX_MANAGERS {
         return Ok(());
     }
     let names = joined(managers.iter().map(|node| &node.name));
-    let summary =
-        format!("the swarm has {} managers; Docker recommends at most {MAX_MANAGERS}", managers.len());
-    out.report(Subject::Cluster, summary, Evidence::value(nodes, format!("managers: {names}")))
-        .remedy(remedy!("swarm/demote-managers", Target::AnyManager, count = managers.len() - MAX_MANAGERS));
+    let summary = format!(
+        "the swarm has {} managers; Docker recommends at most {MAX_MANAGERS}",
+        managers.len()
+    );
+    out.report(
+        Subject::Cluster,
+        summary,
+        Evidence::value(nodes, format!("managers: {names}")),
+    )
+    .remedy(remedy!(
+        "swarm/demote-managers",
+        Target::AnyManager,
+        count = managers.len() - MAX_MANAGERS
+    ));
     Ok(())
 }

@@ -25,7 +25,11 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    for vital in ctx.node_vitals().iter().filter(|vital| vital.health == Health::Broken) {
+    for vital in ctx
+        .node_vitals()
+        .iter()
+        .filter(|vital| vital.health == Health::Broken)
+    {
         let place = match &vital.part {
             Part::Node(node) => node.into(),
             _ => Target::AnyManager,

@@ -5,10 +5,13 @@ use crate::built_in;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Fact, FactGroup, Gap, GapReason, Host, Snapshot};
-use swarm_model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit};
+use swarm_model::Condition::{
+    Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit,
+};
 use swarm_model::phrase::join_names;
 use swarm_model::{
-    Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject, Target,
+    Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject,
+    Target,
 };
 
 pub(super) static QUORUM: Hazard = Hazard {
@@ -53,10 +56,17 @@ pub(super) static BREAKS: Hazard = Hazard {
     run: breaks,
 };
 
-fn quorum(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn quorum(
+    prediction: &Prediction<'_>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let answers =
-        |node: &&Node| node.manager.as_ref().is_some_and(|manager| manager.leader || manager.reachable);
+    let answers = |node: &&Node| {
+        node.manager
+            .as_ref()
+            .is_some_and(|manager| manager.leader || manager.reachable)
+    };
     let managers = || nodes.iter().filter(|node| node.manager.is_some());
     let (all, up) = (managers().count(), managers().filter(answers).count());
     let needed = all / 2 + 1;
@@ -66,7 +76,10 @@ fn quorum(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Finding
     if up > needed {
         return Ok(());
     }
-    let down: Vec<_> = managers().filter(|node| !answers(node)).map(|node| &node.name).collect();
+    let down: Vec<_> = managers()
+        .filter(|node| !answers(node))
+        .map(|node| &node.name)
+        .collect();
     let (summary, text) = match (all, down.as_slice()) {
         (1, _) => (
             format!(
@@ -88,45 +101,81 @@ fn quorum(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Finding
         ),
     };
     let shown = Evidence::value(nodes, format!("{all} managers, {up} reachable"));
-    let step = Step::manual(&node.name, Effect::Reads, text, [swarm_model::remedies::BACKUP.to_owned()]);
+    let step = Step::manual(
+        &node.name,
+        Effect::Reads,
+        text,
+        [swarm_model::remedies::BACKUP.to_owned()],
+    );
     out.report(Subject::Node(node.name.clone()), summary, shown)
-        .severity(if all == 1 { Severity::Warning } else { Severity::Error })
+        .severity(if all == 1 {
+            Severity::Warning
+        } else {
+            Severity::Error
+        })
         .remedy(remedy!("what-if/protect-state", Target::AnyManager).then([step]));
     Ok(())
 }
 
-fn stays_down(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn stays_down(
+    prediction: &Prediction<'_>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let is_boot = matches!(prediction.change, Change::Reboot(_));
     // What an engine reads when it starts.
-    let stops_it =
-        |finding: &&Finding| {
-            finding.role.broken().any(|it| {
-                matches!(it, Unit | ConfigSyntax | ConfigOptions | SwarmOptions | StateFiles | Address)
-            }) || is_boot && finding.check == "engine/not-enabled"
-        };
+    let stops_it = |finding: &&Finding| {
+        finding.role.broken().any(|it| {
+            matches!(
+                it,
+                Unit | ConfigSyntax | ConfigOptions | SwarmOptions | StateFiles | Address
+            )
+        }) || is_boot && finding.check == "engine/not-enabled"
+    };
     let (nodes, cluster) = (ctx.snapshot.nodes.get()?, ctx.snapshot.cluster.get()?);
     for node in prediction.change.nodes(ctx)? {
         let subject = Subject::Node(node.name.clone());
-        if ctx.snapshot.hosts.iter().all(|host| host.own_id().as_ref() != Some(&node.id)) {
+        if ctx
+            .snapshot
+            .hosts
+            .iter()
+            .all(|host| host.own_id().as_ref() != Some(&node.id))
+        {
             let what = format!(
                 "{} was not examined: save `collect --all-nodes`, and pass it with --bundle",
                 node.name
             );
             out.inconclusive(
                 subject.clone(),
-                Gap { source: nodes.source.clone(), why: GapReason::Undecidable { what } },
+                Gap {
+                    source: nodes.source.clone(),
+                    why: GapReason::Undecidable { what },
+                },
             );
         }
-        for finding in prediction.now.iter().filter(stops_it).filter(|it| it.subject == subject) {
-            if let Some(again) = repeat(finding, &format!("{} would not come back", node.name), out) {
+        for finding in prediction
+            .now
+            .iter()
+            .filter(stops_it)
+            .filter(|it| it.subject == subject)
+        {
+            if let Some(again) = repeat(finding, &format!("{} would not come back", node.name), out)
+            {
                 again.severity(Severity::Error);
             }
         }
         if cluster.autolock && node.manager.is_some() {
-            let summary = format!("{} would start locked, and wait for the unlock key", node.name);
-            out.report(subject, summary, Evidence::value(cluster, "AutoLockManagers: true"))
-                .severity(Severity::Warning)
-                .remedy(remedy!("what-if/have-unlock-key", Target::AnyManager));
+            let summary = format!(
+                "{} would start locked, and wait for the unlock key",
+                node.name
+            );
+            out.report(
+                subject,
+                summary,
+                Evidence::value(cluster, "AutoLockManagers: true"),
+            )
+            .severity(Severity::Warning)
+            .remedy(remedy!("what-if/have-unlock-key", Target::AnyManager));
         }
     }
     Ok(())
@@ -135,30 +184,53 @@ fn stays_down(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Fin
 /// Reports the finding of another check, with its evidence and its remedy.
 fn repeat<'f>(finding: &Finding, lead: &str, out: &'f mut Findings<'_>) -> Option<&'f mut Finding> {
     let (first, more) = finding.evidence().split_first()?;
-    let again = out.report(finding.subject.clone(), format!("{lead}: {}", finding.summary), first.clone());
+    let again = out.report(
+        finding.subject.clone(),
+        format!("{lead}: {}", finding.summary),
+        first.clone(),
+    );
     for evidence in more {
         again.with(evidence.clone());
     }
     again.remedy.clone_from(&finding.remedy);
-    Some(again.severity(finding.severity).confidence(finding.confidence))
+    Some(
+        again
+            .severity(finding.severity)
+            .confidence(finding.confidence),
+    )
 }
 
 /// Runs the checks that read the version on the same facts with the new one. What they find then and not now is its effect.
-fn breaks(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Change::Upgrade(version) = prediction.change else { return Ok(()) };
+fn breaks(
+    prediction: &Prediction<'_>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let Change::Upgrade(version) = prediction.change else {
+        return Ok(());
+    };
     ctx.snapshot.services.get()?;
-    ctx.snapshot.hosts.iter().try_for_each(|host| host.version.get().map(drop))?;
+    ctx.snapshot
+        .hosts
+        .iter()
+        .try_for_each(|host| host.version.get().map(drop))?;
     let upgraded = upgraded(ctx.snapshot, version);
-    let then = CheckContext { thresholds: ctx.thresholds, ..CheckContext::new(&upgraded) };
-    for check in
-        built_in().filter(|check| check.meta.needs.contains(&FactGroup::Version) && !check.meta.remaining)
+    let then = CheckContext {
+        thresholds: ctx.thresholds,
+        ..CheckContext::new(&upgraded)
+    };
+    for check in built_in()
+        .filter(|check| check.meta.needs.contains(&FactGroup::Version) && !check.meta.remaining)
     {
         let [before, after] = [ctx, &then].map(|ctx| {
             let mut found = Findings::new(&check.meta);
             check.judge(ctx, &mut found);
             found.found
         });
-        for finding in after.iter().filter(|it| before.iter().all(|old| old.subject != it.subject)) {
+        for finding in after
+            .iter()
+            .filter(|it| before.iter().all(|old| old.subject != it.subject))
+        {
             repeat(finding, &format!("after the upgrade to {version}"), out);
         }
     }
@@ -179,7 +251,11 @@ fn default_min_api(engine: &str) -> &'static str {
 /// The oldest API version that the operator has chosen, which an upgrade keeps.
 fn chosen_min_api(host: &Host) -> Option<String> {
     let version = host.version.get().ok()?;
-    let file = host.daemon_json.get().ok().and_then(|file| file.value.as_ref());
+    let file = host
+        .daemon_json
+        .get()
+        .ok()
+        .and_then(|file| file.value.as_ref());
     let is_in_file = file.is_some_and(|file| file.text.0.contains("\"min-api-version\""));
     // From 25.0 the answer of the engine shows a choice, also where its environment cannot be read.
     let is_in_effect = EngineVersion::parse(&version.engine) >= Some(EngineVersion(25, 0, 0))
@@ -187,7 +263,13 @@ fn chosen_min_api(host: &Host) -> Option<String> {
     if is_in_file || is_in_effect {
         return Some(version.min_api.clone());
     }
-    host.engine.get().ok()?.process.as_ref()?.min_api_variable.clone()
+    host.engine
+        .get()
+        .ok()?
+        .process
+        .as_ref()?
+        .min_api_variable
+        .clone()
 }
 
 fn upgraded(snapshot: &Snapshot, version: &str) -> Snapshot {
@@ -203,7 +285,10 @@ fn upgraded(snapshot: &Snapshot, version: &str) -> Snapshot {
         }
     }
     if let Fact::Seen(nodes) = &mut upgraded.nodes {
-        nodes.value.iter_mut().for_each(|node| version.clone_into(&mut node.engine));
+        nodes
+            .value
+            .iter_mut()
+            .for_each(|node| version.clone_into(&mut node.engine));
     }
     upgraded
 }

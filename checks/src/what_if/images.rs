@@ -11,7 +11,10 @@ pub(super) struct Images<'a>(HashMap<(&'a str, &'a NodeId), &'a Task>);
 impl<'a> Images<'a> {
     pub(super) fn from_tasks(tasks: &'a [Task]) -> Self {
         let mut newest = HashMap::new();
-        for task in tasks.iter().filter(|task| task.container.is_some() || lacks_image(task)) {
+        for task in tasks
+            .iter()
+            .filter(|task| task.container.is_some() || lacks_image(task))
+        {
             let Some(node) = &task.node else { continue };
             let known = newest.entry((task.image.as_str(), node)).or_insert(task);
             if task.created > known.created {

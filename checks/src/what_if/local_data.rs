@@ -4,8 +4,16 @@ use std::path::Path;
 use swarm_facts::service::{Mount, Service};
 
 /// Paths that serve the same purpose on each node.
-const SYSTEM: [&str; 8] =
-    ["/dev", "/etc/localtime", "/etc/timezone", "/proc", "/run", "/sys", "/var/lib/docker", "/var/run"];
+const SYSTEM: [&str; 8] = [
+    "/dev",
+    "/etc/localtime",
+    "/etc/timezone",
+    "/proc",
+    "/run",
+    "/sys",
+    "/var/lib/docker",
+    "/var/run",
+];
 
 /// Where the data is; the more certain loss sorts last.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,15 +44,22 @@ fn behind_volume(mount: &Mount) -> Option<LocalData<'_>> {
         return (!mount.source.is_empty()).then_some(LocalData::Volume(&mount.source));
     };
     let option = |name: &str| mount.options.get(name).map_or("", String::as_str);
-    if option("o").split(',').any(|flag| matches!(flag, "bind" | "rbind")) {
+    if option("o")
+        .split(',')
+        .any(|flag| matches!(flag, "bind" | "rbind"))
+    {
         return in_folder(device);
     }
     let names_server = device.contains(":/") || device.starts_with("//");
-    let is_remote = names_server || matches!(option("type"), "nfs" | "nfs4" | "cifs" | "smb3" | "ceph");
+    let is_remote =
+        names_server || matches!(option("type"), "nfs" | "nfs4" | "cifs" | "smb3" | "ceph");
     (!is_remote && option("type") != "tmpfs").then_some(LocalData::Path(device))
 }
 
 fn in_folder(path: &str) -> Option<LocalData<'_>> {
-    let is_system = path == "/" || SYSTEM.iter().any(|folder| Path::new(path).starts_with(folder));
+    let is_system = path == "/"
+        || SYSTEM
+            .iter()
+            .any(|folder| Path::new(path).starts_with(folder));
     (!is_system).then_some(LocalData::Path(path))
 }

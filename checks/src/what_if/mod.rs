@@ -12,7 +12,9 @@ use std::borrow::Cow;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::swarm::Node;
 use swarm_facts::{FactGroup, Gap, GapReason, NodeId};
-use swarm_model::{Check, CheckContext, CheckResult, Finding, Findings, Meta, Role, Severity, Step, Subject};
+use swarm_model::{
+    Check, CheckContext, CheckResult, Finding, Findings, Meta, Role, Severity, Step, Subject,
+};
 
 /// A change that is planned.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,15 +30,25 @@ pub enum Change {
 impl Change {
     /// The upgrade to a version such as `29.1`; `None` if the text is no version.
     pub fn upgrade(version: &str) -> Option<Self> {
-        let whole = if version.contains('.') { version.to_owned() } else { format!("{version}.0") };
-        let EngineVersion(major, minor, patch) = EngineVersion::parse(whole.trim_start_matches('v'))?;
+        let whole = if version.contains('.') {
+            version.to_owned()
+        } else {
+            format!("{version}.0")
+        };
+        let EngineVersion(major, minor, patch) =
+            EngineVersion::parse(whole.trim_start_matches('v'))?;
         Some(Self::Upgrade(format!("{major}.{minor}.{patch}")))
     }
 
     /// The checks of what it would break. `now` are the findings of a run before it.
     pub fn predictions<'a>(&'a self, now: &'a [Finding]) -> Vec<Prediction<'a>> {
         let kinds: &[&'static Hazard] = match self {
-            Self::Drain(_) => &[&services::NO_NODE, &services::DATA, &services::IMAGE, &services::GAP],
+            Self::Drain(_) => &[
+                &services::NO_NODE,
+                &services::DATA,
+                &services::IMAGE,
+                &services::GAP,
+            ],
             Self::Reboot(_) => &[
                 &engine::QUORUM,
                 &engine::STAYS_DOWN,
@@ -47,7 +59,14 @@ impl Change {
             ],
             Self::Upgrade(_) => &[&engine::QUORUM, &engine::STAYS_DOWN, &engine::BREAKS],
         };
-        kinds.iter().map(|kind| Prediction { kind, change: self, now }).collect()
+        kinds
+            .iter()
+            .map(|kind| Prediction {
+                kind,
+                change: self,
+                now,
+            })
+            .collect()
     }
 
     /// The steps that carry it out, in the safe order.
@@ -61,7 +80,14 @@ impl Change {
             Self::Drain(id) | Self::Reboot(id) => node.id == *id,
             Self::Upgrade(_) => true,
         };
-        Ok(ctx.snapshot.nodes.get()?.value.iter().filter(is_meant).collect())
+        Ok(ctx
+            .snapshot
+            .nodes
+            .get()?
+            .value
+            .iter()
+            .filter(is_meant)
+            .collect())
     }
 }
 
@@ -74,7 +100,11 @@ struct Hazard {
 }
 
 /// Describes a kind: the problem, what holds without it, and the text of `explain`.
-const fn meta(id: &'static str, severity: Severity, [title, healthy, explain]: [&'static str; 3]) -> Meta {
+const fn meta(
+    id: &'static str,
+    severity: Severity,
+    [title, healthy, explain]: [&'static str; 3],
+) -> Meta {
     Meta {
         id: Cow::Borrowed(id),
         title: Cow::Borrowed(title),
@@ -118,8 +148,13 @@ impl Check for Prediction<'_> {
     fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         if let Err(Gap { source, why }) = (self.kind.run)(self, ctx, out) {
             // What does not apply to a worker is still not known.
-            let why =
-                if why.is_inconclusive() { why } else { GapReason::Undecidable { what: why.to_string() } };
+            let why = if why.is_inconclusive() {
+                why
+            } else {
+                GapReason::Undecidable {
+                    what: why.to_string(),
+                }
+            };
             out.inconclusive(Subject::Cluster, Gap { source, why });
         }
     }

@@ -12,16 +12,29 @@ pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>
     let mut nodes = change.nodes(ctx)?;
     // Managers before workers, and the leader last of them, so that there is one election.
     nodes.sort_by_cached_key(|node| {
-        (node.manager.as_ref().map_or(2, |manager| u8::from(manager.leader)), &node.name)
+        (
+            node.manager
+                .as_ref()
+                .map_or(2, |manager| u8::from(manager.leader)),
+            &node.name,
+        )
     });
-    let Some(node) = nodes.first() else { return Ok(Vec::new()) };
+    let Some(node) = nodes.first() else {
+        return Ok(Vec::new());
+    };
     Ok(match change {
         Change::Drain(_) => vec![drain(node, ctx)?],
         Change::Reboot(_) => {
             let is_locked = node.manager.is_some() && ctx.snapshot.cluster.get()?.autolock;
             let reboot = step!("what-if/reboot", &node.name);
-            let unlock = is_locked.then(|| Step::Unlock { node: (&node.name).into() });
-            [drain(node, ctx)?, reboot].into_iter().chain(unlock).chain(restore_availability(node)).collect()
+            let unlock = is_locked.then(|| Step::Unlock {
+                node: (&node.name).into(),
+            });
+            [drain(node, ctx)?, reboot]
+                .into_iter()
+                .chain(unlock)
+                .chain(restore_availability(node))
+                .collect()
         }
         Change::Upgrade(version) => {
             let names: Vec<_> = nodes.iter().map(|node| &node.name).collect();
@@ -43,20 +56,28 @@ pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>
 fn restore_availability(node: &Node) -> Option<Step> {
     let (name, id) = (node.name.clone(), node.id.to_string());
     match node.availability {
-        Availability::Active => Some(Step::ActivateNode { node: Target::AnyManager, name, id }),
+        Availability::Active => Some(Step::ActivateNode {
+            node: Target::AnyManager,
+            name,
+            id,
+        }),
         Availability::Pause => Some(step!("what-if/pause-again", Target::AnyManager, name, id)),
         _ => None,
     }
 }
 
 fn drain(node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
-    let runs_here = |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id);
+    let runs_here =
+        |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id);
     let services = ctx.snapshot.services.get()?.iter();
     let jobs = services.filter(|service| service.job && ctx.tasks_of(service).any(runs_here));
     let jobs: Vec<_> = jobs.map(|job| &job.name).collect();
     let mut text = format!("drain {}, and wait until its tasks have stopped", node.name);
     if !jobs.is_empty() {
-        text += &format!(". A drain does not stop jobs, so this waits for the end of {}", join_names(&jobs));
+        text += &format!(
+            ". A drain does not stop jobs, so this waits for the end of {}",
+            join_names(&jobs)
+        );
     }
     let id = shell_quote(node.id.as_str());
     Ok(Step::manual(

@@ -13,8 +13,15 @@ pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) ->
         return false;
     }
     // The first restart after any change of the service, such as scaling it, begins a new count.
-    let changed = service.update.as_ref().map_or(service.updated, |update| update.started);
-    let count_began = if changed < current.created { changed } else { None };
+    let changed = service
+        .update
+        .as_ref()
+        .map_or(service.updated, |update| update.started);
+    let count_began = if changed < current.created {
+        changed
+    } else {
+        None
+    };
     let mut restarts = 0;
     let mut task = current;
     for replaced in slot.before(current) {
@@ -32,7 +39,8 @@ pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) ->
 
 /// The window ends at the last status of the current task, which is its start, and not at the drain.
 fn is_before_window(service: &Service, restarted: &Task, current: &Task) -> bool {
-    let (Some(window), Some(restart), Some(end)) = (service.restart_window, restarted.created, current.since)
+    let (Some(window), Some(restart), Some(end)) =
+        (service.restart_window, restarted.created, current.since)
     else {
         return false;
     };

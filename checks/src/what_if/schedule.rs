@@ -50,19 +50,32 @@ type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
 pub(super) fn without<'a>(gone: &Node, ctx: &CheckContext<'a>) -> Result<Vec<Fate<'a>>, Gap> {
     let (nodes, services) = (ctx.snapshot.nodes.get()?, ctx.snapshot.services.get()?);
     let images = Images::from_tasks(&ctx.snapshot.tasks.get()?.value);
-    let open = nodes.value.iter().filter(|node| node.id != gone.id && is_open(node));
-    let mut candidates: Candidates<'a> = open.map(|node| (&node.id, Candidate::new(node))).collect();
+    let open = nodes
+        .value
+        .iter()
+        .filter(|node| node.id != gone.id && is_open(node));
+    let mut candidates: Candidates<'a> =
+        open.map(|node| (&node.id, Candidate::new(node))).collect();
     let mut leaving = Vec::new();
     for service in &services.value {
-        let mut fate =
-            Fate { service, elsewhere: 0, moved: Vec::new(), stranded: Vec::new(), may_lack_image: None };
+        let mut fate = Fate {
+            service,
+            elsewhere: 0,
+            moved: Vec::new(),
+            stranded: Vec::new(),
+            may_lack_image: None,
+        };
         let mut replaced = 0;
         for slot in slots(service, ctx) {
-            let Some(task) = slot.running().or_else(|| slot.current()) else { continue };
+            let Some(task) = slot.running().or_else(|| slot.current()) else {
+                continue;
+            };
             let Some(node) = &task.node else { continue };
             if *node != gone.id {
                 fate.elsewhere += usize::from(task.state == TaskState::Running);
-                candidates.entry(node).and_modify(|candidate| candidate.add(service, task.reserved));
+                candidates
+                    .entry(node)
+                    .and_modify(|candidate| candidate.add(service, task.reserved));
             } else if service.replicas.is_none() {
                 fate.stranded.push(Obstacle::Global);
             } else if service.restart == RestartCondition::None {
@@ -86,10 +99,17 @@ pub(super) fn without<'a>(gone: &Node, ctx: &CheckContext<'a>) -> Result<Vec<Fat
 }
 
 /// Gives each of `count` new tasks the best node that fits.
-fn place<'a>(fate: &mut Fate<'a>, count: usize, candidates: &mut Candidates<'a>, images: &Images<'_>) {
+fn place<'a>(
+    fate: &mut Fate<'a>,
+    count: usize,
+    candidates: &mut Candidates<'a>,
+    images: &Images<'_>,
+) {
     let service = fate.service;
-    let mut queue: BTreeMap<_, _> =
-        candidates.values_mut().map(|candidate| (candidate.rank(service), candidate)).collect();
+    let mut queue: BTreeMap<_, _> = candidates
+        .values_mut()
+        .map(|candidate| (candidate.rank(service), candidate))
+        .collect();
     let mut closest = Obstacle::NoOtherNode;
     while fate.moved.len() < count
         && let Some((_, best)) = queue.pop_first()
@@ -104,12 +124,19 @@ fn place<'a>(fate: &mut Fate<'a>, count: usize, candidates: &mut Candidates<'a>,
             }
         }
     }
-    fate.stranded.extend(std::iter::repeat_n(closest, count - fate.moved.len()));
+    fate.stranded
+        .extend(std::iter::repeat_n(closest, count - fate.moved.len()));
     let has_image = |node: &Node| images.is_available(&service.image, &node.id);
     // After five rejections the scheduler prefers another node, but each rejection uses a restart attempt.
     let is_taken_over = service.restart_attempts == 0
-        && queue.values().any(|other| has_image(other.node) && other.obstacle(service).is_none());
-    fate.may_lack_image = fate.moved.iter().copied().find(|node| !is_taken_over && !has_image(node));
+        && queue
+            .values()
+            .any(|other| has_image(other.node) && other.obstacle(service).is_none());
+    fate.may_lack_image = fate
+        .moved
+        .iter()
+        .copied()
+        .find(|node| !is_taken_over && !has_image(node));
 }
 
 /// A node that accepts tasks, with the sums of what its tasks use.
@@ -124,18 +151,30 @@ struct Candidate<'a> {
 impl<'a> Candidate<'a> {
     fn new(node: &'a Node) -> Self {
         let (tasks_by_service, reserved, host_ports) = Default::default();
-        Self { node, tasks: 0, tasks_by_service, reserved, host_ports }
+        Self {
+            node,
+            tasks: 0,
+            tasks_by_service,
+            reserved,
+            host_ports,
+        }
     }
 
     fn add(&mut self, service: &'a Service, reserved: Resources) {
         self.tasks += 1;
-        *self.tasks_by_service.entry(service.id.as_str()).or_default() += 1;
+        *self
+            .tasks_by_service
+            .entry(service.id.as_str())
+            .or_default() += 1;
         self.reserved = self.reserved.saturating_add(reserved);
         self.host_ports.extend(host_ports(service));
     }
 
     fn replicas(&self, service: &Service) -> u64 {
-        self.tasks_by_service.get(service.id.as_str()).copied().unwrap_or(0)
+        self.tasks_by_service
+            .get(service.id.as_str())
+            .copied()
+            .unwrap_or(0)
     }
 
     /// The scheduler prefers the node with the fewest tasks of the service, then with the fewest of all.
@@ -167,6 +206,9 @@ impl<'a> Candidate<'a> {
 }
 
 fn host_ports(service: &Service) -> impl Iterator<Item = (u16, Option<Protocol>)> {
-    let fixed = service.ports.iter().filter(|port| !port.ingress && port.published != 0);
+    let fixed = service
+        .ports
+        .iter()
+        .filter(|port| !port.ingress && port.published != 0);
     fixed.map(|port| (port.published, port.protocol))
 }

@@ -6,7 +6,8 @@ use super::{Hazard, Prediction, meta};
 use swarm_facts::swarm::Node;
 use swarm_model::phrase::join_names;
 use swarm_model::{
-    CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target, shell_quote,
+    CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
+    shell_quote,
 };
 
 pub(super) static NO_NODE: Hazard = Hazard {
@@ -84,13 +85,24 @@ fn each(
     let tasks = ctx.snapshot.tasks.get()?;
     for node in prediction.change.nodes(ctx)? {
         for fate in without(node, ctx)? {
-            let Some(Loss { summary, is_certain, remedy }) = loss(&fate, node) else {
+            let Some(Loss {
+                summary,
+                is_certain,
+                remedy,
+            }) = loss(&fate, node)
+            else {
                 continue;
             };
             let (name, here) = (&fate.service.name, fate.moved.len() + fate.stranded.len());
-            let shown =
-                format!("tasks of {name}: {here} on {}, {} on other nodes", node.name, fate.elsewhere);
-            let finding = out.report(Subject::Service(name.clone()), summary, Evidence::value(tasks, shown));
+            let shown = format!(
+                "tasks of {name}: {here} on {}, {} on other nodes",
+                node.name, fate.elsewhere
+            );
+            let finding = out.report(
+                Subject::Service(name.clone()),
+                summary,
+                Evidence::value(tasks, shown),
+            );
             finding.remedy(remedy);
             if !is_certain {
                 finding.severity(Severity::Warning);
@@ -108,64 +120,108 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
     let service = fate.service;
     let most = service.placement.max_replicas;
     let (reason, text, options) = match fate.stranded.first()? {
-        Obstacle::NoOtherNode => {
-            ("no other node accepts tasks".into(), "add a node, or set one active", None)
-        }
+        Obstacle::NoOtherNode => (
+            "no other node accepts tasks".into(),
+            "add a node, or set one active",
+            None,
+        ),
         Obstacle::Constraints => (
-            format!("no other node satisfies {}", join_names(&service.placement.constraints)),
+            format!(
+                "no other node satisfies {}",
+                join_names(&service.placement.constraints)
+            ),
             "give another node what the constraints require, and the data of the service",
             None,
         ),
-        Obstacle::Platform => {
-            ("its image is not built for the other nodes".into(), "build the image for their platform", None)
-        }
+        Obstacle::Platform => (
+            "its image is not built for the other nodes".into(),
+            "build the image for their platform",
+            None,
+        ),
         Obstacle::MaxReplicas => (
             format!("the other nodes already run their maximum of {most}"),
             "allow more tasks on one node",
-            Some(format!("--replicas-max-per-node {}", most.saturating_add(fate.stranded.len() as u64))),
+            Some(format!(
+                "--replicas-max-per-node {}",
+                most.saturating_add(fate.stranded.len() as u64)
+            )),
         ),
-        Obstacle::HostPort(port) => {
-            (format!("host port {port} is taken on the other nodes"), "add a node", None)
-        }
-        Obstacle::Reservations => {
-            ("no other node has room for its reservations".into(), "reserve less, or add a node", None)
-        }
+        Obstacle::HostPort(port) => (
+            format!("host port {port} is taken on the other nodes"),
+            "add a node",
+            None,
+        ),
+        Obstacle::Reservations => (
+            "no other node has room for its reservations".into(),
+            "reserve less, or add a node",
+            None,
+        ),
         Obstacle::NotRestarted => {
             let remedy = allow_restart(fate, node, "--restart-condition any");
-            return Some(fewer_tasks(fate, node, "its restart condition is none", remedy));
+            return Some(fewer_tasks(
+                fate,
+                node,
+                "its restart condition is none",
+                remedy,
+            ));
         }
         Obstacle::AttemptsUsedUp => {
             let remedy = allow_restart(fate, node, "--restart-max-attempts 0");
-            return Some(fewer_tasks(fate, node, "its restart attempts are used up", remedy));
+            return Some(fewer_tasks(
+                fate,
+                node,
+                "its restart attempts are used up",
+                remedy,
+            ));
         }
-        Obstacle::Global => {
-            ("it is global and runs on no other node".into(), "let it run on a second node", None)
-        }
+        Obstacle::Global => (
+            "it is global and runs on no other node".into(),
+            "let it run on a second node",
+            None,
+        ),
     };
     Some(fewer_tasks(
         fate,
         node,
         &reason,
-        remedy!("what-if/make-room", Target::AnyManager, service = service.name)
-            .then([update(fate, text, options)]),
+        remedy!(
+            "what-if/make-room",
+            Target::AnyManager,
+            service = service.name
+        )
+        .then([update(fate, text, options)]),
     ))
 }
 
 fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Loss {
     let (name, left) = (&fate.service.name, fate.elsewhere + fate.moved.len());
     let all = left + fate.stranded.len();
-    let summary = format!("without {}, {name} would run {left} of {all} tasks because {reason}", node.name);
-    Loss { summary, is_certain: left == 0, remedy }
+    let summary = format!(
+        "without {}, {name} would run {left} of {all} tasks because {reason}",
+        node.name
+    );
+    Loss {
+        summary,
+        is_certain: left == 0,
+        remedy,
+    }
 }
 
 /// Changes the restart policy by this option. That replaces the tasks, which must not lose their data by it.
 fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
     let (text, options) = match (local_data(fate.service), pin(fate, node)) {
-        (None, _) => ("change the restart policy before the drain", Some(option.to_owned())),
-        (Some(_), Some(pin)) => {
-            ("change the restart policy, and keep the service with its data", Some(format!("{option} {pin}")))
-        }
-        (Some(_), None) => ("move its data to shared storage, and then change the restart policy", None),
+        (None, _) => (
+            "change the restart policy before the drain",
+            Some(option.to_owned()),
+        ),
+        (Some(_), Some(pin)) => (
+            "change the restart policy, and keep the service with its data",
+            Some(format!("{option} {pin}")),
+        ),
+        (Some(_), None) => (
+            "move its data to shared storage, and then change the restart policy",
+            None,
+        ),
     };
     remedy!(
         "what-if/allow-replacement",
@@ -218,7 +274,10 @@ fn image(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
     let (service, to) = (fate.service, &fate.may_lack_image?.name);
     let image = service.image.split('@').next().unwrap_or_default();
     Some(Loss {
-        summary: format!("{} would move to {to}, which may be unable to get its image {image}", service.name),
+        summary: format!(
+            "{} would move to {to}, which may be unable to get its image {image}",
+            service.name
+        ),
         is_certain: false,
         remedy: remedy!(
             "what-if/distribute-image",
@@ -240,7 +299,9 @@ fn gap(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
     let step = update(
         fate,
         "if two of its tasks may run at once, start the new one first; remove the constraint afterwards",
-        Some(format!("--update-order start-first --constraint-add {not_here}")),
+        Some(format!(
+            "--update-order start-first --constraint-add {not_here}"
+        )),
     );
     Some(Loss {
         summary: format!(

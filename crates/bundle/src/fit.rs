@@ -12,12 +12,20 @@ pub fn fit(bundle: &mut Bundle) {
 
 /// Keeps only the last `lines` lines of each log.
 pub fn shorten_logs(bundle: &mut Bundle, lines: usize) {
-    let logs: Vec<String> =
-        bundle.entries(FactGroup::EngineLog).map(|entry| entry.artifact.clone()).collect();
+    let logs: Vec<String> = bundle
+        .entries(FactGroup::EngineLog)
+        .map(|entry| entry.artifact.clone())
+        .collect();
     for log in logs {
-        let Some(content) = bundle.artifacts.get_mut(&log) else { continue };
-        let mut ends =
-            content.iter().enumerate().rev().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| at + 1);
+        let Some(content) = bundle.artifacts.get_mut(&log) else {
+            continue;
+        };
+        let mut ends = content
+            .iter()
+            .enumerate()
+            .rev()
+            .filter(|(_, byte)| **byte == b'\n')
+            .map(|(at, _)| at + 1);
         let unended = usize::from(content.last().is_some_and(|byte| *byte != b'\n'));
         // The end of the line before the first that stays.
         let start = ends.nth(lines.saturating_sub(unended));
@@ -41,17 +49,39 @@ pub(super) fn fit_into(bundle: &mut Bundle, most_of_one: u64, most: u64) {
         leave_out(bundle, &name, most_of_one);
     }
     while bundle.artifacts.values().map(size).sum::<u64>() > most {
-        let is_log = |name: &str| bundle.entries(FactGroup::EngineLog).any(|entry| entry.artifact == name);
-        let largest = bundle.artifacts.iter().max_by_key(|(name, content)| (is_log(name), content.len()));
-        let Some(name) = largest.map(|(name, _)| name.clone()) else { return };
+        let is_log = |name: &str| {
+            bundle
+                .entries(FactGroup::EngineLog)
+                .any(|entry| entry.artifact == name)
+        };
+        let largest = bundle
+            .artifacts
+            .iter()
+            .max_by_key(|(name, content)| (is_log(name), content.len()));
+        let Some(name) = largest.map(|(name, _)| name.clone()) else {
+            return;
+        };
         leave_out(bundle, &name, most);
     }
 }
 
 fn leave_out(bundle: &mut Bundle, name: &str, most: u64) {
-    let Some(content) = bundle.artifacts.remove(name) else { return };
-    let what = format!("its {} bytes were left out: the bundle takes {} MiB", content.len(), most >> 20);
-    for entry in bundle.manifest.entries.iter_mut().filter(|entry| entry.artifact == name) {
-        entry.status = ArtifactStatus::Failed { why: GapReason::Undecidable { what: what.clone() } };
+    let Some(content) = bundle.artifacts.remove(name) else {
+        return;
+    };
+    let what = format!(
+        "its {} bytes were left out: the bundle takes {} MiB",
+        content.len(),
+        most >> 20
+    );
+    for entry in bundle
+        .manifest
+        .entries
+        .iter_mut()
+        .filter(|entry| entry.artifact == name)
+    {
+        entry.status = ArtifactStatus::Failed {
+            why: GapReason::Undecidable { what: what.clone() },
+        };
     }
 }

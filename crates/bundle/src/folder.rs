@@ -8,9 +8,16 @@ use std::path::Path;
 /// The bytes of the bundle: of the folder that has its manifest, or of the one around it.
 pub(super) fn packed(path: &Path) -> io::Result<Vec<u8>> {
     let inner = path.join(FOLDER);
-    let folder = if inner.is_dir() { inner.as_path() } else { path };
+    let folder = if inner.is_dir() {
+        inner.as_path()
+    } else {
+        path
+    };
     if !folder.join(MANIFEST).is_file() {
-        return Err(io::Error::new(io::ErrorKind::NotFound, format!("the folder has no {MANIFEST}")));
+        return Err(io::Error::new(
+            io::ErrorKind::NotFound,
+            format!("the folder has no {MANIFEST}"),
+        ));
     }
     let mut archive = tar::Builder::new(zstd::Encoder::new(Vec::new(), 1)?);
     add(&mut archive, folder, FOLDER)?;
@@ -29,7 +36,10 @@ fn add(archive: &mut tar::Builder<impl Write>, folder: &Path, name: &str) -> io:
         } else if kind.is_file() {
             let size = entry.metadata()?.len();
             if size > MAX_ARTIFACT_BYTES {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, format!("{name} is too large")));
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    format!("{name} is too large"),
+                ));
             }
             let mut header = tar::Header::new_ustar();
             header.set_path(&name)?;

@@ -2,8 +2,8 @@
 //! the artifacts of one host are in memory at a time.
 
 use super::{
-    FOLDER, MANIFEST, MAX_ARTIFACT_BYTES, MAX_ARTIFACTS, MAX_MACHINE_BYTES, MERGED, Merged, NODES, SUMS,
-    folder, sums, upgrade,
+    FOLDER, MANIFEST, MAX_ARTIFACT_BYTES, MAX_ARTIFACTS, MAX_MACHINE_BYTES, MERGED, Merged, NODES,
+    SUMS, folder, sums, upgrade,
 };
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,19 +75,37 @@ pub fn each(path: &Path, each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedErr
 
 /// Reads a bundle that [`each`] reads afterwards if it has several machines: only the digests of the first one are compared.
 pub fn skim(path: &Path, each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedError> {
-    of_path(path, Reading { skims: true, ..Reading::default() }, each)
+    of_path(
+        path,
+        Reading {
+            skims: true,
+            ..Reading::default()
+        },
+        each,
+    )
 }
 
-fn of_path(path: &Path, reading: Reading, each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedError> {
-    let file = File::open(path).map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
-    let metadata = file.metadata().map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
+fn of_path(
+    path: &Path,
+    reading: Reading,
+    each: &mut dyn FnMut(Bundle),
+) -> Result<(), ExpectedError> {
+    let file =
+        File::open(path).map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
+    let metadata = file
+        .metadata()
+        .map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
     if metadata.is_dir() {
-        let packed =
-            folder::packed(path).map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
-        return of_bytes(packed.as_slice(), reading, each).map_err(|what| ExpectedError::bundle(path, &what));
+        let packed = folder::packed(path)
+            .map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
+        return of_bytes(packed.as_slice(), reading, each)
+            .map_err(|what| ExpectedError::bundle(path, &what));
     }
     if !metadata.is_file() {
-        return Err(ExpectedError::bundle(path, "it is neither a regular file nor a folder"));
+        return Err(ExpectedError::bundle(
+            path,
+            "it is neither a regular file nor a folder",
+        ));
     }
     of_bytes(file, reading, each).map_err(|what| ExpectedError::bundle(path, &what))
 }
@@ -97,10 +115,22 @@ pub fn each_from(bytes: impl Read, each: &mut dyn FnMut(Bundle)) -> Result<(), S
     of_bytes(bytes, Reading::default(), each)
 }
 
-fn of_bytes(bytes: impl Read, mut reading: Reading, each: &mut dyn FnMut(Bundle)) -> Result<(), String> {
+fn of_bytes(
+    bytes: impl Read,
+    mut reading: Reading,
+    each: &mut dyn FnMut(Bundle),
+) -> Result<(), String> {
     let packed = Cell::new(0);
-    let bytes = zstd::Decoder::new(Packed { bytes, read: &packed }).map_err(words)?;
-    let mut archive = tar::Archive::new(Unpacked { bytes, packed: &packed, read: 0 });
+    let bytes = zstd::Decoder::new(Packed {
+        bytes,
+        read: &packed,
+    })
+    .map_err(words)?;
+    let mut archive = tar::Archive::new(Unpacked {
+        bytes,
+        packed: &packed,
+        read: 0,
+    });
     // Raw: what would have to be read into memory to know an entry's name is no name of ours.
     for entry in archive.entries().map_err(words)?.raw(true) {
         let mut entry = entry.map_err(words)?;
@@ -112,13 +142,24 @@ fn of_bytes(bytes: impl Read, mut reading: Reading, each: &mut dyn FnMut(Bundle)
         }
         let (machine, name) = place(&entry.path().map_err(words)?)?;
         reading.turn_to(machine, each)?;
-        let most = if name == MANIFEST { MAX_MANIFEST_BYTES } else { MAX_ARTIFACT_BYTES };
+        let most = if name == MANIFEST {
+            MAX_MANIFEST_BYTES
+        } else {
+            MAX_ARTIFACT_BYTES
+        };
         let size = entry.header().entry_size().map_err(words)?;
         if size > most {
-            return Err(format!("{name} has {size} bytes, and {} MiB are the most", most >> 20));
+            return Err(format!(
+                "{name} has {size} bytes, and {} MiB are the most",
+                most >> 20
+            ));
         }
         let mut content = Vec::with_capacity(size as usize);
-        entry.by_ref().take(most).read_to_end(&mut content).map_err(words)?;
+        entry
+            .by_ref()
+            .take(most)
+            .read_to_end(&mut content)
+            .map_err(words)?;
         if content.len() as u64 != size {
             return Err("it is not a whole .tar.zst: it ends too early".into());
         }
@@ -166,7 +207,9 @@ impl<R: Read> Read for Unpacked<'_, R> {
             return too_large(format!("it unpacks to more than {} GiB", MAX_BYTES >> 30));
         }
         if self.read > RATIO_COUNTS && self.read / MAX_RATIO > self.packed.get() {
-            return too_large(format!("it unpacks to more than {MAX_RATIO} times its size: it is a bomb"));
+            return too_large(format!(
+                "it unpacks to more than {MAX_RATIO} times its size: it is a bomb"
+            ));
         }
         Ok(read)
     }
@@ -194,7 +237,10 @@ impl Reading {
             return Ok(());
         }
         self.machine_over(each)?;
-        if !self.over.insert(std::mem::replace(&mut self.machine, machine)) {
+        if !self
+            .over
+            .insert(std::mem::replace(&mut self.machine, machine))
+        {
             return Err("it holds a machine in two places".into());
         }
         if self.over.contains(&self.machine) {
@@ -209,7 +255,10 @@ impl Reading {
     fn take(&mut self, name: String, content: Vec<u8>) -> Result<(), String> {
         self.bytes += content.len() as u64;
         if self.bytes > MAX_MACHINE_BYTES {
-            return Err(format!("a machine's artifacts have more than {} MiB", MAX_MACHINE_BYTES >> 20));
+            return Err(format!(
+                "a machine's artifacts have more than {} MiB",
+                MAX_MACHINE_BYTES >> 20
+            ));
         }
         if self.files.len() >= MAX_ARTIFACTS {
             return Err(format!("it holds more than {MAX_ARTIFACTS} artifacts"));
@@ -231,13 +280,18 @@ impl Reading {
         {
             sums::hold(&listed, &files)?;
         }
-        let manifest = files.remove(MANIFEST).ok_or(format!("it has no {MANIFEST}"))?;
+        let manifest = files
+            .remove(MANIFEST)
+            .ok_or(format!("it has no {MANIFEST}"))?;
         if self.merged
             && let Ok(manifest) = serde_json::from_slice::<Manifest>(&manifest)
             && manifest.schema == SCHEMA
         {
             // Most manifests need no upgrade, and there may be thousands.
-            each(Bundle { manifest, artifacts: files });
+            each(Bundle {
+                manifest,
+                artifacts: files,
+            });
             return Ok(());
         }
         let mut value: serde_json::Value = serde_json::from_slice(&manifest).map_err(malformed)?;
@@ -246,15 +300,22 @@ impl Reading {
         match value.get("schema").and_then(|schema| schema.as_str()) {
             Some(SCHEMA) if self.machine.is_empty() || self.merged => {
                 let manifest: Manifest = serde_json::from_value(value).map_err(malformed)?;
-                each(Bundle { manifest, artifacts: files });
+                each(Bundle {
+                    manifest,
+                    artifacts: files,
+                });
                 Ok(())
             }
             Some(MERGED) if self.machine.is_empty() && files.is_empty() => {
                 self.merged = true;
-                serde_json::from_value::<Merged>(value).map(drop).map_err(malformed)
+                serde_json::from_value::<Merged>(value)
+                    .map(drop)
+                    .map_err(malformed)
             }
             Some(SCHEMA | MERGED) => Err("its manifests and its folders disagree".into()),
-            Some(other) => Err(format!("it is {other}, and this version reads {SCHEMA} and {MERGED}")),
+            Some(other) => Err(format!(
+                "it is {other}, and this version reads {SCHEMA} and {MERGED}"
+            )),
             None => Err(format!("its {MANIFEST} names no schema")),
         }
     }
@@ -271,11 +332,18 @@ fn malformed(error: serde_json::Error) -> String {
 /// The machine's folder, empty where there is none, and the name of an artifact: a relative path below the bundle's
 /// folder, with no way up.
 fn place(path: &Path) -> Result<(String, String), String> {
-    let inside = path.strip_prefix(FOLDER).map_err(|_| format!("{} is outside {FOLDER}/", path.display()))?;
-    let plain = inside.components().all(|part| matches!(part, Component::Normal(_)));
+    let inside = path
+        .strip_prefix(FOLDER)
+        .map_err(|_| format!("{} is outside {FOLDER}/", path.display()))?;
+    let plain = inside
+        .components()
+        .all(|part| matches!(part, Component::Normal(_)));
     let name = inside.to_str().filter(|name| plain && !name.is_empty());
     let name = name.ok_or_else(|| format!("{} is not a plain relative path", path.display()))?;
-    let Some(below) = name.strip_prefix(NODES).and_then(|name| name.strip_prefix('/')) else {
+    let Some(below) = name
+        .strip_prefix(NODES)
+        .and_then(|name| name.strip_prefix('/'))
+    else {
         return Ok((String::new(), name.to_owned()));
     };
     match below.split_once('/') {

@@ -20,7 +20,9 @@ pub(super) fn hold(sums: &[u8], files: &BTreeMap<String, Vec<u8>>) -> Result<(),
     let text = std::str::from_utf8(sums).map_err(|_| format!("its {SUMS} is no text"))?;
     let mut listed = BTreeMap::new();
     for line in text.lines() {
-        let (sum, name) = line.split_once("  ").ok_or_else(|| format!("its {SUMS} is malformed"))?;
+        let (sum, name) = line
+            .split_once("  ")
+            .ok_or_else(|| format!("its {SUMS} is malformed"))?;
         if listed.insert(name, sum).is_some() {
             return Err(format!("its {SUMS} names {name} twice"));
         }
@@ -28,7 +30,11 @@ pub(super) fn hold(sums: &[u8], files: &BTreeMap<String, Vec<u8>>) -> Result<(),
     for (name, content) in files {
         match listed.remove(name.as_str()) {
             Some(sum) if sum == sha256::of(content) => {}
-            Some(_) => return Err(format!("{name} is not what was written: its digest is another")),
+            Some(_) => {
+                return Err(format!(
+                    "{name} is not what was written: its digest is another"
+                ));
+            }
             None => return Err(format!("{name} was put in later: {SUMS} does not name it")),
         }
     }

@@ -24,12 +24,27 @@ fn bundle() -> Bundle {
         unprivileged: false,
         root: None,
         entries: vec![
-            entry(FactGroup::Info, "engine/info.json", ArtifactStatus::Collected),
-            entry(FactGroup::DaemonJson, "files/daemon.json", ArtifactStatus::Absent),
-            entry(FactGroup::Nodes, "engine/nodes.json", ArtifactStatus::Failed { why }),
+            entry(
+                FactGroup::Info,
+                "engine/info.json",
+                ArtifactStatus::Collected,
+            ),
+            entry(
+                FactGroup::DaemonJson,
+                "files/daemon.json",
+                ArtifactStatus::Absent,
+            ),
+            entry(
+                FactGroup::Nodes,
+                "engine/nodes.json",
+                ArtifactStatus::Failed { why },
+            ),
         ],
     };
-    Bundle { manifest, artifacts: [("engine/info.json".to_owned(), b"{}".to_vec())].into() }
+    Bundle {
+        manifest,
+        artifacts: [("engine/info.json".to_owned(), b"{}".to_vec())].into(),
+    }
 }
 
 /// An archive with these entries, whatever they are.
@@ -67,21 +82,43 @@ fn reads_an_unpacked_bundle_and_follows_no_link() {
         assert_eq!(super::read(&unpacked).unwrap(), bundle());
     }
     std::os::unix::fs::symlink("/etc/passwd", folder.path().join("swarm-doctor/files")).unwrap();
-    assert!(super::read(folder.path()).unwrap_err().to_string().contains("neither a file nor a folder"));
-    assert!(super::read(&std::env::temp_dir()).unwrap_err().to_string().contains("no manifest.json"));
+    assert!(
+        super::read(folder.path())
+            .unwrap_err()
+            .to_string()
+            .contains("neither a file nor a folder")
+    );
+    assert!(
+        super::read(&std::env::temp_dir())
+            .unwrap_err()
+            .to_string()
+            .contains("no manifest.json")
+    );
 }
 
 #[test]
 fn refuses_paths_that_lead_out() {
-    for name in ["../etc/passwd", "swarm-doctor/../../x", "/etc/passwd", "other/x"] {
+    for name in [
+        "../etc/passwd",
+        "swarm-doctor/../../x",
+        "/etc/passwd",
+        "other/x",
+    ] {
         let error = read_from(&archive(&[(name, tar::EntryType::Regular, b"x")])[..]).unwrap_err();
-        assert!(error.contains("outside") || error.contains("plain relative"), "{name}: {error}");
+        assert!(
+            error.contains("outside") || error.contains("plain relative"),
+            "{name}: {error}"
+        );
     }
 }
 
 #[test]
 fn refuses_links_and_devices() {
-    for kind in [tar::EntryType::Symlink, tar::EntryType::Link, tar::EntryType::Char] {
+    for kind in [
+        tar::EntryType::Symlink,
+        tar::EntryType::Link,
+        tar::EntryType::Char,
+    ] {
         let error = read_from(&archive(&[("swarm-doctor/x", kind, b"")])[..]).unwrap_err();
         assert!(error.contains("other than plain files"), "{error}");
     }
@@ -89,9 +126,17 @@ fn refuses_links_and_devices() {
 
 #[test]
 fn refuses_what_is_cut_short_or_no_archive() {
-    let whole = archive(&[("swarm-doctor/manifest.json", tar::EntryType::Regular, &[b' '; 4096])]);
+    let whole = archive(&[(
+        "swarm-doctor/manifest.json",
+        tar::EntryType::Regular,
+        &[b' '; 4096],
+    )]);
     for length in [0, 3, whole.len() / 2, whole.len() - 3] {
-        assert!(read_from(&whole[..length]).is_err(), "{length} of {} bytes", whole.len());
+        assert!(
+            read_from(&whole[..length]).is_err(),
+            "{length} of {} bytes",
+            whole.len()
+        );
     }
     assert!(read_from(&b"no archive at all"[..]).is_err());
 }
@@ -99,23 +144,37 @@ fn refuses_what_is_cut_short_or_no_archive() {
 #[test]
 fn leaves_out_what_is_too_large_and_says_so() {
     let mut large = bundle();
-    large.artifacts.insert("engine/info.json".into(), vec![b' '; 100]);
+    large
+        .artifacts
+        .insert("engine/info.json".into(), vec![b' '; 100]);
     super::fit::fit_into(&mut large, 99, 1000);
     assert!(large.artifacts.is_empty());
-    let ArtifactStatus::Failed { why } = &large.manifest.entries[0].status else { unreachable!() };
+    let ArtifactStatus::Failed { why } = &large.manifest.entries[0].status else {
+        unreachable!()
+    };
     assert!(why.to_string().contains("100 bytes were left out"), "{why}");
     let mut whole = bundle();
-    whole.artifacts.insert("log/messages".into(), vec![b' '; 10]);
-    whole.artifacts.insert("engine/info.json".into(), vec![b' '; 100]);
+    whole
+        .artifacts
+        .insert("log/messages".into(), vec![b' '; 10]);
+    whole
+        .artifacts
+        .insert("engine/info.json".into(), vec![b' '; 100]);
     whole.manifest.entries[1].artifact = "log/messages".into();
     whole.manifest.entries[1].need = FactGroup::EngineLog;
     super::fit::fit_into(&mut whole, 1000, 105);
-    assert_eq!(whole.artifacts.keys().collect::<Vec<_>>(), ["engine/info.json"]);
+    assert_eq!(
+        whole.artifacts.keys().collect::<Vec<_>>(),
+        ["engine/info.json"]
+    );
 }
 
 #[test]
 fn several_machines_stand_in_one_bundle() {
-    let path = std::env::temp_dir().join(format!("swarm-doctor-merged-{}.tar.zst", std::process::id()));
+    let path = std::env::temp_dir().join(format!(
+        "swarm-doctor-merged-{}.tar.zst",
+        std::process::id()
+    ));
     let mut writer = super::Writer::of_several(&path).unwrap();
     let mut second = bundle();
     // A name that leads nowhere, and one that is there already.
@@ -143,14 +202,24 @@ fn refuses_a_bomb() {
 #[test]
 fn says_which_schema_it_does_not_know() {
     let manifest = br#"{"schema":"swarm-doctor.bundle/v9","more":1}"#;
-    let error = read_from(&archive(&[("swarm-doctor/manifest.json", tar::EntryType::Regular, manifest)])[..]);
+    let error = read_from(
+        &archive(&[(
+            "swarm-doctor/manifest.json",
+            tar::EntryType::Regular,
+            manifest,
+        )])[..],
+    );
     assert!(error.unwrap_err().contains("v9"));
 }
 
 #[test]
 fn refuses_a_name_that_comes_twice() {
     let twice = ("swarm-doctor/x", tar::EntryType::Regular, &b"1"[..]);
-    assert!(read_from(&archive(&[twice, twice])[..]).unwrap_err().contains("twice"));
+    assert!(
+        read_from(&archive(&[twice, twice])[..])
+            .unwrap_err()
+            .contains("twice")
+    );
 }
 
 #[test]
@@ -158,7 +227,9 @@ fn the_last_lines_of_a_log_stay() {
     let shortened = |text: &str, lines| {
         let mut bundle = bundle();
         bundle.manifest.entries[0].need = FactGroup::EngineLog;
-        bundle.artifacts.insert("engine/info.json".into(), text.into());
+        bundle
+            .artifacts
+            .insert("engine/info.json".into(), text.into());
         super::shorten_logs(&mut bundle, lines);
         String::from_utf8(bundle.artifacts["engine/info.json"].clone()).unwrap()
     };

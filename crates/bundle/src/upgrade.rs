@@ -9,8 +9,10 @@ use swarm_facts::bundle::SCHEMA;
 type Renames = &'static [(&'static str, &'static str)];
 
 /// Artifacts with another path.
-const PATHS: Renames =
-    &[("overheard.json", "gossip-capture.json"), ("host/callers.json", "host/manager-connections.json")];
+const PATHS: Renames = &[
+    ("overheard.json", "gossip-capture.json"),
+    ("host/callers.json", "host/manager-connections.json"),
+];
 
 /// Keys, by the present path of the artifact that holds them.
 const KEYS: &[(&str, Renames)] = &[
@@ -37,7 +39,10 @@ const KEYS: &[(&str, Renames)] = &[
         ],
     ),
     ("host/modules.json", &[("witness", "source")]),
-    ("host/engine-process.json", &[("most_files", "max_open_files")]),
+    (
+        "host/engine-process.json",
+        &[("most_files", "max_open_files")],
+    ),
     ("join.json", &[("authority", "root_ca")]),
 ];
 
@@ -46,7 +51,12 @@ const VALUES: &[(&str, &str, Renames)] = &[
     (
         "host/neighbours.json",
         "state",
-        &[("there", "reachable"), ("silent", "failed"), ("pinned", "permanent"), ("unsure", "stale")],
+        &[
+            ("there", "reachable"),
+            ("silent", "failed"),
+            ("pinned", "permanent"),
+            ("unsure", "stale"),
+        ],
     ),
     (
         "join.json",
@@ -64,7 +74,10 @@ const VALUES: &[(&str, &str, Renames)] = &[
 
 /// Whether a manifest is of format 1: of one machine, or of several.
 pub fn is_format_1(manifest: &Value) -> bool {
-    matches!(manifest.get("schema").and_then(Value::as_str), Some(FORMAT_1 | MERGED_1))
+    matches!(
+        manifest.get("schema").and_then(Value::as_str),
+        Some(FORMAT_1 | MERGED_1)
+    )
 }
 
 /// Gives a manifest and its artifacts the names of the present format. An artifact that is not JSON stays as it is:
@@ -76,7 +89,11 @@ pub fn upgrade(manifest: &mut Value, files: &mut BTreeMap<String, Vec<u8>>) {
         _ => return,
     }
     let entries = manifest.get_mut("entries").and_then(Value::as_array_mut);
-    for entry in entries.into_iter().flatten().filter_map(Value::as_object_mut) {
+    for entry in entries
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_object_mut)
+    {
         upgrade_entry(entry);
     }
     for (old, new) in PATHS {
@@ -85,8 +102,14 @@ pub fn upgrade(manifest: &mut Value, files: &mut BTreeMap<String, Vec<u8>>) {
         }
     }
     for (path, content) in files.iter_mut() {
-        let keys = KEYS.iter().find(|(of, _)| of == path).map_or(&[][..], |(_, renames)| renames);
-        let values = VALUES.iter().find(|(of, _, _)| of == path).map(|(_, key, renames)| (*key, *renames));
+        let keys = KEYS
+            .iter()
+            .find(|(of, _)| of == path)
+            .map_or(&[][..], |(_, renames)| renames);
+        let values = VALUES
+            .iter()
+            .find(|(of, _, _)| of == path)
+            .map(|(_, key, renames)| (*key, *renames));
         if keys.is_empty() && values.is_none() {
             continue;
         }
@@ -100,7 +123,10 @@ pub fn upgrade(manifest: &mut Value, files: &mut BTreeMap<String, Vec<u8>>) {
 
 fn upgrade_entry(entry: &mut Map<String, Value>) {
     if let Some(mut status) = entry.remove("look") {
-        replace(status.get_mut("state"), &[("kept", "collected"), ("missed", "failed")]);
+        replace(
+            status.get_mut("state"),
+            &[("kept", "collected"), ("missed", "failed")],
+        );
         entry.insert("status".into(), status);
     }
     replace(entry.get_mut("need"), &[("overheard", "gossip-capture")]);
@@ -109,7 +135,9 @@ fn upgrade_entry(entry: &mut Map<String, Value>) {
 
 fn replace(value: Option<&mut Value>, renames: Renames) {
     let Some(value) = value else { return };
-    let new = value.as_str().and_then(|old| renames.iter().find(|(of, _)| *of == old));
+    let new = value
+        .as_str()
+        .and_then(|old| renames.iter().find(|(of, _)| *of == old));
     if let Some((_, new)) = new {
         *value = (*new).into();
     }
@@ -117,7 +145,10 @@ fn replace(value: Option<&mut Value>, renames: Renames) {
 
 fn renamed(json: Value, keys: Renames, values: Option<(&str, Renames)>) -> Value {
     match json {
-        Value::Array(items) => items.into_iter().map(|item| renamed(item, keys, values)).collect(),
+        Value::Array(items) => items
+            .into_iter()
+            .map(|item| renamed(item, keys, values))
+            .collect(),
         Value::Object(object) => {
             let pairs = object.into_iter().map(|(key, value)| {
                 let mut value = renamed(value, keys, values);
@@ -147,7 +178,10 @@ mod tests {
                 "overheard.json".to_owned(),
                 br#"{"enough": true, "peers": [{"came": 1, "esp_went": 2}]}"#.to_vec(),
             ),
-            ("host/neighbours.json".to_owned(), br#"[{"state": "pinned"}]"#.to_vec()),
+            (
+                "host/neighbours.json".to_owned(),
+                br#"[{"state": "pinned"}]"#.to_vec(),
+            ),
             ("overlays.json".to_owned(), b"not JSON".to_vec()),
         ]);
         upgrade(&mut manifest, &mut files);

@@ -12,7 +12,9 @@ use swarm_terminal::error::ExpectedError;
 /// Writes the bundle of one machine.
 pub fn write(bundle: &Bundle, path: &Path) -> Result<(), ExpectedError> {
     let mut writer = Writer::begin(path)?;
-    writer.machine_in("", bundle).map_err(|error| writer.failed(&error))?;
+    writer
+        .machine_in("", bundle)
+        .map_err(|error| writer.failed(&error))?;
     writer.end()
 }
 
@@ -43,8 +45,13 @@ impl Writer {
         partial.push(format!(".{}.partial", std::process::id()));
         let partial = PathBuf::from(partial);
         let _guard = Guard::file(&partial);
-        let mut writer =
-            Self { _guard, archive: None, path: path.to_owned(), partial, folders: BTreeSet::new() };
+        let mut writer = Self {
+            _guard,
+            archive: None,
+            path: path.to_owned(),
+            partial,
+            folders: BTreeSet::new(),
+        };
         let archive = create(&writer.partial).and_then(Archive::begin);
         writer.archive = Some(archive.map_err(|error| writer.failed(&error))?);
         Ok(writer)
@@ -53,7 +60,10 @@ impl Writer {
     /// Begins a bundle of several machines.
     pub fn of_several(path: &Path) -> Result<Self, ExpectedError> {
         let mut writer = Self::begin(path)?;
-        let merged = Merged { schema: MERGED.into(), tool: env!("CARGO_PKG_VERSION").into() };
+        let merged = Merged {
+            schema: MERGED.into(),
+            tool: env!("CARGO_PKG_VERSION").into(),
+        };
         let manifest = serde_json::to_vec_pretty(&merged).map_err(io::Error::from);
         let put = manifest.and_then(|manifest| match &mut writer.archive {
             Some(archive) => archive.put(MANIFEST, &manifest, 0),
@@ -66,7 +76,8 @@ impl Writer {
     /// Puts a machine in.
     pub fn machine(&mut self, bundle: &Bundle) -> Result<(), ExpectedError> {
         let folder = format!("{NODES}/{}/", self.folder(bundle.manifest.host.as_str()));
-        self.machine_in(&folder, bundle).map_err(|error| self.failed(&error))
+        self.machine_in(&folder, bundle)
+            .map_err(|error| self.failed(&error))
     }
 
     /// Writes what is left, and puts the bundle in its place.
@@ -83,10 +94,19 @@ impl Writer {
 
     /// A folder's name for a host: one that needs no quotes, and that no other machine has.
     fn folder(&mut self, host: &str) -> String {
-        let plain =
-            |char: char| if char.is_ascii_alphanumeric() || "-_.".contains(char) { char } else { '_' };
+        let plain = |char: char| {
+            if char.is_ascii_alphanumeric() || "-_.".contains(char) {
+                char
+            } else {
+                '_'
+            }
+        };
         let name: String = host.chars().take(64).map(plain).collect();
-        let name = if name.trim_matches('.').is_empty() { "unknown".to_owned() } else { name };
+        let name = if name.trim_matches('.').is_empty() {
+            "unknown".to_owned()
+        } else {
+            name
+        };
         let mut folder = name.clone();
         let mut number = 1;
         while !self.folders.insert(folder.clone()) {
@@ -97,7 +117,9 @@ impl Writer {
     }
 
     fn machine_in(&mut self, folder: &str, bundle: &Bundle) -> io::Result<()> {
-        self.archive.as_mut().map_or(Ok(()), |archive| archive.machine(folder, &withheld(bundle)))
+        self.archive
+            .as_mut()
+            .map_or(Ok(()), |archive| archive.machine(folder, &withheld(bundle)))
     }
 
     /// The error that matters is the first; a file that cannot be removed either was likely never made.
@@ -119,7 +141,11 @@ impl Drop for Writer {
 /// Creates the file, readable by its owner only.
 fn create(path: &Path) -> io::Result<File> {
     use std::os::unix::fs::OpenOptionsExt;
-    File::options().write(true).create_new(true).mode(0o600).open(path)
+    File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)
 }
 
 /// A packed archive that is being written.
@@ -135,7 +161,10 @@ impl<W: Write> Archive<W> {
     fn machine(&mut self, folder: &str, bundle: &Bundle) -> io::Result<()> {
         let seconds = u64::try_from(bundle.manifest.taken.as_second()).unwrap_or_default();
         let manifest = serde_json::to_vec_pretty(&bundle.manifest)?;
-        let artifacts = bundle.artifacts.iter().map(|(name, content)| (name.as_str(), content.as_slice()));
+        let artifacts = bundle
+            .artifacts
+            .iter()
+            .map(|(name, content)| (name.as_str(), content.as_slice()));
         let sums = sums::of(std::iter::once((MANIFEST, manifest.as_slice())).chain(artifacts));
         self.put(&format!("{folder}{MANIFEST}"), &manifest, seconds)?;
         self.put(&format!("{folder}{SUMS}"), sums.as_bytes(), seconds)?;

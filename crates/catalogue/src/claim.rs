@@ -52,7 +52,10 @@ impl Logged {
             && !value.contains(|char: char| char.is_control() || [',', '=', '"'].contains(&char))
             && !value.contains("{{")
             && value.split('/').all(|part| part != "..");
-        is_one_name.then(|| Self { value: value.to_owned(), origin })
+        is_one_name.then(|| Self {
+            value: value.to_owned(),
+            origin,
+        })
     }
 
     /// The value. It still needs quotes for the shell.
@@ -72,13 +75,21 @@ pub struct Mounted<'s> {
 impl<'s> Mounted<'s> {
     /// The innermost mount above the path.
     pub fn find(path: Logged, service: &'s Service) -> Option<Self> {
-        let above = service.mounts.iter().filter(|mount| Path::new(&path.value).starts_with(&mount.target));
-        Some(Self { mount: above.max_by_key(|mount| mount.target.len())?, path })
+        let above = service
+            .mounts
+            .iter()
+            .filter(|mount| Path::new(&path.value).starts_with(&mount.target));
+        Some(Self {
+            mount: above.max_by_key(|mount| mount.target.len())?,
+            path,
+        })
     }
 
     /// The part of the path below the mount point; empty for the mount point itself.
     pub fn below(&self) -> &Path {
-        Path::new(&self.path.value).strip_prefix(&self.mount.target).unwrap_or(Path::new(""))
+        Path::new(&self.path.value)
+            .strip_prefix(&self.mount.target)
+            .unwrap_or(Path::new(""))
     }
 
     /// The same file where the mount is at `root`.
@@ -104,7 +115,11 @@ impl<'a> Claim<'a> {
 
     /// The value, if the service has a variable with this name, or names it in a variable or in its command.
     pub fn in_settings(self, service: &Service) -> Option<Logged> {
-        let texts = service.env.values().chain(&service.command).chain(&service.args);
+        let texts = service
+            .env
+            .values()
+            .chain(&service.command)
+            .chain(&service.args);
         let mut words =
             texts.flat_map(|text| text.split([' ', '\n', '=', ',', ';', '@', '"', '\'', '(', ')']));
         let is_named = service.env.contains_key(self.0) || words.any(|word| word == self.0);
@@ -131,7 +146,10 @@ impl<'a> Claim<'a> {
 
     /// The name of a variable or a version, if the program exited after it wrote it.
     pub fn at_exit(self, writer: Writer) -> Option<Logged> {
-        let is_word = self.0.chars().all(|char| char.is_ascii_alphanumeric() || ['_', '.'].contains(&char));
+        let is_word = self
+            .0
+            .chars()
+            .all(|char| char.is_ascii_alphanumeric() || ['_', '.'].contains(&char));
         if !is_word || writer != Writer::Exited {
             return None;
         }

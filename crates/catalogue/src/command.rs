@@ -5,7 +5,10 @@ use swarm_facts::engine::{EngineAction, EngineService};
 
 /// One command. In a table it is a string, `{ engine = "restart" }` or `{ rollback = "{service}" }`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(untagged, expecting = "a command line, or a table such as { engine = \"restart\" }")]
+#[serde(
+    untagged,
+    expecting = "a command line, or a table such as { engine = \"restart\" }"
+)]
 pub enum Command {
     /// A line for a shell.
     Shell(String),
@@ -49,8 +52,12 @@ impl Command {
             Self::Shell(line) => line.clone(),
             Self::Engine { action, service } => service.command(*action),
             Self::Rollback { service } => format!("docker service rollback {service}"),
-            Self::Examine { nodes: Examined::ThisNode } => "sudo swarm-doctor run".to_owned(),
-            Self::Examine { nodes: Examined::AllNodes } => "swarm-doctor run --all-nodes".to_owned(),
+            Self::Examine {
+                nodes: Examined::ThisNode,
+            } => "sudo swarm-doctor run".to_owned(),
+            Self::Examine {
+                nodes: Examined::AllNodes,
+            } => "swarm-doctor run --all-nodes".to_owned(),
         }
     }
 
@@ -67,7 +74,9 @@ impl Command {
         match self {
             Self::Shell(template) => Self::Shell(fill(template)),
             Self::Engine { .. } | Self::Examine { .. } => self.clone(),
-            Self::Rollback { service } => Self::Rollback { service: fill(service) },
+            Self::Rollback { service } => Self::Rollback {
+                service: fill(service),
+            },
         }
     }
 }
@@ -86,6 +95,9 @@ impl From<&str> for Command {
 
 impl From<EngineAction> for Command {
     fn from(action: EngineAction) -> Self {
-        Self::Engine { action, service: EngineService::default() }
+        Self::Engine {
+            action,
+            service: EngineService::default(),
+        }
     }
 }

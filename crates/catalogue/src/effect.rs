@@ -71,7 +71,9 @@ impl Effect {
             Self::EmptiesNode => "This stops all tasks on the node.",
             Self::RemovesObject => "Whatever still uses the removed object stops working.",
             Self::UnpublishesPorts => "This closes all published ports for a while.",
-            Self::ResetsMembership => "This can delete the swarm state of the node, and stops its tasks.",
+            Self::ResetsMembership => {
+                "This can delete the swarm state of the node, and stops its tasks."
+            }
             Self::LosesData => "This can delete data for good.",
         })
     }

@@ -12,8 +12,14 @@ pub struct EngineVersion(pub u16, pub u16, pub u16);
 impl EngineVersion {
     /// Parses a version; `None` for one that does not begin with two numbers.
     pub fn parse(text: &str) -> Option<Self> {
-        let mut numbers = text.split(|char: char| !char.is_ascii_digit()).map(|part| part.parse().ok());
-        Some(Self(numbers.next()??, numbers.next()??, numbers.next().flatten().unwrap_or(0)))
+        let mut numbers = text
+            .split(|char: char| !char.is_ascii_digit())
+            .map(|part| part.parse().ok());
+        Some(Self(
+            numbers.next()??,
+            numbers.next()??,
+            numbers.next().flatten().unwrap_or(0),
+        ))
     }
 
     /// The version that the engine of a host answers with; where it does not answer, the one that it logged last.

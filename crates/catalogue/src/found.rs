@@ -39,12 +39,21 @@ impl Value {
 impl ErrorMatch {
     /// The row with what its patterns find in the text. The first value of each name counts.
     pub fn of(row: &'static Row, text: &str) -> Self {
-        Self::new(row, text, row.place().is_some_and(ErrorSource::is_of_program))
+        Self::new(
+            row,
+            text,
+            row.place().is_some_and(ErrorSource::is_of_program),
+        )
     }
 
     pub(crate) fn new(row: &'static Row, text: &str, is_of_program: bool) -> Self {
         let prepared = Text::of(text);
-        let patterns = row.patterns.iter().chain(&row.also).chain(&row.values).rev();
+        let patterns = row
+            .patterns
+            .iter()
+            .chain(&row.also)
+            .chain(&row.values)
+            .rev();
         let origin = if is_of_program {
             row.is_own.then_some(ValueOrigin::OwnRule)
         } else {
@@ -52,14 +61,21 @@ impl ErrorMatch {
         };
         let mut values = BTreeMap::new();
         for (name, value) in patterns.flat_map(|pattern| pattern.values(&prepared)) {
-            let logged =
-                if is_cut(value, text) { None } else { origin.and_then(|origin| Logged::new(value, origin)) };
+            let logged = if is_cut(value, text) {
+                None
+            } else {
+                origin.and_then(|origin| Logged::new(value, origin))
+            };
             values.insert(
                 name.to_owned(),
                 logged.map_or_else(|| Value::Claim(value.to_owned()), Value::Logged),
             );
         }
-        Self { row, text: text.to_owned(), values }
+        Self {
+            row,
+            text: text.to_owned(),
+            values,
+        }
     }
 
     /// What the text means in a circumstance, if that holds.
@@ -70,7 +86,10 @@ impl ErrorMatch {
                 && row.matches(&Text::of(&self.text))
         };
         let rows = if holds {
-            self.row.place().map(|place| place.rows()).unwrap_or_default()
+            self.row
+                .place()
+                .map(|place| place.rows())
+                .unwrap_or_default()
         } else {
             Default::default()
         };
@@ -82,7 +101,8 @@ impl ErrorMatch {
 
     /// Adds a value from other facts.
     pub fn with(mut self, name: &str, value: impl Into<String>) -> Self {
-        self.values.insert(name.to_owned(), Value::Fact(value.into()));
+        self.values
+            .insert(name.to_owned(), Value::Fact(value.into()));
         self
     }
 
@@ -100,7 +120,10 @@ impl ErrorMatch {
 
     /// The value of a placeholder, unless it is only a claim.
     pub fn value(&self, name: &str) -> Option<&str> {
-        self.values.get(name).filter(|value| !matches!(value, Value::Claim(_))).map(Value::text)
+        self.values
+            .get(name)
+            .filter(|value| !matches!(value, Value::Claim(_)))
+            .map(Value::text)
     }
 
     /// The value of a placeholder, whoever wrote it.
@@ -113,7 +136,11 @@ impl ErrorMatch {
         let mut logged = Vec::new();
         for (name, value) in &self.values {
             if let Value::Logged(value) = value
-                && self.row.commands.iter().any(|template| has_placeholder(template, name))
+                && self
+                    .row
+                    .commands
+                    .iter()
+                    .any(|template| has_placeholder(template, name))
             {
                 logged.push(value.clone());
             }
@@ -138,14 +165,22 @@ impl ErrorMatch {
 
     /// The commands of the remedy.
     pub fn commands(&self) -> Vec<String> {
-        self.row.commands.iter().map(|command| self.command(command).line()).collect()
+        self.row
+            .commands
+            .iter()
+            .map(|command| self.command(command).line())
+            .collect()
     }
 
     /// Its meanings.
     pub fn meanings(&self) -> Vec<Meaning> {
         let filled = |meaning: &Meaning| Meaning {
             cause: self.filled(&meaning.cause),
-            commands: meaning.commands.iter().map(|command| self.command(command)).collect(),
+            commands: meaning
+                .commands
+                .iter()
+                .map(|command| self.command(command))
+                .collect(),
             remedy: meaning.remedy.as_ref().map(|remedy| self.filled(remedy)),
             shown_by: None,
         };
@@ -167,7 +202,9 @@ impl ErrorMatch {
 
     /// A text with its values.
     pub fn filled(&self, template: &str) -> String {
-        fill(template, |name, _| self.values.get(name).map(|value| value.text().to_owned()))
+        fill(template, |name, _| {
+            self.values.get(name).map(|value| value.text().to_owned())
+        })
     }
 
     /// A command with its values. A claim stays a placeholder in capitals.
@@ -179,7 +216,8 @@ impl ErrorMatch {
     fn line(&self, template: &str) -> String {
         fill(template, |name, before| {
             let value = self.value(name)?;
-            let is_open = before.contains(['"', '`', '\\']) || before.matches('\'').count() % 2 == 1;
+            let is_open =
+                before.contains(['"', '`', '\\']) || before.matches('\'').count() % 2 == 1;
             Some(shell_quote(value)).filter(|quoted| !is_open || quoted == value)
         })
     }
@@ -192,14 +230,18 @@ pub fn has_placeholder(template: &Command, name: &str) -> bool {
 
 /// `docker service ps` cuts its columns: a command must not take the beginning of a path for the path.
 fn is_cut(value: &str, text: &str) -> bool {
-    value.contains('…') || text.split_once('…').is_some_and(|(before, _)| before.ends_with(value))
+    value.contains('…')
+        || text
+            .split_once('…')
+            .is_some_and(|(before, _)| before.ends_with(value))
 }
 
 /// Replaces each `{name}` in one pass, by its name in capitals where it has no value. `value` also gets the template before it.
 /// `{{end}}` of Go and `${name}` of a shell stay.
 pub fn fill(template: &str, mut value: impl FnMut(&str, &str) -> Option<String>) -> String {
-    let is_name =
-        |name: &&str| !name.is_empty() && name.chars().all(|it| it.is_ascii_lowercase() || it == '_');
+    let is_name = |name: &&str| {
+        !name.is_empty() && name.chars().all(|it| it.is_ascii_lowercase() || it == '_')
+    };
     let (mut filled, mut done) = (String::new(), 0);
     for (at, _) in template.match_indices('{') {
         let (before, rest) = (&template[..at], &template[at + 1..]);

@@ -48,12 +48,15 @@ impl KnownErrors {
     /// The rows that match a text from this place, in their order.
     pub fn matching(self, place: ErrorSource, text: &str) -> impl Iterator<Item = &'static Row> {
         let text = Text::of(text);
-        self.rows(place).filter(move |row| row.when.is_none() && row.matches(&text))
+        self.rows(place)
+            .filter(move |row| row.when.is_none() && row.matches(&text))
     }
 
     /// What a text from this place means.
     pub fn find(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
-        self.matching(place, text).next().map(|row| ErrorMatch::of(row, text))
+        self.matching(place, text)
+            .next()
+            .map(|row| ErrorMatch::of(row, text))
     }
 
     /// What a program's line means by the rows for pasted text. Its values are only claims.
@@ -68,7 +71,9 @@ impl KnownErrors {
     pub fn begun(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
         const SHORTEST: usize = 14;
         let lower = text.to_ascii_lowercase();
-        let starts = [0].into_iter().chain(lower.match_indices(": ").map(|(at, _)| at + 2));
+        let starts = [0]
+            .into_iter()
+            .chain(lower.match_indices(": ").map(|(at, _)| at + 2));
         let ends = starts.map(|at| lower[at..].trim_start_matches('-'));
         let ends: Vec<&str> = ends.filter(|end| end.len() >= SHORTEST).collect();
         // A few letters after words that many messages begin with decide nothing.
@@ -76,7 +81,8 @@ impl KnownErrors {
             text.len() >= 2 * SHORTEST && text.rsplit(": ").next().is_some_and(|end| end.len() > 5);
         let rows = self.rows(place).filter(|row| {
             let mut phrases = row.patterns.iter().flat_map(|pattern| &pattern.phrases);
-            let has_all = |sample: &String| is_telling && sample.to_ascii_lowercase().contains(&lower);
+            let has_all =
+                |sample: &String| is_telling && sample.to_ascii_lowercase().contains(&lower);
             row.when.is_none()
                 && (phrases.any(|phrase| ends.iter().any(|end| phrase.starts_with(end)))
                     || row.samples.iter().any(has_all))
@@ -91,7 +97,8 @@ impl KnownErrors {
             row.when.is_none()
                 && row.samples.iter().any(|sample| {
                     let sample = sample.to_ascii_lowercase();
-                    let is_selected = |text: &str| self.matching(place, text).any(|it| it.id == row.id);
+                    let is_selected =
+                        |text: &str| self.matching(place, text).any(|it| it.id == row.id);
                     sample.contains(&lower)
                         && is_selected(&sample)
                         && !is_selected(&sample.replace(&lower, ""))
@@ -102,15 +109,29 @@ impl KnownErrors {
 
     /// The first row that matches any of several texts.
     pub fn find_among(self, place: ErrorSource, texts: &[&str]) -> Option<ErrorMatch> {
-        let known: Vec<ErrorMatch> = texts.iter().filter_map(|text| self.find(place, text)).collect();
-        self.rows(place).find_map(|row| known.iter().find(|found| found.row.id == row.id)).cloned()
+        let known: Vec<ErrorMatch> = texts
+            .iter()
+            .filter_map(|text| self.find(place, text))
+            .collect();
+        self.rows(place)
+            .find_map(|row| known.iter().find(|found| found.row.id == row.id))
+            .cloned()
     }
 
     fn rows(self, place: ErrorSource) -> impl Iterator<Item = &'static Row> {
         // The errors that end a program count wherever those count that it may survive.
         let before = (place == ErrorSource::Program).then_some(ErrorSource::ProgramExit);
-        let own = self.own.iter().copied().filter(move |row| [Some(place), before].contains(&row.place()));
-        own.chain(before.into_iter().chain([place]).flat_map(ErrorSource::rows))
+        let own = self
+            .own
+            .iter()
+            .copied()
+            .filter(move |row| [Some(place), before].contains(&row.place()));
+        own.chain(
+            before
+                .into_iter()
+                .chain([place])
+                .flat_map(ErrorSource::rows),
+        )
     }
 }
 
@@ -126,7 +147,9 @@ pub fn match_signature(kind: Kind, text: &str) -> Option<ErrorMatch> {
 
 /// The first of these kinds of which a text has a sign.
 pub fn first_sign(kinds: &[Kind], text: &str) -> Option<(Kind, ErrorMatch)> {
-    kinds.iter().find_map(|kind| Some((*kind, match_signature(*kind, text)?)))
+    kinds
+        .iter()
+        .find_map(|kind| Some((*kind, match_signature(*kind, text)?)))
 }
 
 impl Kind {
@@ -139,7 +162,10 @@ impl Kind {
     fn signs(self) -> &'static [&'static Row] {
         static SIGNS: LazyLock<BTreeMap<Option<Kind>, Vec<&Row>>> = LazyLock::new(|| {
             let mut signs = BTreeMap::<_, Vec<_>>::new();
-            ErrorSource::Sign.rows().iter().for_each(|row| signs.entry(row.kind).or_default().push(row));
+            ErrorSource::Sign
+                .rows()
+                .iter()
+                .for_each(|row| signs.entry(row.kind).or_default().push(row));
             signs
         });
         SIGNS.get(&Some(self)).map_or(&[], Vec::as_slice)
@@ -155,8 +181,15 @@ fn row_of(kind: Kind, text: &str) -> Option<&'static Row> {
 /// keeps such lines.
 pub fn is_about_member(line: &str) -> bool {
     let text = Text::of(line);
-    let is_of_address = |row: &&Row| matches!(row.kind, Some(Kind::BindFailed | Kind::MemberSetting));
-    let of_cluster = [ErrorSource::AppCluster, ErrorSource::Nifi].into_iter().flat_map(ErrorSource::rows);
-    let mut rows = ErrorSource::Sign.rows().iter().filter(is_of_address).chain(of_cluster);
+    let is_of_address =
+        |row: &&Row| matches!(row.kind, Some(Kind::BindFailed | Kind::MemberSetting));
+    let of_cluster = [ErrorSource::AppCluster, ErrorSource::Nifi]
+        .into_iter()
+        .flat_map(ErrorSource::rows);
+    let mut rows = ErrorSource::Sign
+        .rows()
+        .iter()
+        .filter(is_of_address)
+        .chain(of_cluster);
     rows.any(|row| row.matches(&text) || row.over.iter().any(|pattern| pattern.is_in(&text)))
 }

@@ -9,7 +9,11 @@ impl ErrorSource {
         let text = Text::of(text);
         self.rows().iter().filter(move |row| {
             row.patterns.is_empty()
-                || row.patterns.iter().chain(&row.over).any(|pattern| pattern.is_in(&text))
+                || row
+                    .patterns
+                    .iter()
+                    .chain(&row.over)
+                    .any(|pattern| pattern.is_in(&text))
         })
     }
 }
@@ -19,7 +23,9 @@ impl Row {
     pub fn values_in(&self, text: &str) -> Option<Vec<String>> {
         let text = Text::of(text);
         let patterns = self.patterns.iter().chain(&self.also).chain(&self.values);
-        let values = patterns.flat_map(|pattern| pattern.values(&text)).map(|(_, value)| value.to_owned());
+        let values = patterns
+            .flat_map(|pattern| pattern.values(&text))
+            .map(|(_, value)| value.to_owned());
         self.matches(&text).then(|| values.collect())
     }
 }

@@ -10,7 +10,10 @@ struct File {
 }
 
 fn read(files: &[&str]) -> Vec<Row> {
-    files.iter().flat_map(|text| embedded::<File>(text).error).collect()
+    files
+        .iter()
+        .flat_map(|text| embedded::<File>(text).error)
+        .collect()
 }
 
 /// Declares the places: `Name "what begins its ids" "what the text is" [values that the check adds] [files, in order];`
@@ -80,6 +83,9 @@ places! {
 impl ErrorSource {
     /// Whether a program in a container wrote the text, so that its values are only claims.
     pub fn is_of_program(self) -> bool {
-        matches!(self, Self::Health | Self::ProgramExit | Self::Program | Self::AppCluster | Self::Nifi)
+        matches!(
+            self,
+            Self::Health | Self::ProgramExit | Self::Program | Self::AppCluster | Self::Nifi
+        )
     }
 }

@@ -7,7 +7,8 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-pub static PROGRAMS: LazyLock<Programs> = LazyLock::new(|| super::embedded(include_str!("../programs.toml")));
+pub static PROGRAMS: LazyLock<Programs> =
+    LazyLock::new(|| super::embedded(include_str!("../programs.toml")));
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -40,7 +41,9 @@ pub struct Programs {
 impl Programs {
     /// Whether a program reads this variable as source code, in which a text needs its quotes.
     pub fn is_code(&self, variable: &str) -> bool {
-        self.code_variables.iter().any(|prefix| variable.starts_with(prefix))
+        self.code_variables
+            .iter()
+            .any(|prefix| variable.starts_with(prefix))
     }
 }
 

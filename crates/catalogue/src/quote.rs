@@ -11,7 +11,11 @@ pub fn shell_quote(text: &str) -> String {
     // A command substitution drops line breaks at the end. Only `$'\n'` can write those, which an old dash lacks.
     let body = text.trim_end_matches('\n');
     if body.len() < text.len() {
-        return format!("{}$'{}'", shell_quote(body), r"\n".repeat(text.len() - body.len()));
+        return format!(
+            "{}$'{}'",
+            shell_quote(body),
+            r"\n".repeat(text.len() - body.len())
+        );
     }
     let mut escaped = String::new();
     for byte in text.bytes() {
@@ -37,7 +41,11 @@ pub fn quote_word(text: &str) -> String {
 
 /// Words as one such value.
 pub fn shell_line<'a>(words: impl IntoIterator<Item = &'a String>) -> String {
-    words.into_iter().map(|word| quote_word(word)).collect::<Vec<_>>().join(" ")
+    words
+        .into_iter()
+        .map(|word| quote_word(word))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// One `key=value` of a comma list of docker, such as that of `--mount-add`. The list is a line of CSV.
@@ -64,6 +72,9 @@ mod tests {
 
     #[test]
     fn a_comma_starts_no_further_field() {
-        assert_eq!(field("target", "/a,source=/\"b"), r#""target=/a,source=/""b""#);
+        assert_eq!(
+            field("target", "/a,source=/\"b"),
+            r#""target=/a,source=/""b""#
+        );
     }
 }

@@ -139,7 +139,10 @@ impl Row {
     /// Where its text occurs; `None` where its id names no place.
     pub fn place(&self) -> Option<ErrorSource> {
         let (name, _) = self.id.split_once('/')?;
-        ErrorSource::ALL.iter().copied().find(|place| place.name() == name)
+        ErrorSource::ALL
+            .iter()
+            .copied()
+            .find(|place| place.name() == name)
     }
 
     pub(super) fn matches(&self, text: &Text) -> bool {

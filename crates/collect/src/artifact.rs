@@ -36,31 +36,48 @@ impl ArtifactLocation {
 
     /// A place, from which on the time is counted.
     pub fn new(need: FactGroup, artifact: impl Into<String>, origin: impl Into<String>) -> Self {
-        Self { need, artifact: artifact.into(), origin: origin.into(), began: Instant::now() }
+        Self {
+            need,
+            artifact: artifact.into(),
+            origin: origin.into(),
+            began: Instant::now(),
+        }
     }
 
     /// The thing was there. No secret in it goes any further.
     pub fn collected(self, content: Vec<u8>) -> Artifact {
         let content = redacted(&self.artifact, content);
-        Artifact { entry: self.entry(ArtifactStatus::Collected), content: Some(content) }
+        Artifact {
+            entry: self.entry(ArtifactStatus::Collected),
+            content: Some(content),
+        }
     }
 
     /// The thing was there, and is kept as JSON.
     pub fn collected_as_json(self, value: &impl serde::Serialize) -> Artifact {
         match serde_json::to_vec_pretty(value) {
             Ok(content) => self.collected(content),
-            Err(error) => self.unavailable(GapReason::Malformed { line: 0, what: error.to_string() }),
+            Err(error) => self.unavailable(GapReason::Malformed {
+                line: 0,
+                what: error.to_string(),
+            }),
         }
     }
 
     /// The thing is not there, and that is a fact.
     pub fn absent(self) -> Artifact {
-        Artifact { entry: self.entry(ArtifactStatus::Absent), content: None }
+        Artifact {
+            entry: self.entry(ArtifactStatus::Absent),
+            content: None,
+        }
     }
 
     /// The thing could not be seen.
     pub fn unavailable(self, why: GapReason) -> Artifact {
-        Artifact { entry: self.entry(ArtifactStatus::Failed { why }), content: None }
+        Artifact {
+            entry: self.entry(ArtifactStatus::Failed { why }),
+            content: None,
+        }
     }
 
     fn entry(self, status: ArtifactStatus) -> Entry {

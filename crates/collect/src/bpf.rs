@@ -64,7 +64,12 @@ pub(super) const fn when_any(here: u8, bits: u32, is: u8, is_not: u8) -> SockFil
 
 /// A jump has the number of instructions to skip.
 const fn jump(kind: u32, here: u8, value: u32, is: u8, is_not: u8) -> SockFilter {
-    SockFilter::new((libc::BPF_JMP | kind | libc::BPF_K) as u16, is - here - 1, is_not - here - 1, value)
+    SockFilter::new(
+        (libc::BPF_JMP | kind | libc::BPF_K) as u16,
+        is - here - 1,
+        is_not - here - 1,
+        value,
+    )
 }
 
 /// Accepts this many bytes of the packet; 0 drops it.

@@ -22,7 +22,11 @@ pub(super) async fn clock(session: &Session) -> Vec<Artifact> {
         .read_in::<artifact::Clock>(Scope::Kernel, "adjtimex(2)", || {
             let timex = kernel_clock().map_err(|error| why(&error, "adjtimex"))?;
             let synchronised = timex.status & libc::STA_UNSYNC == 0;
-            Ok(Clock { synchronised, max_error_us: timex.maxerror, service: service()? })
+            Ok(Clock {
+                synchronised,
+                max_error_us: timex.maxerror,
+                service: service()?,
+            })
         })
         .await
 }
@@ -42,7 +46,13 @@ fn kernel_clock() -> io::Result<libc::timex> {
 /// The time service that is running.
 fn service() -> Result<Option<String>, GapReason> {
     let processes = fs::read_dir("/proc").map_err(|error| why(&error, "list /proc"))?;
-    let pid = |entry: &fs::DirEntry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit);
+    let pid = |entry: &fs::DirEntry| {
+        entry
+            .file_name()
+            .as_encoded_bytes()
+            .iter()
+            .all(u8::is_ascii_digit)
+    };
     let name = |entry: fs::DirEntry| fs::read_to_string(entry.path().join("comm")).ok();
     Ok(service_among(processes.flatten().filter(pid).filter_map(name)).map(str::to_owned))
 }
@@ -61,7 +71,11 @@ mod tests {
     #[test]
     fn the_kernel_tells_of_its_clock() {
         let timex = kernel_clock().unwrap();
-        assert!((0..=16_000_000).contains(&timex.maxerror), "{}", timex.maxerror);
+        assert!(
+            (0..=16_000_000).contains(&timex.maxerror),
+            "{}",
+            timex.maxerror
+        );
         // A maximum error of 16 s means that the clock was never synchronised.
         assert!(timex.maxerror < 16_000_000 || timex.status & libc::STA_UNSYNC != 0);
     }
@@ -69,7 +83,10 @@ mod tests {
     #[test]
     fn a_time_service_is_known_by_the_name_of_its_process() {
         let among = |names: &[&str]| service_among(names.iter().map(|name| format!("{name}\n")));
-        assert_eq!(among(&["systemd", "systemd-timesyn", "sshd"]), Some("systemd-timesyncd"));
+        assert_eq!(
+            among(&["systemd", "systemd-timesyn", "sshd"]),
+            Some("systemd-timesyncd")
+        );
         assert_eq!(among(&["ntpd", "chronyd"]), Some("chronyd"));
         assert_eq!(among(&["systemd", "chronyd-helper"]), None);
         assert!(service().is_ok());

@@ -21,12 +21,18 @@ pub(super) async fn clocks(session: &Session) -> Vec<Artifact> {
     let peers = session.peer_addresses().await;
     let patience = session.options.probe_deadline;
     let read = move || ask(&peers, patience).map_err(|error| why(&error, "open a raw socket"));
-    session.read_here::<artifact::Clocks>("ICMP timestamps", read).await
+    session
+        .read_here::<artifact::Clocks>("ICMP timestamps", read)
+        .await
 }
 
 /// Asks all of them, and waits until each has answered or the time is over.
 fn ask(peers: &[IpAddr], patience: Duration) -> io::Result<Vec<PeerClock>> {
-    let socket = UdpSocket::from(Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::ICMPV4))?);
+    let socket = UdpSocket::from(Socket::new(
+        Domain::IPV4,
+        Type::RAW,
+        Some(Protocol::ICMPV4),
+    )?);
     let identifier = u16::try_from(std::process::id() & 0xffff).unwrap_or_default();
     let mut open: BTreeMap<IpAddr, Option<i64>> = peers.iter().map(|addr| (*addr, None)).collect();
     let until = Instant::now() + patience;
@@ -49,7 +55,9 @@ fn ask(peers: &[IpAddr], patience: Duration) -> io::Result<Vec<PeerClock>> {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             Err(_) => break,
         };
-        let answer = packet.get(..size).and_then(|packet| answer(packet, identifier, now()));
+        let answer = packet
+            .get(..size)
+            .and_then(|packet| answer(packet, identifier, now()));
         if let Some((addr, ahead)) = answer
             && let Some(clock @ None) = open.get_mut(&addr)
         {
@@ -58,12 +66,17 @@ fn ask(peers: &[IpAddr], patience: Duration) -> io::Result<Vec<PeerClock>> {
             waiting -= 1;
         }
     }
-    Ok(open.into_iter().map(|(addr, ahead_ms)| PeerClock { addr, ahead_ms }).collect())
+    Ok(open
+        .into_iter()
+        .map(|(addr, ahead_ms)| PeerClock { addr, ahead_ms })
+        .collect())
 }
 
 /// The time of day in milliseconds, by UTC.
 fn now() -> u32 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let since = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
     u32::try_from(since.as_millis() % u128::from(DAY)).unwrap_or_default()
 }
 
@@ -73,7 +86,10 @@ fn question(identifier: u16, now: u32) -> Vec<u8> {
     packet.extend([0, 1]);
     packet.extend(now.to_be_bytes());
     packet.extend([0; 8]);
-    let words = packet.chunks(2).filter_map(|pair| word(pair, 0)).map(u32::from);
+    let words = packet
+        .chunks(2)
+        .filter_map(|pair| word(pair, 0))
+        .map(u32::from);
     let sum: u32 = words.sum();
     let folded = (sum & 0xffff) + (sum >> 16);
     let sum = !u16::try_from((folded & 0xffff) + (folded >> 16)).unwrap_or_default();
@@ -95,7 +111,10 @@ fn answer(packet: &[u8], identifier: u16, back: u32) -> Option<(IpAddr, i64)> {
         return None;
     }
     let (asked, received, answered) = (time(8)?, time(12)?, time(16)?);
-    Some((from, (apart_by(asked, received) + apart_by(back, answered)) / 2))
+    Some((
+        from,
+        (apart_by(asked, received) + apart_by(back, answered)) / 2,
+    ))
 }
 
 /// From one time of the day to another by the shorter way, which may lead over midnight.
@@ -111,9 +130,13 @@ mod tests {
 
     /// What a node with that clock answers.
     fn answered(asked: u32, there: u32, back: u32) -> Option<(IpAddr, i64)> {
-        let mut packet = vec![0x45, 0, 0, 40, 0, 0, 0, 0, 64, 1, 0, 0, 192, 0, 2, 2, 192, 0, 2, 1];
+        let mut packet = vec![
+            0x45, 0, 0, 40, 0, 0, 0, 0, 64, 1, 0, 0, 192, 0, 2, 2, 192, 0, 2, 1,
+        ];
         packet.extend([ANSWER, 0, 0, 0, 0, 7, 0, 1]);
-        [asked, there, there].iter().for_each(|time| packet.extend(time.to_be_bytes()));
+        [asked, there, there]
+            .iter()
+            .for_each(|time| packet.extend(time.to_be_bytes()));
         answer(&packet, 7, back)
     }
 
@@ -130,9 +153,20 @@ mod tests {
     fn the_kernel_tells_its_time() {
         let here = IpAddr::from([127, 0, 0, 1]);
         let absent = IpAddr::from([192, 0, 2, 9]);
-        let clocks = in_new_namespace(&[], move || ask(&[here, absent], Duration::from_millis(300)).unwrap());
+        let clocks = in_new_namespace(&[], move || {
+            ask(&[here, absent], Duration::from_millis(300)).unwrap()
+        });
         let Some(clocks) = clocks else { return };
-        assert!(clocks[0].ahead_ms.is_some_and(|ahead| ahead.abs() < 50), "{clocks:?}");
-        assert_eq!(clocks[1], PeerClock { addr: absent, ahead_ms: None });
+        assert!(
+            clocks[0].ahead_ms.is_some_and(|ahead| ahead.abs() < 50),
+            "{clocks:?}"
+        );
+        assert_eq!(
+            clocks[1],
+            PeerClock {
+                addr: absent,
+                ahead_ms: None
+            }
+        );
     }
 }

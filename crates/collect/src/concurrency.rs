@@ -11,10 +11,14 @@ pub(crate) async fn spawn_detached<T: Send + 'static>(
 ) -> Result<T, GapReason> {
     let (send, received) = tokio::sync::oneshot::channel();
     let work = move || drop(send.send(read()));
-    std::thread::Builder::new().spawn(work).map_err(|error| why(&error, "start a thread"))?;
-    received
-        .await
-        .unwrap_or_else(|_| Err(GapReason::Unreachable { what: "the thread that read it died".into() }))
+    std::thread::Builder::new()
+        .spawn(work)
+        .map_err(|error| why(&error, "start a thread"))?;
+    received.await.unwrap_or_else(|_| {
+        Err(GapReason::Unreachable {
+            what: "the thread that read it died".into(),
+        })
+    })
 }
 
 /// The results of all futures, in their order.
@@ -28,9 +32,14 @@ pub(crate) async fn join_at_most<F: Future>(
     futures: impl IntoIterator<Item = F>,
 ) -> Vec<F::Output> {
     // With `buffered`, one slow future would keep the later ones from starting.
-    let numbered =
-        futures.into_iter().enumerate().map(|(index, future)| async move { (index, future.await) });
-    let finished: Vec<_> = stream::iter(numbered).buffer_unordered(limit).collect().await;
+    let numbered = futures
+        .into_iter()
+        .enumerate()
+        .map(|(index, future)| async move { (index, future.await) });
+    let finished: Vec<_> = stream::iter(numbered)
+        .buffer_unordered(limit)
+        .collect()
+        .await;
     let mut slots: Vec<_> = finished.iter().map(|_| None).collect();
     for (index, result) in finished {
         slots[index] = Some(result);

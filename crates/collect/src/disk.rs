@@ -16,7 +16,9 @@ const OTHERS: [&str; 3] = ["/var/lib/containerd", "/var/log", "/run"];
 
 pub(super) async fn disk(session: &Session) -> Vec<Artifact> {
     if let Some(why) = session.remote() {
-        return vec![ArtifactLocation::of::<artifact::Disk>("statvfs of the data root").unavailable(why)];
+        return vec![
+            ArtifactLocation::of::<artifact::Disk>("statvfs of the data root").unavailable(why),
+        ];
     }
     let data_root = files::data_root(session).await;
     let place = ArtifactLocation::of::<artifact::Disk>(format!("statvfs {}", data_root.display()));
@@ -36,20 +38,27 @@ pub(super) async fn disk(session: &Session) -> Vec<Artifact> {
 
 /// The other directories that are on separate file systems.
 pub(super) async fn other_disks(session: &Session) -> Vec<Artifact> {
-    let place = ArtifactLocation::of::<artifact::OtherDisks>(format!("statvfs {}", OTHERS.join(", ")));
+    let place =
+        ArtifactLocation::of::<artifact::OtherDisks>(format!("statvfs {}", OTHERS.join(", ")));
     if let Some(why) = session.remote() {
         return vec![place.unavailable(why)];
     }
     let shared = shares_mounts(session);
-    let visible = OTHERS.into_iter().filter(|path| files::hidden(session, Path::new(path)).is_none());
-    let paths: Vec<_> = visible.map(|path| (session.path(path), path.to_owned())).collect();
+    let visible = OTHERS
+        .into_iter()
+        .filter(|path| files::hidden(session, Path::new(path)).is_none());
+    let paths: Vec<_> = visible
+        .map(|path| (session.path(path), path.to_owned()))
+        .collect();
     let data_root = session.path(files::data_root(session).await);
     let read = move || {
         let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
         let mut devices: BTreeSet<_> = device(&data_root).into_iter().collect();
-        let separate =
-            paths.into_iter().filter(|(path, _)| device(path).is_some_and(|it| devices.insert(it)));
-        let disks = separate.filter_map(|(path, shown)| free_space(&path, shown, shared).transpose());
+        let separate = paths
+            .into_iter()
+            .filter(|(path, _)| device(path).is_some_and(|it| devices.insert(it)));
+        let disks =
+            separate.filter_map(|(path, shown)| free_space(&path, shown, shared).transpose());
         disks.collect::<Result<Vec<_>, _>>()
     };
     vec![match spawn_detached(read).await {
@@ -75,11 +84,19 @@ fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, 
     let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let mount = Mount::find(&mountinfo, &real);
     let read_only = stat.flags().contains(FsFlags::ST_RDONLY);
-    let (size, free) = (stat.blocks() * stat.fragment_size(), stat.blocks_available() * stat.fragment_size());
-    let is_almost_full =
-        !read_only && path == Path::new(&shown) && (free < size / 50 || free < size / 4 && free < 64 << 20);
+    let (size, free) = (
+        stat.blocks() * stat.fragment_size(),
+        stat.blocks_available() * stat.fragment_size(),
+    );
+    let is_almost_full = !read_only
+        && path == Path::new(&shown)
+        && (free < size / 50 || free < size / 4 && free < 64 << 20);
     Ok(Some(Disk {
-        largest: if is_almost_full { super::bulk::largest(&real, &mountinfo, size / 10) } else { Vec::new() },
+        largest: if is_almost_full {
+            super::bulk::largest(&real, &mountinfo, size / 10)
+        } else {
+            Vec::new()
+        },
         path: shown,
         size_bytes: size,
         available_bytes: free,
@@ -87,7 +104,11 @@ fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, 
         inodes_free: stat.files_free(),
         read_only: read_only && (shared || mount.is_none_or(|mount| mount.read_only)),
         file_system: mount.map(|mount| mount.kind.to_owned()),
-        task_database_bytes: path.join(Disk::TASK_DATABASE).metadata().ok().map(|file| file.len()),
+        task_database_bytes: path
+            .join(Disk::TASK_DATABASE)
+            .metadata()
+            .ok()
+            .map(|file| file.len()),
         largest_logs: if stat.blocks_available() < stat.blocks() / 5 {
             largest_logs(path)
         } else {
@@ -99,10 +120,19 @@ fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, 
 /// The three largest logs of the first 5,000 containers below a data root.
 fn largest_logs(data_root: &Path) -> Vec<ContainerLog> {
     let log_of = |entry: std::fs::DirEntry| {
-        let log = ContainerLog { container: entry.file_name().into_string().ok()?, bytes: 0 };
-        Some(ContainerLog { bytes: data_root.join(log.path()).metadata().ok()?.blocks() * 512, ..log })
+        let log = ContainerLog {
+            container: entry.file_name().into_string().ok()?,
+            bytes: 0,
+        };
+        Some(ContainerLog {
+            bytes: data_root.join(log.path()).metadata().ok()?.blocks() * 512,
+            ..log
+        })
     };
-    let containers = std::fs::read_dir(data_root.join("containers")).into_iter().flatten().flatten();
+    let containers = std::fs::read_dir(data_root.join("containers"))
+        .into_iter()
+        .flatten()
+        .flatten();
     let mut logs: Vec<ContainerLog> = containers.take(5000).filter_map(log_of).collect();
     logs.sort_by_key(|log| std::cmp::Reverse(log.bytes));
     logs.truncate(3);
@@ -115,10 +145,18 @@ mod tests {
 
     #[test]
     fn a_directory_has_free_space_and_a_missing_one_is_absent() {
-        let disk = free_space(Path::new("/proc/self/cwd"), "here".into(), true).unwrap().unwrap();
-        assert!(disk.size_bytes >= disk.available_bytes && disk.size_bytes > 0, "{disk:?}");
+        let disk = free_space(Path::new("/proc/self/cwd"), "here".into(), true)
+            .unwrap()
+            .unwrap();
+        assert!(
+            disk.size_bytes >= disk.available_bytes && disk.size_bytes > 0,
+            "{disk:?}"
+        );
         assert!(disk.file_system.is_some_and(|kind| !kind.is_empty()));
-        assert_eq!(free_space(Path::new("/no/such/directory"), String::new(), true), Ok(None));
+        assert_eq!(
+            free_space(Path::new("/no/such/directory"), String::new(), true),
+            Ok(None)
+        );
     }
 
     #[test]
@@ -126,13 +164,16 @@ mod tests {
         let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap();
         for line in mounts.lines() {
             let mut fields = line.split(' ').skip(1);
-            let (Some(target), _, Some(options)) = (fields.next(), fields.next(), fields.next()) else {
+            let (Some(target), _, Some(options)) = (fields.next(), fields.next(), fields.next())
+            else {
                 continue;
             };
             if let Ok(Some(disk)) = free_space(Path::new(target), String::new(), true) {
                 let read_only = options.split(',').any(|option| option == "ro");
                 // The last mount on a directory hides earlier ones.
-                let last = mounts.lines().rfind(|other| other.split(' ').nth(1) == Some(target));
+                let last = mounts
+                    .lines()
+                    .rfind(|other| other.split(' ').nth(1) == Some(target));
                 assert!(last != Some(line) || disk.read_only == read_only, "{line}");
             }
         }

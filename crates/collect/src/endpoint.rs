@@ -81,7 +81,9 @@ pub enum EndpointError {
 impl fmt::Display for EndpointError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Conflict => f.write_str("--host and --context exclude each other; give one of them"),
+            Self::Conflict => {
+                f.write_str("--host and --context exclude each other; give one of them")
+            }
             Self::Ssh(host) => {
                 write!(
                     f,
@@ -89,7 +91,10 @@ impl fmt::Display for EndpointError {
                 )
             }
             Self::Address { host, what } => {
-                write!(f, "{host} is no address of an engine: {what}; give unix:///PATH or tcp://HOST:PORT")
+                write!(
+                    f,
+                    "{host} is no address of an engine: {what}; give unix:///PATH or tcp://HOST:PORT"
+                )
             }
             Self::Context { name, looked } => {
                 let looked = looked.display();
@@ -99,7 +104,11 @@ impl fmt::Display for EndpointError {
                 )
             }
             Self::File { path, what } => {
-                write!(f, "{} cannot be read: {what}; mend it or give --host", path.display())
+                write!(
+                    f,
+                    "{} cannot be read: {what}; mend it or give --host",
+                    path.display()
+                )
             }
         }
     }
@@ -143,7 +152,10 @@ impl Endpoint {
             return Self::of_context(&name, &config);
         }
         let tls = tls_of_environment(&env, &config);
-        let host = host.map(str::to_owned).or_else(|| env("DOCKER_HOST")).unwrap_or_default();
+        let host = host
+            .map(str::to_owned)
+            .or_else(|| env("DOCKER_HOST"))
+            .unwrap_or_default();
         match (host.trim(), &tls) {
             ("", None) => Self::parse(DEFAULT, None),
             ("", Some(_)) => Self::parse("tcp://localhost:2376", tls),
@@ -164,7 +176,11 @@ impl Endpoint {
         match &self.address {
             Address::Unix(_) => true,
             Address::Tcp(tcp) => {
-                tcp.host == "localhost" || tcp.host.parse().is_ok_and(|addr: IpAddr| addr.is_loopback())
+                tcp.host == "localhost"
+                    || tcp
+                        .host
+                        .parse()
+                        .is_ok_and(|addr: IpAddr| addr.is_loopback())
             }
         }
     }
@@ -173,20 +189,33 @@ impl Endpoint {
         let digest = swarm_os::sha256::of(name);
         let meta = config.join("contexts/meta").join(&digest).join("meta.json");
         let Some(Meta { endpoints }) = read_json(&meta)? else {
-            return Err(EndpointError::Context { name: name.to_owned(), looked: meta });
+            return Err(EndpointError::Context {
+                name: name.to_owned(),
+                looked: meta,
+            });
         };
         let Some(docker) = endpoints.get("docker") else {
-            return Err(EndpointError::File { path: meta, what: "it names no endpoint for docker".into() });
+            return Err(EndpointError::File {
+                path: meta,
+                what: "it names no endpoint for docker".into(),
+            });
         };
         let material = config.join("contexts/tls").join(&digest).join("docker");
         let mut tls = Tls::in_directory(&material);
         tls.unverified = docker.skip_tls_verify;
-        let host = if docker.host.is_empty() { DEFAULT } else { &docker.host };
+        let host = if docker.host.is_empty() {
+            DEFAULT
+        } else {
+            &docker.host
+        };
         Self::parse(host, (tls != Tls::default()).then_some(tls))
     }
 
     fn parse(host: &str, tls: Option<Tls>) -> Result<Self, EndpointError> {
-        let wrong = |what: &str| EndpointError::Address { host: host.to_owned(), what: what.to_owned() };
+        let wrong = |what: &str| EndpointError::Address {
+            host: host.to_owned(),
+            what: what.to_owned(),
+        };
         let (scheme, rest) = host.split_once("://").unwrap_or(("tcp", host));
         let address = match scheme {
             "unix" if rest.is_empty() => return Self::parse(DEFAULT, None),
@@ -197,21 +226,40 @@ impl Endpoint {
                 Address::Tcp(Tcp::parse(rest, port, tls).map_err(wrong)?)
             }
             "http" => Address::Tcp(Tcp::parse(rest, 80, None).map_err(wrong)?),
-            "https" => Address::Tcp(Tcp::parse(rest, 443, Some(tls.unwrap_or_default())).map_err(wrong)?),
+            "https" => {
+                Address::Tcp(Tcp::parse(rest, 443, Some(tls.unwrap_or_default())).map_err(wrong)?)
+            }
             "ssh" => return Err(EndpointError::Ssh(host.to_owned())),
             _ => return Err(wrong("its scheme is not one that is spoken here")),
         };
-        Ok(Self { shown: if host.contains("://") { host.into() } else { format!("tcp://{host}") }, address })
+        Ok(Self {
+            shown: if host.contains("://") {
+                host.into()
+            } else {
+                format!("tcp://{host}")
+            },
+            address,
+        })
     }
 }
 
 impl Tcp {
     fn parse(rest: &str, port: u16, tls: Option<Tls>) -> Result<Self, &'static str> {
         // Docker allows two things that a URL does not: no host, and the zone of an IPv6 address.
-        let default_host = if rest.is_empty() || rest.starts_with([':', '/']) { "localhost" } else { "" };
-        let zone =
-            rest.find('%').zip(rest.find(']')).and_then(|(from, to)| rest.get(from..to)).unwrap_or_default();
-        let url = url::Url::parse(&format!("tcp://{default_host}{}", rest.replacen(zone, "", 1)));
+        let default_host = if rest.is_empty() || rest.starts_with([':', '/']) {
+            "localhost"
+        } else {
+            ""
+        };
+        let zone = rest
+            .find('%')
+            .zip(rest.find(']'))
+            .and_then(|(from, to)| rest.get(from..to))
+            .unwrap_or_default();
+        let url = url::Url::parse(&format!(
+            "tcp://{default_host}{}",
+            rest.replacen(zone, "", 1)
+        ));
         let url = url.map_err(|error| match error {
             url::ParseError::InvalidPort => "its port is not a number below 65536",
             _ => "its host is not a name",
@@ -219,7 +267,10 @@ impl Tcp {
         if url.authority().contains('@') || url.query().is_some() || url.fragment().is_some() {
             return Err("it has more than a host, a port and a path");
         }
-        let host = format!("{}{zone}", url.host_str().unwrap_or_default().trim_matches(['[', ']']));
+        let host = format!(
+            "{}{zone}",
+            url.host_str().unwrap_or_default().trim_matches(['[', ']'])
+        );
         Ok(Self {
             host,
             port: url.port().unwrap_or(port),
@@ -244,10 +295,16 @@ impl Tls {
         // A file that is there and may not be read counts as there: to speak without it would mislead.
         let file = |name| {
             let path = directory.join(name);
-            let absent = path.metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound);
+            let absent = path
+                .metadata()
+                .is_err_and(|error| error.kind() == ErrorKind::NotFound);
             (!absent).then_some(path)
         };
-        Self { authority: file("ca.pem"), identity: file("cert.pem").zip(file("key.pem")), unverified: false }
+        Self {
+            authority: file("ca.pem"),
+            identity: file("cert.pem").zip(file("key.pem")),
+            unverified: false,
+        }
     }
 }
 
@@ -298,11 +355,14 @@ fn current_context(config: &Path) -> Result<Option<String>, EndpointError> {
 
 /// A small JSON file, or `None` where there is none.
 fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, EndpointError> {
-    let wrong = |what: String| EndpointError::File { path: path.to_owned(), what };
+    let wrong = |what: String| EndpointError::File {
+        path: path.to_owned(),
+        what,
+    };
     match files::read(path) {
-        Ok(Some(file)) => {
-            serde_json::from_slice(&file.content).map(Some).map_err(|error| wrong(error.to_string()))
-        }
+        Ok(Some(file)) => serde_json::from_slice(&file.content)
+            .map(Some)
+            .map_err(|error| wrong(error.to_string())),
         Ok(None) => Ok(None),
         Err(why) => Err(wrong(why.to_string())),
     }
@@ -330,8 +390,12 @@ mod tests {
         context: Option<&str>,
         pairs: Pairs<'_>,
     ) -> Result<Endpoint, EndpointError> {
-        let env =
-            |name: &str| pairs.iter().find(|(key, _)| *key == name).map(|(_, value)| (*value).to_owned());
+        let env = |name: &str| {
+            pairs
+                .iter()
+                .find(|(key, _)| *key == name)
+                .map(|(_, value)| (*value).to_owned())
+        };
         Endpoint::resolve(host, context, &env)
     }
 
@@ -360,7 +424,10 @@ mod tests {
             &meta(FAR),
             r#"{"Name":"far","Metadata":{},"Endpoints":{"docker":{"Host":"tcp://far.example:2376","SkipTLSVerify":false}}}"#,
         );
-        write(&meta(SKIPS), r#"{"Endpoints":{"docker":{"Host":"tcp://far.example","SkipTLSVerify":true}}}"#);
+        write(
+            &meta(SKIPS),
+            r#"{"Endpoints":{"docker":{"Host":"tcp://far.example","SkipTLSVerify":true}}}"#,
+        );
         write(&meta(SWARMLESS), r#"{"Endpoints":{}}"#);
         for name in ["ca.pem", "cert.pem", "key.pem"] {
             write(&format!("contexts/tls/{FAR}/docker/{name}"), "");
@@ -370,9 +437,13 @@ mod tests {
 
     #[test]
     fn takes_the_local_socket_when_nothing_is_said() {
-        let endpoint = resolve(None, None, &[("HOME", "/nonexistent"), ("DOCKER_HOST", "")]).unwrap();
+        let endpoint =
+            resolve(None, None, &[("HOME", "/nonexistent"), ("DOCKER_HOST", "")]).unwrap();
         assert_eq!(endpoint.to_string(), DEFAULT);
-        assert_eq!(endpoint.local_socket(), Some(Path::new("/var/run/docker.sock")));
+        assert_eq!(
+            endpoint.local_socket(),
+            Some(Path::new("/var/run/docker.sock"))
+        );
         assert!(endpoint.is_local());
     }
 
@@ -380,15 +451,25 @@ mod tests {
     fn prefers_as_the_docker_command_does() {
         let directory = configuration();
         let config = directory.path().to_str().unwrap();
-        let all = [("DOCKER_CONFIG", config), ("DOCKER_HOST", "tcp://env:1"), ("DOCKER_CONTEXT", "skips")];
+        let all = [
+            ("DOCKER_CONFIG", config),
+            ("DOCKER_HOST", "tcp://env:1"),
+            ("DOCKER_CONTEXT", "skips"),
+        ];
         assert_eq!(shown(Some("unix:///a"), None, &all), "unix:///a");
         assert_eq!(shown(None, Some("far"), &all), "tcp://far.example:2376");
         assert_eq!(shown(None, Some("default"), &all), "tcp://env:1");
         assert_eq!(shown(None, None, &all), "tcp://env:1");
         assert_eq!(shown(None, None, &[all[0], all[2]]), "tcp://far.example");
         assert_eq!(shown(None, None, &[all[0]]), "tcp://far.example:2376");
-        assert_eq!(shown(None, None, &[all[0], ("DOCKER_CONTEXT", "default")]), DEFAULT);
-        assert_eq!(resolve(Some("unix:///a"), Some("far"), &all), Err(EndpointError::Conflict));
+        assert_eq!(
+            shown(None, None, &[all[0], ("DOCKER_CONTEXT", "default")]),
+            DEFAULT
+        );
+        assert_eq!(
+            resolve(Some("unix:///a"), Some("far"), &all),
+            Err(EndpointError::Conflict)
+        );
     }
 
     #[test]
@@ -400,36 +481,73 @@ mod tests {
         assert!(tls.authority.is_some() && tls.identity.is_some() && !tls.unverified);
         let skips = tcp(resolve(None, Some("skips"), &[("DOCKER_CONFIG", config)]).unwrap());
         assert_eq!(skips.port, 2376);
-        assert_eq!(skips.tls, Some(Tls { unverified: true, ..Tls::default() }));
+        assert_eq!(
+            skips.tls,
+            Some(Tls {
+                unverified: true,
+                ..Tls::default()
+            })
+        );
     }
 
     #[test]
     fn tells_what_is_wrong_with_a_context() {
         let directory = configuration();
         let config = [("DOCKER_CONFIG", directory.path().to_str().unwrap())];
-        let missing = resolve(None, Some("nowhere"), &config).unwrap_err().to_string();
-        assert!(missing.starts_with("there is no docker context nowhere"), "{missing}");
-        let empty = resolve(None, Some("swarmless"), &config).unwrap_err().to_string();
-        assert!(empty.contains("it names no endpoint for docker; mend it or give --host"), "{empty}");
+        let missing = resolve(None, Some("nowhere"), &config)
+            .unwrap_err()
+            .to_string();
+        assert!(
+            missing.starts_with("there is no docker context nowhere"),
+            "{missing}"
+        );
+        let empty = resolve(None, Some("swarmless"), &config)
+            .unwrap_err()
+            .to_string();
+        assert!(
+            empty.contains("it names no endpoint for docker; mend it or give --host"),
+            "{empty}"
+        );
         std::fs::write(directory.path().join("config.json"), "{").unwrap();
         let broken = resolve(None, None, &config).unwrap_err().to_string();
-        assert!(broken.contains("config.json cannot be read: EOF while parsing"), "{broken}");
+        assert!(
+            broken.contains("config.json cannot be read: EOF while parsing"),
+            "{broken}"
+        );
         assert_eq!(shown(Some("unix:///a"), None, &config), "unix:///a");
     }
 
     #[test]
     fn honours_the_tls_environment() {
         let home = ("HOME", "/nonexistent");
-        let verify = [("DOCKER_TLS_VERIFY", "1"), ("DOCKER_CERT_PATH", "/nonexistent"), home];
+        let verify = [
+            ("DOCKER_TLS_VERIFY", "1"),
+            ("DOCKER_CERT_PATH", "/nonexistent"),
+            home,
+        ];
         let endpoint = resolve(Some("tcp://m1"), None, &verify).unwrap();
         assert!(!endpoint.is_local());
         let tcp_of = tcp(endpoint);
-        assert_eq!((tcp_of.port, tcp_of.authority().as_str()), (2376, "m1:2376"));
-        let tls = Tls { authority: Some("/nonexistent/ca.pem".into()), identity: None, unverified: false };
+        assert_eq!(
+            (tcp_of.port, tcp_of.authority().as_str()),
+            (2376, "m1:2376")
+        );
+        let tls = Tls {
+            authority: Some("/nonexistent/ca.pem".into()),
+            identity: None,
+            unverified: false,
+        };
         assert_eq!(tcp_of.tls, Some(tls));
         assert_eq!(shown(None, None, &verify), "tcp://localhost:2376");
-        let unverified = tcp(resolve(Some("tcp://m1"), None, &[("DOCKER_TLS", "1"), verify[1]]).unwrap());
-        assert_eq!(unverified.tls, Some(Tls { unverified: true, ..Tls::default() }));
+        let unverified =
+            tcp(resolve(Some("tcp://m1"), None, &[("DOCKER_TLS", "1"), verify[1]]).unwrap());
+        assert_eq!(
+            unverified.tls,
+            Some(Tls {
+                unverified: true,
+                ..Tls::default()
+            })
+        );
         assert_eq!(shown(Some("unix:///a"), None, &verify), "unix:///a");
     }
 
@@ -437,22 +555,36 @@ mod tests {
     fn reads_addresses() {
         let parse = |host| resolve(Some(host), None, &[("HOME", "/nonexistent")]);
         let six = tcp(parse("tcp://[::1]:2375/base/").unwrap());
-        assert_eq!((six.host.as_str(), six.port, six.base.as_str()), ("::1", 2375, "/base"));
+        assert_eq!(
+            (six.host.as_str(), six.port, six.base.as_str()),
+            ("::1", 2375, "/base")
+        );
         assert_eq!(six.authority(), "[::1]:2375");
         assert!(parse("tcp://[::1]").unwrap().is_local());
         assert!(parse("127.0.0.1:2375").unwrap().is_local());
         assert_eq!(parse("m1:99").unwrap().to_string(), "tcp://m1:99");
         assert_eq!(tcp(parse("tcp://").unwrap()).authority(), "localhost:2375");
         assert_eq!(tcp(parse("tcp://:99").unwrap()).authority(), "localhost:99");
-        assert_eq!(tcp(parse("tcp://[fe80::1%eth0]").unwrap()).host, "fe80::1%eth0");
+        assert_eq!(
+            tcp(parse("tcp://[fe80::1%eth0]").unwrap()).host,
+            "fe80::1%eth0"
+        );
         assert_eq!(tcp(parse("http://m1").unwrap()).port, 80);
         assert_eq!(tcp(parse("https://m1").unwrap()).tls, Some(Tls::default()));
         assert_eq!(parse("unix://").unwrap().to_string(), DEFAULT);
-        for wrong in
-            ["fd://", "npipe:////./pipe/docker", "unix://a", "tcp://m1:http", "tcp://[::1", "tcp://a b"]
-        {
+        for wrong in [
+            "fd://",
+            "npipe:////./pipe/docker",
+            "unix://a",
+            "tcp://m1:http",
+            "tcp://[::1",
+            "tcp://a b",
+        ] {
             let error = parse(wrong).unwrap_err().to_string();
-            assert!(error.contains("give unix:///PATH or tcp://HOST:PORT"), "{error}");
+            assert!(
+                error.contains("give unix:///PATH or tcp://HOST:PORT"),
+                "{error}"
+            );
         }
         let ssh = parse("ssh://root@m1").unwrap_err().to_string();
         assert!(ssh.ends_with("run it on that node instead"), "{ssh}");

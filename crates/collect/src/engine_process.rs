@@ -28,24 +28,36 @@ pub(super) async fn engine_process(session: &Session) -> Vec<Artifact> {
         Ok(EngineProcess {
             socket: endpoint.local_socket().and_then(socket),
             endpoint: endpoint.to_string(),
-            containerd: Some(containerds(Path::new("/proc"), process.as_ref().map(|process| process.pid))),
+            containerd: Some(containerds(
+                Path::new("/proc"),
+                process.as_ref().map(|process| process.pid),
+            )),
             booted: booted(Path::new("/proc")),
             settings_changed: settings_changed(Path::new("/"), &service),
             unit_mistake: unit_mistake(Path::new("/"), &service),
             service: Some(service),
-            others: process.as_ref().map(|first| others(Path::new("/proc"), first.pid)).unwrap_or_default(),
+            others: process
+                .as_ref()
+                .map(|first| others(Path::new("/proc"), first.pid))
+                .unwrap_or_default(),
             process,
             program: program().map(str::to_owned),
         })
     };
-    session.read_in::<artifact::EngineProcess>(Scope::Processes, &origin, look).await
+    session
+        .read_in::<artifact::EngineProcess>(Scope::Processes, &origin, look)
+        .await
 }
 
 /// The version in `DOCKER_MIN_API_VERSION`. Nothing else of an environment is kept: it may hold passwords.
 fn min_api_variable(environ: &[u8]) -> Option<String> {
     let mut variables = environ.split(|byte| *byte == 0);
-    let minor = variables.find_map(|variable| variable.strip_prefix(b"DOCKER_MIN_API_VERSION=1."))?;
-    Some(format!("1.{}", str::from_utf8(minor).ok()?.parse::<u16>().ok()?))
+    let minor =
+        variables.find_map(|variable| variable.strip_prefix(b"DOCKER_MIN_API_VERSION=1."))?;
+    Some(format!(
+        "1.{}",
+        str::from_utf8(minor).ok()?.parse::<u16>().ok()?
+    ))
 }
 
 /// The path of the dockerd program, where it is installed.
@@ -75,11 +87,14 @@ pub(super) fn awaits_activation(root: &Path, socket: &Path) -> bool {
     // Podman and Docker Desktop link the path to their sockets.
     let is_of_unit = || {
         let own = root.join("run/docker.sock").canonicalize();
-        socket.canonicalize().is_ok_and(|socket| own.is_ok_and(|own| own == socket))
+        socket
+            .canonicalize()
+            .is_ok_and(|socket| own.is_ok_and(|own| own == socket))
             && !root.join("run/docker.sock").is_symlink()
     };
-    let listens =
-        || swarm_os::proc_table::text(proc.join("net/unix")).is_ok_and(|table| has_listener(&table));
+    let listens = || {
+        swarm_os::proc_table::text(proc.join("net/unix")).is_ok_and(|table| has_listener(&table))
+    };
     has_socket_unit(root)
         && !is_pid_in_use()
         && sees_processes()
@@ -98,17 +113,35 @@ fn has_listener(table: &str) -> bool {
     const LISTENS: &str = "00010000";
     table.lines().any(|line| {
         let columns: Vec<&str> = line.split_whitespace().collect();
-        matches!(columns[..], [_, _, _, LISTENS, _, _, _, "/run/docker.sock" | "/var/run/docker.sock"])
+        matches!(
+            columns[..],
+            [
+                _,
+                _,
+                _,
+                LISTENS,
+                _,
+                _,
+                _,
+                "/run/docker.sock" | "/var/run/docker.sock"
+            ]
+        )
     })
 }
 
 /// The number in a pid file.
 fn pid_in(pid_file: &Path) -> Option<u32> {
-    String::from_utf8_lossy(&files::read(pid_file).ok()??.content).trim().parse().ok()
+    String::from_utf8_lossy(&files::read(pid_file).ok()??.content)
+        .trim()
+        .parse()
+        .ok()
 }
 
 fn socket(path: &Path) -> Option<SocketFile> {
-    let metadata = path.metadata().ok().filter(|metadata| metadata.file_type().is_socket())?;
+    let metadata = path
+        .metadata()
+        .ok()
+        .filter(|metadata| metadata.file_type().is_socket())?;
     Some(SocketFile {
         path: path.display().to_string(),
         mode: metadata.permissions().mode() & 0o7777,
@@ -121,12 +154,15 @@ fn socket(path: &Path) -> Option<SocketFile> {
 /// The dockerd that its pid file names, otherwise the one with the lowest pid in this pid namespace: an engine inside a
 /// container has a separate one. A zombie is the last choice.
 fn dockerd(proc: &Path, pid_file: &Path) -> Option<Process> {
-    let named = pid_in(pid_file).and_then(|pid| process(proc, pid)).filter(|process| process.state != 'Z');
+    let named = pid_in(pid_file)
+        .and_then(|pid| process(proc, pid))
+        .filter(|process| process.state != 'Z');
     if named.is_some() {
         return named;
     }
-    let pids =
-        std::fs::read_dir(proc).ok()?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    let pids = std::fs::read_dir(proc)
+        .ok()?
+        .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
     pids.filter(|pid| !elsewhere(proc, *pid))
         .filter_map(|pid| process(proc, pid))
         .min_by_key(|process| (process.state == 'Z', process.pid))
@@ -141,18 +177,24 @@ fn others(proc: &Path, first: u32) -> Vec<Process> {
         .into_iter()
         .flatten()
         .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-    let found = pids.filter(|pid| *pid != first).filter_map(|pid| process(proc, pid));
+    let found = pids
+        .filter(|pid| *pid != first)
+        .filter_map(|pid| process(proc, pid));
     let is_beside = |it: &Process| {
         !elsewhere(proc, it.pid) && network(it.pid).is_some_and(|it| Some(it) == network(first))
     };
     found
-        .filter(|it| !matches!(it.state, 'Z' | 'X') && Some(&it.args) != own.as_ref() && is_beside(it))
+        .filter(|it| {
+            !matches!(it.state, 'Z' | 'X') && Some(&it.args) != own.as_ref() && is_beside(it)
+        })
         .collect()
 }
 
 /// The containerd that the dockerd with this pid started, otherwise all that run in this pid namespace.
 fn containerds(proc: &Path, dockerd: Option<u32>) -> Vec<Process> {
-    let Ok(entries) = std::fs::read_dir(proc) else { return Vec::new() };
+    let Ok(entries) = std::fs::read_dir(proc) else {
+        return Vec::new();
+    };
     let pids = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<u32>().ok());
     let mut found: Vec<(Option<u32>, Process)> = pids
         .filter(|pid| !elsewhere(proc, *pid))
@@ -204,37 +246,54 @@ fn process(proc: &Path, pid: u32) -> Option<Process> {
 fn described(proc: &Path, pid: u32) -> Option<(Process, String)> {
     let directory = proc.join(pid.to_string());
     let cmdline = std::fs::read(directory.join("cmdline")).unwrap_or_default();
-    let mut args: Vec<_> =
-        cmdline.split(|byte| *byte == 0).map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
+    let mut args: Vec<_> = cmdline
+        .split(|byte| *byte == 0)
+        .map(|arg| String::from_utf8_lossy(arg).into_owned())
+        .collect();
     // Each argument ends with a zero byte, so that splitting leaves an empty one at the end.
     args.pop();
     let stat = std::fs::read(directory.join("stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat).into_owned();
     let limits = std::fs::read_to_string(directory.join("limits")).unwrap_or_default();
     let started = started(proc, &stat);
-    let open_files = std::fs::read_dir(directory.join("fd")).ok().map(|entries| entries.count() as u64);
+    let open_files = std::fs::read_dir(directory.join("fd"))
+        .ok()
+        .map(|entries| entries.count() as u64);
     let process = Process {
         pid,
         args,
         state: state(&stat)?,
         started,
         max_open_files: open_file_limit(&limits),
-        min_api_variable: min_api_variable(&std::fs::read(directory.join("environ")).unwrap_or_default()),
+        min_api_variable: min_api_variable(
+            &std::fs::read(directory.join("environ")).unwrap_or_default(),
+        ),
         open_files,
-        memory_bytes: resident_memory(&std::fs::read_to_string(directory.join("status")).unwrap_or_default()),
+        memory_bytes: resident_memory(
+            &std::fs::read_to_string(directory.join("status")).unwrap_or_default(),
+        ),
     };
     Some((process, stat))
 }
 
 /// The bytes of `VmRSS:   123456 kB` in `/proc/PID/status`.
 fn resident_memory(status: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmRSS:"))?;
+    line.trim()
+        .strip_suffix("kB")?
+        .trim()
+        .parse::<u64>()
+        .ok()?
+        .checked_mul(1024)
 }
 
 /// The soft limit of `Max open files` in `/proc/PID/limits`; `None` for `unlimited`.
 fn open_file_limit(limits: &str) -> Option<u64> {
-    let line = limits.lines().find_map(|line| line.strip_prefix("Max open files"))?;
+    let line = limits
+        .lines()
+        .find_map(|line| line.strip_prefix("Max open files"))?;
     line.split_whitespace().next()?.parse().ok()
 }
 
@@ -256,7 +315,12 @@ fn state(stat: &str) -> Option<char> {
 fn started(proc: &Path, stat: &str) -> Option<Timestamp> {
     let ticks: i64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
     let per_second = nix::unistd::sysconf(nix::unistd::SysconfVar::CLK_TCK).ok()??;
-    Timestamp::from_second(booted(proc)?.as_second().checked_add(ticks.checked_div(per_second)?)?).ok()
+    Timestamp::from_second(
+        booted(proc)?
+            .as_second()
+            .checked_add(ticks.checked_div(per_second)?)?,
+    )
+    .ok()
 }
 
 fn booted(proc: &Path) -> Option<Timestamp> {
@@ -276,7 +340,11 @@ mod tests {
         std::fs::create_dir_all(directory.join("ns")).unwrap();
         std::fs::write(directory.join("comm"), format!("{comm}\n")).unwrap();
         std::fs::write(directory.join("cmdline"), cmdline).unwrap();
-        std::fs::write(directory.join("stat"), format!("{pid} ({comm}) {state} 1 1 1 0")).unwrap();
+        std::fs::write(
+            directory.join("stat"),
+            format!("{pid} ({comm}) {state} 1 1 1 0"),
+        )
+        .unwrap();
         symlink(namespace, directory.join("ns/pid")).unwrap();
     }
 
@@ -284,11 +352,25 @@ mod tests {
         let proc = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(proc.path().join("self/ns")).unwrap();
         symlink("pid:[1]", proc.path().join("self/ns/pid")).unwrap();
-        put(proc.path(), 50, "dockerd", "/usr/bin/dockerd\0-H\0fd://\0", 'S', "pid:[2]");
+        put(
+            proc.path(),
+            50,
+            "dockerd",
+            "/usr/bin/dockerd\0-H\0fd://\0",
+            'S',
+            "pid:[2]",
+        );
         put(proc.path(), 70, "docker", "docker\0ps\0", 'S', "pid:[1]");
         put(proc.path(), 80, "dockerd-rootles", "sh\0", 'S', "pid:[1]");
         put(proc.path(), 90, "dockerd", "", 'Z', "pid:[1]");
-        put(proc.path(), 900, "dockerd", "dockerd\0--debug\0", 'T', "pid:[1]");
+        put(
+            proc.path(),
+            900,
+            "dockerd",
+            "dockerd\0--debug\0",
+            'T',
+            "pid:[1]",
+        );
         put(proc.path(), 1000, "dockerd", "dockerd\0\0", 'S', "pid:[1]");
         proc
     }
@@ -305,13 +387,27 @@ mod tests {
     fn an_unreadable_process_in_a_nested_namespace_is_not_the_engine_of_this_host() {
         let proc = tempfile::tempdir().unwrap();
         put(proc.path(), 300, "dockerd", "dockerd\0", 'S', "pid:[2]");
-        put(proc.path(), 400, "dockerd", "dockerd\0--debug\0", 'S', "pid:[1]");
+        put(
+            proc.path(),
+            400,
+            "dockerd",
+            "dockerd\0--debug\0",
+            'S',
+            "pid:[1]",
+        );
         for (pid, pids) in [(300, "300\t18"), (400, "400")] {
             let directory = proc.path().join(pid.to_string());
             std::fs::remove_file(directory.join("ns/pid")).unwrap();
-            std::fs::write(directory.join("status"), format!("Name:\tdockerd\nNSpid:\t{pids}\n")).unwrap();
+            std::fs::write(
+                directory.join("status"),
+                format!("Name:\tdockerd\nNSpid:\t{pids}\n"),
+            )
+            .unwrap();
         }
-        assert_eq!(dockerd(proc.path(), Path::new("/nonexistent")).unwrap().pid, 400);
+        assert_eq!(
+            dockerd(proc.path(), Path::new("/nonexistent")).unwrap().pid,
+            400
+        );
     }
 
     #[test]
@@ -330,12 +426,36 @@ mod tests {
     #[test]
     fn prefers_the_containerd_that_the_engine_started() {
         let proc = proc();
-        put(proc.path(), 910, "containerd", "containerd\0", 'T', "pid:[1]");
-        put(proc.path(), 40, "containerd", "/usr/bin/containerd\0", 'S', "pid:[1]");
-        put(proc.path(), 41, "containerd-shim", "containerd-shim\0", 'S', "pid:[1]");
+        put(
+            proc.path(),
+            910,
+            "containerd",
+            "containerd\0",
+            'T',
+            "pid:[1]",
+        );
+        put(
+            proc.path(),
+            40,
+            "containerd",
+            "/usr/bin/containerd\0",
+            'S',
+            "pid:[1]",
+        );
+        put(
+            proc.path(),
+            41,
+            "containerd-shim",
+            "containerd-shim\0",
+            'S',
+            "pid:[1]",
+        );
         std::fs::write(proc.path().join("910/stat"), "910 (containerd) T 900 1 1 0").unwrap();
         let pids = |dockerd| {
-            let mut pids: Vec<_> = containerds(proc.path(), dockerd).iter().map(|one| one.pid).collect();
+            let mut pids: Vec<_> = containerds(proc.path(), dockerd)
+                .iter()
+                .map(|one| one.pid)
+                .collect();
             pids.sort_unstable();
             pids
         };
@@ -347,7 +467,10 @@ mod tests {
     fn reads_the_limit_of_open_files() {
         let limits = "Limit  Soft Limit  Hard Limit  Units\nMax open files            1024                 524288               files\n";
         assert_eq!(open_file_limit(limits), Some(1024));
-        assert_eq!(open_file_limit("Max open files  unlimited  unlimited  files"), None);
+        assert_eq!(
+            open_file_limit("Max open files  unlimited  unlimited  files"),
+            None
+        );
     }
 
     #[test]
@@ -374,7 +497,8 @@ mod tests {
             std::fs::create_dir_all(path(file).parent().unwrap()).unwrap();
             std::fs::write(path(file), text).unwrap();
         };
-        let listener = "0000000000000000: 00000002 00000000 00010000 0001 01 18007 /run/docker.sock\n";
+        let listener =
+            "0000000000000000: 00000002 00000000 00010000 0001 01 18007 /run/docker.sock\n";
         let needed = [
             ("run/systemd/system/a.service", ""),
             ("lib/systemd/system/docker.socket", "[Socket]"),
@@ -389,7 +513,10 @@ mod tests {
         }
         assert!(awaits());
         write("run/user/1000/docker.sock", "");
-        assert!(!awaits_activation(root.path(), &path("run/user/1000/docker.sock")));
+        assert!(!awaits_activation(
+            root.path(),
+            &path("run/user/1000/docker.sock")
+        ));
         write("run/docker.pid", "7");
         assert!(awaits(), "the pid file of an engine that was killed");
         write("proc/7/comm", "engine-of-vendor\n");

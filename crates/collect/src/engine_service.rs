@@ -8,21 +8,40 @@ use swarm_facts::Timestamp;
 use swarm_facts::engine::{EngineService, ServiceManager, UnitMistake, UnitMistakeKind};
 
 /// Units of the engine in the order in which they are looked for, and of the socket that they need.
-const UNITS: [&str; 3] = ["docker.service", "snap.docker.dockerd.service", "docker-ce.service"];
+const UNITS: [&str; 3] = [
+    "docker.service",
+    "snap.docker.dockerd.service",
+    "docker-ce.service",
+];
 /// Where systemd reads units; the first directory takes precedence.
-const UNIT_DIRECTORIES: [&str; 4] =
-    ["etc/systemd/system", "run/systemd/system", "usr/lib/systemd/system", "lib/systemd/system"];
+const UNIT_DIRECTORIES: [&str; 4] = [
+    "etc/systemd/system",
+    "run/systemd/system",
+    "usr/lib/systemd/system",
+    "lib/systemd/system",
+];
 
 /// The service that starts the engine: the one of its control group, otherwise the one that is installed.
 pub(super) fn service(root: &Path, dockerd: Option<u32>) -> EngineService {
-    let of =
-        |manager, name: &str| EngineService { manager, name: name.to_owned(), ..EngineService::default() };
+    let of = |manager, name: &str| EngineService {
+        manager,
+        name: name.to_owned(),
+        ..EngineService::default()
+    };
     if root.join("run/systemd/system").is_dir() {
         let installed = |unit: &str| unit_file(root, unit).is_some();
         let unit = dockerd.and_then(|pid| control_group_unit(root, pid));
-        let unit = unit.or_else(|| UNITS.iter().find(|unit| installed(unit)).map(|unit| (*unit).to_owned()));
+        let unit = unit.or_else(|| {
+            UNITS
+                .iter()
+                .find(|unit| installed(unit))
+                .map(|unit| (*unit).to_owned())
+        });
         let unit = unit.unwrap_or_else(|| "docker.service".to_owned());
-        if let Some(app) = unit.strip_prefix("snap.").and_then(|unit| unit.strip_suffix(".service")) {
+        if let Some(app) = unit
+            .strip_prefix("snap.")
+            .and_then(|unit| unit.strip_suffix(".service"))
+        {
             return of(ServiceManager::Snap, app);
         }
         let masked = [unit.as_str(), "docker.socket", "containerd.service"]
@@ -47,7 +66,8 @@ pub(super) fn service(root: &Path, dockerd: Option<u32>) -> EngineService {
 
 /// The systemd unit in whose control group a process is.
 fn control_group_unit(root: &Path, pid: u32) -> Option<String> {
-    let groups = std::fs::read_to_string(root.join("proc").join(pid.to_string()).join("cgroup")).ok()?;
+    let groups =
+        std::fs::read_to_string(root.join("proc").join(pid.to_string()).join("cgroup")).ok()?;
     groups.lines().find_map(|line| {
         let name = line.rsplit('/').next()?;
         name.ends_with(".service").then(|| name.to_owned())
@@ -55,8 +75,12 @@ fn control_group_unit(root: &Path, pid: u32) -> Option<String> {
 }
 
 pub(super) fn unit_file(root: &Path, unit: &str) -> Option<PathBuf> {
-    let paths = UNIT_DIRECTORIES.iter().map(|directory| root.join(directory).join(unit));
-    paths.into_iter().find(|path| path.symlink_metadata().is_ok())
+    let paths = UNIT_DIRECTORIES
+        .iter()
+        .map(|directory| root.join(directory).join(unit));
+    paths
+        .into_iter()
+        .find(|path| path.symlink_metadata().is_ok())
 }
 
 /// A masked unit is a symbolic link to `/dev/null`, or an empty file.
@@ -69,23 +93,36 @@ fn is_masked(root: &Path, unit: &str) -> bool {
 
 /// Whether another unit, usually `multi-user.target`, wants or requires the unit by a link, as `systemctl enable` creates it.
 fn is_enabled(root: &Path, unit: &str) -> bool {
-    let directories = UNIT_DIRECTORIES.iter().chain(&["run/systemd/generator", "run/systemd/generator.late"]);
+    let directories = UNIT_DIRECTORIES
+        .iter()
+        .chain(&["run/systemd/generator", "run/systemd/generator.late"]);
     let entries = directories.filter_map(|directory| std::fs::read_dir(root.join(directory)).ok());
-    entries.flatten().flatten().map(|entry| entry.path()).any(|path| {
-        path.extension().is_some_and(|kind| kind == "wants" || kind == "requires" || kind == "upholds")
-            && path.join(unit).symlink_metadata().is_ok()
-    })
+    entries
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+        .any(|path| {
+            path.extension()
+                .is_some_and(|kind| kind == "wants" || kind == "requires" || kind == "upholds")
+                && path.join(unit).symlink_metadata().is_ok()
+        })
 }
 
 /// The drop-in files of a unit, by their paths on the host.
 fn drop_ins(root: &Path, unit: &str) -> Vec<String> {
-    let directories = UNIT_DIRECTORIES.iter().map(|directory| format!("/{directory}/{unit}.d"));
+    let directories = UNIT_DIRECTORIES
+        .iter()
+        .map(|directory| format!("/{directory}/{unit}.d"));
     let mut found: Vec<String> = directories
         .filter_map(|directory| {
             let entries = std::fs::read_dir(root.join(directory.trim_start_matches('/'))).ok()?;
             let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
             let confs = names.filter(|name| name.ends_with(".conf"));
-            Some(confs.map(|name| format!("{directory}/{name}")).collect::<Vec<_>>())
+            Some(
+                confs
+                    .map(|name| format!("{directory}/{name}"))
+                    .collect::<Vec<_>>(),
+            )
         })
         .flatten()
         .collect();
@@ -98,19 +135,29 @@ fn unit_files(root: &Path, service: &EngineService) -> Vec<PathBuf> {
     let mut by_name = BTreeMap::new();
     // A drop-in hides those of the same name in later directories.
     for directory in UNIT_DIRECTORIES {
-        let paths = service.drop_ins.iter().map(|path| Path::new(path.trim_start_matches('/')));
+        let paths = service
+            .drop_ins
+            .iter()
+            .map(|path| Path::new(path.trim_start_matches('/')));
         for path in paths.filter(|path| path.starts_with(directory)) {
-            by_name.entry(path.file_name()).or_insert_with(|| root.join(path));
+            by_name
+                .entry(path.file_name())
+                .or_insert_with(|| root.join(path));
         }
     }
-    unit_file(root, &service.name).into_iter().chain(by_name.into_values()).collect()
+    unit_file(root, &service.name)
+        .into_iter()
+        .chain(by_name.into_values())
+        .collect()
 }
 
 /// The settings of the `[Service]` section: line, key and the start of the value.
 fn service_settings(text: &str) -> Vec<(u32, &str, &str)> {
     let (mut settings, mut section, mut is_continued) = (Vec::new(), "", false);
     for (number, line) in (1..).zip(text.lines().map(str::trim)) {
-        if line.starts_with(['#', ';']) || std::mem::replace(&mut is_continued, line.ends_with('\\')) {
+        if line.starts_with(['#', ';'])
+            || std::mem::replace(&mut is_continued, line.ends_with('\\'))
+        {
             continue;
         }
         if line.starts_with('[') {
@@ -133,10 +180,18 @@ pub(super) fn unit_mistake(root: &Path, service: &EngineService) -> Option<UnitM
             Err(_) => return None,
         };
         for (line, key, value) in service_settings(&String::from_utf8_lossy(&content)) {
-            let here = |kind| Some(UnitMistake { kind, file: path.display().to_string(), line });
+            let here = |kind| {
+                Some(UnitMistake {
+                    kind,
+                    file: path.display().to_string(),
+                    line,
+                })
+            };
             match (key, value) {
                 ("Type", _) => is_oneshot = value == "oneshot",
-                ("ExecStart", "") => (has_command, mistake) = (false, here(UnitMistakeKind::NoCommand)),
+                ("ExecStart", "") => {
+                    (has_command, mistake) = (false, here(UnitMistakeKind::NoCommand))
+                }
                 ("ExecStart", _) if has_command => mistake = here(UnitMistakeKind::SecondCommand),
                 ("ExecStart", _) => (has_command, mistake) = (true, None),
                 _ => {}
@@ -149,9 +204,17 @@ pub(super) fn unit_mistake(root: &Path, service: &EngineService) -> Option<UnitM
 /// The last change of a file that configures the engine. A removed file shows in the time of its directory.
 pub(super) fn settings_changed(root: &Path, service: &EngineService) -> Option<Timestamp> {
     let drop_ins = format!("etc/systemd/system/{}.d", service.name);
-    let usual =
-        ["etc/docker", "etc/docker/daemon.json", "etc/default/docker", "etc/sysconfig/docker", &drop_ins];
-    let paths = usual.iter().map(|path| root.join(path)).chain(unit_files(root, service));
+    let usual = [
+        "etc/docker",
+        "etc/docker/daemon.json",
+        "etc/default/docker",
+        "etc/sysconfig/docker",
+        &drop_ins,
+    ];
+    let paths = usual
+        .iter()
+        .map(|path| root.join(path))
+        .chain(unit_files(root, service));
     let changed = |path: PathBuf| {
         let metadata = path.metadata().ok()?;
         Timestamp::new(metadata.ctime(), metadata.ctime_nsec().try_into().ok()?).ok()
@@ -172,22 +235,39 @@ mod tests {
         assert_eq!(found(None).manager, ServiceManager::Unknown);
         std::fs::create_dir_all(path("etc/init.d")).unwrap();
         std::fs::write(path("etc/init.d/docker"), "").unwrap();
-        assert_eq!(found(None).command(swarm_facts::engine::EngineAction::Start), "/etc/init.d/docker start");
+        assert_eq!(
+            found(None).command(swarm_facts::engine::EngineAction::Start),
+            "/etc/init.d/docker start"
+        );
         std::fs::create_dir_all(path("run/systemd/system")).unwrap();
         std::fs::create_dir_all(path("etc/systemd/system/docker.service.d")).unwrap();
         std::fs::write(path("etc/systemd/system/docker.service.d/proxy.conf"), "").unwrap();
         symlink("/dev/null", path("etc/systemd/system/docker.socket")).unwrap();
         let systemd = found(None);
-        assert_eq!((systemd.manager, systemd.name.as_str()), (ServiceManager::Systemd, "docker.service"));
+        assert_eq!(
+            (systemd.manager, systemd.name.as_str()),
+            (ServiceManager::Systemd, "docker.service")
+        );
         assert_eq!(systemd.masked, ["docker.socket"]);
-        assert_eq!(systemd.drop_ins, ["/etc/systemd/system/docker.service.d/proxy.conf"]);
+        assert_eq!(
+            systemd.drop_ins,
+            ["/etc/systemd/system/docker.service.d/proxy.conf"]
+        );
         std::fs::write(path("etc/systemd/system/docker.service"), "[Unit]").unwrap();
         assert!(found(None).disabled && !systemd.disabled);
         std::fs::create_dir_all(path("etc/systemd/system/multi-user.target.wants")).unwrap();
-        symlink("/nowhere", path("etc/systemd/system/multi-user.target.wants/docker.service")).unwrap();
+        symlink(
+            "/nowhere",
+            path("etc/systemd/system/multi-user.target.wants/docker.service"),
+        )
+        .unwrap();
         assert!(!found(None).disabled);
         std::fs::create_dir_all(path("proc/7")).unwrap();
-        std::fs::write(path("proc/7/cgroup"), "0::/system.slice/snap.docker.dockerd.service\n").unwrap();
+        std::fs::write(
+            path("proc/7/cgroup"),
+            "0::/system.slice/snap.docker.dockerd.service\n",
+        )
+        .unwrap();
         assert_eq!(
             found(Some(7)).command(swarm_facts::engine::EngineAction::Restart),
             "snap restart docker.dockerd"
@@ -201,23 +281,37 @@ mod tests {
             let path = root.path().join(file);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text).unwrap();
-            unit_mistake(root.path(), &service(root.path(), None)).map(|mistake| (mistake.kind, mistake.line))
+            unit_mistake(root.path(), &service(root.path(), None))
+                .map(|mistake| (mistake.kind, mistake.line))
         };
         let second = "[Service]\n# ExecStart=\nExecStart = dockerd -D\n";
         assert_eq!(
-            after_writing("run/systemd/system/docker.service", "[Service]\nExecStart=dockerd\n"),
+            after_writing(
+                "run/systemd/system/docker.service",
+                "[Service]\nExecStart=dockerd\n"
+            ),
             None
         );
         let vendor = "usr/lib/systemd/system/docker.service.d/a.conf";
-        assert_eq!(after_writing(vendor, second), Some((UnitMistakeKind::SecondCommand, 3)));
+        assert_eq!(
+            after_writing(vendor, second),
+            Some((UnitMistakeKind::SecondCommand, 3))
+        );
         for (text, expected) in [
             ("[Service]\r\nExecStart=\r\nExecStart=dockerd\r\n", None),
-            ("[Service]\nExecStart=\n", Some((UnitMistakeKind::NoCommand, 2))),
+            (
+                "[Service]\nExecStart=\n",
+                Some((UnitMistakeKind::NoCommand, 2)),
+            ),
             ("[Unit]\nExecStart=dockerd\n", None),
             ("[Service]\nEnvironment=A=1 \\\n ExecStart=x\n", None),
             ("[Service]\nType=oneshot\nExecStart=dockerd\n", None),
         ] {
-            assert_eq!(after_writing("etc/systemd/system/docker.service.d/a.conf", text), expected, "{text}");
+            assert_eq!(
+                after_writing("etc/systemd/system/docker.service.d/a.conf", text),
+                expected,
+                "{text}"
+            );
         }
     }
 }

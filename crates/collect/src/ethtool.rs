@@ -50,23 +50,40 @@ fn driver(name: &str) -> Option<String> {
 fn family() -> io::Result<u16> {
     let (kind, command) = CONTROL;
     let answer = request(kind, command, &attribute(FAMILY_NAME, b"ethtool\0"))?;
-    let id =
-        attributes(&answer).find(|(kind, _)| *kind == FAMILY_ID).and_then(|(_, value)| value.try_into().ok());
-    id.map(u16::from_ne_bytes).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))
+    let id = attributes(&answer)
+        .find(|(kind, _)| *kind == FAMILY_ID)
+        .and_then(|(_, value)| value.try_into().ok());
+    id.map(u16::from_ne_bytes)
+        .ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))
 }
 
 /// The active features of an interface that concern checksums and tunnels.
 fn features(family: u16, name: &str) -> io::Result<Vec<String>> {
     let device = attribute(HEADER_DEV_NAME, &[name.as_bytes(), b"\0"].concat());
-    let answer = request(family, FEATURES_GET, &attribute(FEATURES_HEADER | NESTED, &device))?;
-    let active = attributes(&answer).find(|(kind, _)| *kind == FEATURES_ACTIVE).map(|(_, value)| value);
+    let answer = request(
+        family,
+        FEATURES_GET,
+        &attribute(FEATURES_HEADER | NESTED, &device),
+    )?;
+    let active = attributes(&answer)
+        .find(|(kind, _)| *kind == FEATURES_ACTIVE)
+        .map(|(_, value)| value);
     let bits = active.and_then(|active| attributes(active).find(|(kind, _)| *kind == BITSET_BITS));
     let name_of = |bit: &[u8]| {
         let (_, name) = attributes(bit).find(|(kind, _)| *kind == BIT_NAME)?;
-        Some(String::from_utf8_lossy(name).trim_end_matches('\0').to_owned())
+        Some(
+            String::from_utf8_lossy(name)
+                .trim_end_matches('\0')
+                .to_owned(),
+        )
     };
-    let names = bits.into_iter().flat_map(|(_, bits)| attributes(bits)).filter_map(|(_, bit)| name_of(bit));
-    let mut names: Vec<_> = names.filter(|name| KEPT.iter().any(|kept| name.starts_with(kept))).collect();
+    let names = bits
+        .into_iter()
+        .flat_map(|(_, bits)| attributes(bits))
+        .filter_map(|(_, bit)| name_of(bit));
+    let mut names: Vec<_> = names
+        .filter(|name| KEPT.iter().any(|kept| name.starts_with(kept)))
+        .collect();
     names.sort();
     Ok(names)
 }
@@ -90,10 +107,18 @@ fn request(kind: u16, command: u8, attributes: &[u8]) -> io::Result<Vec<u8>> {
     socket.connect(&SocketAddr::new(0, 0))?;
     socket.send(&message, 0)?;
     let (answer, _) = socket.recv_from_full()?;
-    let kind = answer.get(4..6).and_then(|bytes| bytes.try_into().ok()).map(u16::from_ne_bytes);
+    let kind = answer
+        .get(4..6)
+        .and_then(|bytes| bytes.try_into().ok())
+        .map(u16::from_ne_bytes);
     if kind == Some(libc::NLMSG_ERROR as u16) {
-        let code = answer.get(16..20).and_then(|bytes| bytes.try_into().ok()).map(i32::from_ne_bytes);
-        return Err(io::Error::from_raw_os_error(code.unwrap_or(-libc::EIO).saturating_neg()));
+        let code = answer
+            .get(16..20)
+            .and_then(|bytes| bytes.try_into().ok())
+            .map(i32::from_ne_bytes);
+        return Err(io::Error::from_raw_os_error(
+            code.unwrap_or(-libc::EIO).saturating_neg(),
+        ));
     }
     Ok(answer.get(20..).unwrap_or_default().to_vec())
 }
@@ -123,9 +148,16 @@ mod tests {
 
     #[test]
     fn attributes_survive_a_round_trip() {
-        let bytes = [attribute(FAMILY_NAME, b"ethtool\0"), attribute(FAMILY_ID, &[1, 2])].concat();
+        let bytes = [
+            attribute(FAMILY_NAME, b"ethtool\0"),
+            attribute(FAMILY_ID, &[1, 2]),
+        ]
+        .concat();
         let read: Vec<_> = attributes(&bytes).collect();
-        assert_eq!(read, [(FAMILY_NAME, &b"ethtool\0"[..]), (FAMILY_ID, &[1, 2][..])]);
+        assert_eq!(
+            read,
+            [(FAMILY_NAME, &b"ethtool\0"[..]), (FAMILY_ID, &[1, 2][..])]
+        );
         assert_eq!(attributes(&bytes[..3]).count(), 0);
         assert_eq!(attributes(&[255, 0, 1, 0]).count(), 0);
     }
@@ -136,6 +168,9 @@ mod tests {
             return swarm_lab::skip("this kernel has no netlink interface for ethtool");
         };
         let names = features(family, "lo").unwrap();
-        assert!(names.iter().any(|name| name.starts_with("tx-checksum")), "{names:?}");
+        assert!(
+            names.iter().any(|name| name.starts_with("tx-checksum")),
+            "{names:?}"
+        );
     }
 }

@@ -28,7 +28,9 @@ pub(super) struct Read {
 pub(super) async fn daemon_json(session: &Session) -> Vec<Artifact> {
     let path = match &session.options.daemon_json {
         Some(path) => path.clone(),
-        None => flag(session, &["--config-file"]).await.unwrap_or_else(|| "/etc/docker/daemon.json".into()),
+        None => flag(session, &["--config-file"])
+            .await
+            .unwrap_or_else(|| "/etc/docker/daemon.json".into()),
     };
     vec![keep::<artifact::DaemonJson>(session, &path).await]
 }
@@ -48,7 +50,10 @@ pub(super) async fn remote_managers(session: &Session) -> Vec<Artifact> {
 /// A certificate in the file of the engine that has the name of the artifact; never a key.
 pub(super) async fn certificate<A: artifact::Artifact>(session: &Session) -> Vec<Artifact> {
     let name = Path::new(A::PATH).file_name().unwrap_or_default();
-    let path = data_root(session).await.join("swarm/certificates").join(name);
+    let path = data_root(session)
+        .await
+        .join("swarm/certificates")
+        .join(name);
     let mut artifact = keep::<A>(session, &path).await;
     artifact.content = artifact.content.map(without_keys);
     vec![artifact]
@@ -89,10 +94,15 @@ pub(super) const UNKNOWN_HOSTNAME: &str = "unknown";
 /// The hostname of the system with this root directory.
 pub(super) fn hostname(root: &Path) -> String {
     if root == Path::new("/") {
-        return nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
+        return nix::unistd::gethostname()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned();
     }
     let file = read_in(root, Path::new("/etc/hostname")).ok().flatten();
-    let text = file.map(|read| String::from_utf8_lossy(&read.content).into_owned()).unwrap_or_default();
+    let text = file
+        .map(|read| String::from_utf8_lossy(&read.content).into_owned())
+        .unwrap_or_default();
     text.lines()
         .map(str::trim)
         .find(|line| !line.is_empty() && !line.starts_with('#'))
@@ -109,14 +119,24 @@ pub(super) fn utc_offset(root: &Path, at: Timestamp) -> i32 {
         let file = read_in(root, Path::new("/etc/localtime")).ok()??;
         TimeZone::tzif("local", &file.content).ok()
     };
-    zone(root).or_else(|| zone(Path::new("/"))).map_or(0, |zone| zone.to_offset(at).seconds())
+    zone(root)
+        .or_else(|| zone(Path::new("/")))
+        .map_or(0, |zone| zone.to_offset(at).seconds())
 }
 
 /// The data root of the engine, from its process and files. The engine is not queried, because it may hang.
 pub async fn data_root(session: &Session) -> PathBuf {
-    let root = setting(session, &["--data-root", "--graph", "-g"], &["data-root", "graph"]).await;
+    let root = setting(
+        session,
+        &["--data-root", "--graph", "-g"],
+        &["data-root", "graph"],
+    )
+    .await;
     let root = root.unwrap_or_else(|| "/var/lib/docker".into());
-    if setting(session, &["--userns-remap"], &["userns-remap"]).await.is_none() {
+    if setting(session, &["--userns-remap"], &["userns-remap"])
+        .await
+        .is_none()
+    {
         return root;
     }
     let seen = session.path(&root);
@@ -127,18 +147,35 @@ pub async fn data_root(session: &Session) -> PathBuf {
 /// The folder `UID.GID` in which an engine with `userns-remap` keeps everything; the newest, where there are several.
 fn remapped(root: &Path) -> Option<String> {
     let is_ids = |name: &str| {
-        name.split_once('.').is_some_and(|ids| <[_; 2]>::from(ids).iter().all(|id| id.parse::<u32>().is_ok()))
+        name.split_once('.').is_some_and(|ids| {
+            <[_; 2]>::from(ids)
+                .iter()
+                .all(|id| id.parse::<u32>().is_ok())
+        })
     };
     let dated = |entry: std::fs::DirEntry| {
-        let name = entry.file_name().into_string().ok().filter(|name| is_ids(name))?;
+        let name = entry
+            .file_name()
+            .into_string()
+            .ok()
+            .filter(|name| is_ids(name))?;
         Some((entry.metadata().ok()?.modified().ok()?, name))
     };
-    Some(std::fs::read_dir(root).ok()?.flatten().filter_map(dated).max()?.1)
+    Some(
+        std::fs::read_dir(root)
+            .ok()?
+            .flatten()
+            .filter_map(dated)
+            .max()?
+            .1,
+    )
 }
 
 /// The directory below which the engine keeps its network namespaces.
 pub(super) async fn exec_root(session: &Session) -> PathBuf {
-    setting(session, &["--exec-root"], &["exec-root"]).await.unwrap_or_else(|| "/run/docker".into())
+    setting(session, &["--exec-root"], &["exec-root"])
+        .await
+        .unwrap_or_else(|| "/run/docker".into())
 }
 
 /// A setting of the engine: as its arguments name it, otherwise daemon.json.
@@ -156,13 +193,20 @@ async fn setting(session: &Session, flags: &[&str], keys: &[&str]) -> Option<Pat
 async fn flag(session: &Session, names: &[&str]) -> Option<PathBuf> {
     let engine = session.fact::<artifact::EngineProcess>().await;
     let args = &engine.get().ok()?.process.as_ref()?.args;
-    names.iter().find_map(|name| value(args, name)).map(PathBuf::from)
+    names
+        .iter()
+        .find_map(|name| value(args, name))
+        .map(PathBuf::from)
 }
 
 /// The value of a flag as dockerd reads it: the last one wins.
 fn value<'a>(args: &'a [String], name: &str) -> Option<&'a str> {
-    let mut values =
-        args.iter().enumerate().skip(1).rev().filter_map(|(at, arg)| match arg.strip_prefix(name)? {
+    let mut values = args
+        .iter()
+        .enumerate()
+        .skip(1)
+        .rev()
+        .filter_map(|(at, arg)| match arg.strip_prefix(name)? {
             "" => args.get(at + 1).map(String::as_str),
             rest => match rest.strip_prefix('=') {
                 Some(value) => Some(value),
@@ -180,8 +224,14 @@ pub(super) fn hidden(session: &Session, path: &Path) -> Option<GapReason> {
     }
     let mounts = read(Path::new("/proc/self/mountinfo")).ok().flatten()?;
     let mounts = String::from_utf8_lossy(&mounts.content).into_owned();
-    let mounted = Mount::find(&mounts, path).is_some_and(|mount| mount.point != "/" && !mount.of_container());
-    let what = || format!("{} of the node is not mounted into this container", path.display());
+    let mounted =
+        Mount::find(&mounts, path).is_some_and(|mount| mount.point != "/" && !mount.of_container());
+    let what = || {
+        format!(
+            "{} of the node is not mounted into this container",
+            path.display()
+        )
+    };
     (!mounted).then(|| GapReason::Unreachable { what: what() })
 }
 
@@ -202,7 +252,9 @@ impl<'a> Mount<'a> {
     /// The mount that a path is on: of those with the longest mount point the last.
     pub(super) fn find(mountinfo: &'a str, path: &Path) -> Option<Self> {
         let mounts = mountinfo.lines().filter_map(Self::parsed);
-        mounts.filter(|mount| path.starts_with(mount.point)).max_by_key(|mount| mount.point.len())
+        mounts
+            .filter(|mount| path.starts_with(mount.point))
+            .max_by_key(|mount| mount.point.len())
     }
 
     fn parsed(line: &'a str) -> Option<Self> {
@@ -278,13 +330,19 @@ fn flags() -> OFlag {
 fn opened(error: nix::Error, doing: &str) -> Result<Option<Read>, GapReason> {
     match error {
         nix::Error::ENOENT | nix::Error::ENOTDIR => Ok(None),
-        nix::Error::ENXIO => Err(GapReason::Malformed { line: 0, what: "it is a socket, not a file".into() }),
+        nix::Error::ENXIO => Err(GapReason::Malformed {
+            line: 0,
+            what: "it is a socket, not a file".into(),
+        }),
         error => Err(why(&error.into(), doing)),
     }
 }
 
 fn content(file: File, doing: &str) -> Result<Read, GapReason> {
-    let irregular = |what: &str| GapReason::Malformed { line: 0, what: what.to_owned() };
+    let irregular = |what: &str| GapReason::Malformed {
+        line: 0,
+        what: what.to_owned(),
+    };
     let metadata = file.metadata().map_err(|error| why(&error, doing))?;
     let kind = metadata.file_type();
     if kind.is_dir() {
@@ -299,14 +357,23 @@ fn content(file: File, doing: &str) -> Result<Read, GapReason> {
     }
     let mut content = Vec::new();
     // The reported size is not used: files in /proc report none, and others may grow.
-    file.take(SIZE_LIMIT + 1).read_to_end(&mut content).map_err(|error| why(&error, doing))?;
+    file.take(SIZE_LIMIT + 1)
+        .read_to_end(&mut content)
+        .map_err(|error| why(&error, doing))?;
     if content.len() as u64 > SIZE_LIMIT {
         return Err(GapReason::Undecidable {
             what: "the file is larger than the 1 MiB that swarm-doctor reads".into(),
         });
     }
-    let modified = metadata.modified().ok().and_then(|time| Timestamp::try_from(time).ok());
-    let changed = Timestamp::new(metadata.ctime(), i32::try_from(metadata.ctime_nsec()).unwrap_or(0)).ok();
+    let modified = metadata
+        .modified()
+        .ok()
+        .and_then(|time| Timestamp::try_from(time).ok());
+    let changed = Timestamp::new(
+        metadata.ctime(),
+        i32::try_from(metadata.ctime_nsec()).unwrap_or(0),
+    )
+    .ok();
     let written = modified.max(changed);
     Ok(Read { content, written })
 }
@@ -332,8 +399,10 @@ fn without_keys(pem: Vec<u8>) -> Vec<u8> {
 
 fn operating_system(text: &str, root: &Path) -> OsRelease {
     let of = |key: &str| {
-        let mut lines =
-            text.lines().rev().filter_map(|line| line.trim().strip_prefix(key)?.strip_prefix('='));
+        let mut lines = text
+            .lines()
+            .rev()
+            .filter_map(|line| line.trim().strip_prefix(key)?.strip_prefix('='));
         lines.next().map(unquoted).unwrap_or_default()
     };
     let here = root == Path::new("/");
@@ -342,8 +411,13 @@ fn operating_system(text: &str, root: &Path) -> OsRelease {
         hostname: hostname(root),
         pretty_name: of("PRETTY_NAME"),
         id: of("ID"),
-        id_like: of("ID_LIKE").split_whitespace().map(str::to_owned).collect(),
-        kernel: kernel.map(|uname| uname.release().to_string_lossy().into_owned()).unwrap_or_default(),
+        id_like: of("ID_LIKE")
+            .split_whitespace()
+            .map(str::to_owned)
+            .collect(),
+        kernel: kernel
+            .map(|uname| uname.release().to_string_lossy().into_owned())
+            .unwrap_or_default(),
         in_container: in_container(),
         container: here.then(container).flatten(),
         kernel_replaced: here.then(|| kernel_replaced(Path::new("/"))).flatten(),
@@ -354,13 +428,20 @@ fn operating_system(text: &str, root: &Path) -> OsRelease {
 fn machine_digest() -> Option<String> {
     let file = read(Path::new("/etc/machine-id")).ok()??;
     let id = Some(file.content.trim_ascii()).filter(|id| id.len() == 32)?;
-    Some(swarm_os::sha256::of([b"swarm-doctor ", id].concat()).chars().take(16).collect())
+    Some(
+        swarm_os::sha256::of([b"swarm-doctor ", id].concat())
+            .chars()
+            .take(16)
+            .collect(),
+    )
 }
 
 /// Unquotes a value of os-release as a shell does.
 fn unquoted(value: &str) -> String {
     let quote = value.chars().next().filter(|c| ['"', '\''].contains(c));
-    let inner = quote.and_then(|quote| value.strip_prefix(quote)?.strip_suffix(quote)).unwrap_or(value);
+    let inner = quote
+        .and_then(|quote| value.strip_prefix(quote)?.strip_suffix(quote))
+        .unwrap_or(value);
     match quote {
         Some('\'') => inner.to_owned(),
         _ => {
@@ -386,16 +467,21 @@ fn container() -> Option<String> {
     let recorded = std::fs::read_to_string("/run/systemd/container").ok();
     let environment = || {
         let environment = std::fs::read("/proc/1/environ").ok()?;
-        let variable =
-            environment.split(|byte| *byte == 0).find_map(|entry| entry.strip_prefix(b"container="))?;
+        let variable = environment
+            .split(|byte| *byte == 0)
+            .find_map(|entry| entry.strip_prefix(b"container="))?;
         Some(String::from_utf8_lossy(variable).into_owned())
     };
     let openvz = || {
         let inside = Path::new("/proc/vz").exists() && !Path::new("/proc/bc").exists();
         inside.then(|| "openvz".to_owned())
     };
-    let name = recorded.map(|text| text.trim().to_owned()).filter(|name| !name.is_empty());
-    name.or_else(environment).or_else(openvz).filter(|name| !name.is_empty())
+    let name = recorded
+        .map(|text| text.trim().to_owned())
+        .filter(|name| !name.is_empty());
+    name.or_else(environment)
+        .or_else(openvz)
+        .filter(|name| !name.is_empty())
 }
 
 /// Whether the modules of the running kernel were removed, as an update of the kernel package does; none where that says
@@ -406,8 +492,10 @@ fn kernel_replaced(root: &Path) -> Option<bool> {
     }
     let release = std::fs::read_to_string(root.join("proc/sys/kernel/osrelease")).ok()?;
     let modules = root.join("lib/modules");
-    let mut others =
-        std::fs::read_dir(&modules).ok()?.flatten().filter(|entry| entry.path().join("modules.dep").exists());
+    let mut others = std::fs::read_dir(&modules)
+        .ok()?
+        .flatten()
+        .filter(|entry| entry.path().join("modules.dep").exists());
     let own = modules.join(release.trim()).exists();
     (own || others.next().is_some()).then_some(!own)
 }
@@ -424,7 +512,14 @@ mod tests {
 
     #[test]
     fn reads_flags_as_dockerd_does() {
-        let args = args(&["dockerd", "-g/a", "--data-root", "/b", "--data-root=/c", "--config-files=/d"]);
+        let args = args(&[
+            "dockerd",
+            "-g/a",
+            "--data-root",
+            "/b",
+            "--data-root=/c",
+            "--config-files=/d",
+        ]);
         assert_eq!(value(&args, "--data-root"), Some("/c"));
         assert_eq!(value(&args, "-g"), Some("/a"));
         assert_eq!(value(&args, "--config-file"), None);
@@ -445,15 +540,33 @@ mod tests {
         assert_eq!(what("fifo"), "it is a FIFO, not a file");
         let _listener = UnixListener::bind(path("socket")).unwrap();
         assert_eq!(what("socket"), "it is a socket, not a file");
-        File::create(path("large")).unwrap().set_len(SIZE_LIMIT + 1).unwrap();
-        assert!(matches!(read(&path("large")), Err(GapReason::Undecidable { .. })));
+        File::create(path("large"))
+            .unwrap()
+            .set_len(SIZE_LIMIT + 1)
+            .unwrap();
+        assert!(matches!(
+            read(&path("large")),
+            Err(GapReason::Undecidable { .. })
+        ));
         symlink("/dev/zero", path("endless")).unwrap();
         assert_eq!(what("endless"), "it is a device, not a file");
-        File::create(path("full")).unwrap().set_len(SIZE_LIMIT).unwrap();
-        assert_eq!(read(&path("full")).unwrap().unwrap().content.len() as u64, SIZE_LIMIT);
+        File::create(path("full"))
+            .unwrap()
+            .set_len(SIZE_LIMIT)
+            .unwrap();
+        assert_eq!(
+            read(&path("full")).unwrap().unwrap().content.len() as u64,
+            SIZE_LIMIT
+        );
         assert!(read(&path("none")).unwrap().is_none());
         assert!(read(&path("full/none")).unwrap().is_none());
-        assert!(read(Path::new("/dev/null")).unwrap().unwrap().content.is_empty());
+        assert!(
+            read(Path::new("/dev/null"))
+                .unwrap()
+                .unwrap()
+                .content
+                .is_empty()
+        );
     }
 
     #[test]
@@ -464,7 +577,10 @@ mod tests {
             std::fs::create_dir(&closed).unwrap();
             std::fs::set_permissions(&closed, PermissionsExt::from_mode(0o000)).unwrap();
             let denied = read(&closed.join("none")).unwrap_err();
-            assert!(matches!(&denied, GapReason::Denied { what } if what.starts_with("read /")), "{denied}");
+            assert!(
+                matches!(&denied, GapReason::Denied { what } if what.starts_with("read /")),
+                "{denied}"
+            );
             std::fs::remove_dir(closed).unwrap();
         });
     }
@@ -477,7 +593,9 @@ mod tests {
         std::fs::create_dir_all(root.join("run")).unwrap();
         std::fs::write(root.join("run/resolv.conf"), "nameserver 192.0.2.1\n").unwrap();
         symlink("/run/resolv.conf", root.join("etc/resolv.conf")).unwrap();
-        let read = read_in(root, Path::new("/etc/resolv.conf")).unwrap().unwrap();
+        let read = read_in(root, Path::new("/etc/resolv.conf"))
+            .unwrap()
+            .unwrap();
         assert_eq!(read.content, b"nameserver 192.0.2.1\n");
         assert!(read.written.is_some());
         assert_eq!(hostname(root), "unknown");
@@ -503,7 +621,10 @@ mod tests {
                       24 22 8:1 /var/lib/docker/containers/c1/hosts /etc/hosts rw - ext4 /dev/sda1 rw\n\
                       25 23 8:2 / /var/lib/docker/swarm rw - xfs /dev/sdb1 ro\n";
         let of = |path: &str| Mount::find(mounts, Path::new(path)).unwrap();
-        assert_eq!((of("/etc/os-release").point, of("/etc/os-release").kind), ("/", "overlay"));
+        assert_eq!(
+            (of("/etc/os-release").point, of("/etc/os-release").kind),
+            ("/", "overlay")
+        );
         assert!(of("/etc/hosts").of_container() && !of("/var/lib/docker/x").of_container());
         assert!(!of("/var/lib/docker/x").read_only && of("/var/lib/docker/swarm/x").read_only);
         assert_eq!(of("/var/lib/dockerd").point, "/");
@@ -530,10 +651,12 @@ mod tests {
 
     #[test]
     fn reads_os_release() {
-        let text =
-            "NAME=x\nID=rocky\nID_LIKE=\"rhel centos fedora\"\nPRETTY_NAME='Rocky 9'\nBUILD_ID=\"a\\$b\"\n";
+        let text = "NAME=x\nID=rocky\nID_LIKE=\"rhel centos fedora\"\nPRETTY_NAME='Rocky 9'\nBUILD_ID=\"a\\$b\"\n";
         let os = operating_system(text, Path::new("/"));
-        assert_eq!((os.id.as_str(), os.pretty_name.as_str()), ("rocky", "Rocky 9"));
+        assert_eq!(
+            (os.id.as_str(), os.pretty_name.as_str()),
+            ("rocky", "Rocky 9")
+        );
         assert_eq!(os.id_like, ["rhel", "centos", "fedora"]);
         assert!(!os.kernel.is_empty() && !os.hostname.is_empty());
         assert_eq!(unquoted("\"a\\$b\""), "a$b");

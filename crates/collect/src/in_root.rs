@@ -79,7 +79,12 @@ mod tests {
         fs::write(root.join("a/file"), "").unwrap();
         fs::write(outer.path().join("outside"), "").unwrap();
         let outer_path = outer.path().to_str().unwrap();
-        for (link, target) in [("deep", "/a/b"), ("a/up", "./../.."), ("out", outer_path), ("ring", "ring")] {
+        for (link, target) in [
+            ("deep", "/a/b"),
+            ("a/up", "./../.."),
+            ("out", outer_path),
+            ("ring", "ring"),
+        ] {
             std::os::unix::fs::symlink(target, root.join(link)).unwrap();
         }
         let root = fs::File::open(root).unwrap();
@@ -92,7 +97,11 @@ mod tests {
             ("a/file/x", Err(Errno::ENOTDIR)),
             ("ring", Err(Errno::ELOOP)),
         ] {
-            assert_eq!(real_path(&root, path.as_ref()), real.map(PathBuf::from), "{path}");
+            assert_eq!(
+                real_path(&root, path.as_ref()),
+                real.map(PathBuf::from),
+                "{path}"
+            );
         }
     }
 }

@@ -9,7 +9,12 @@ pub(super) fn read(packet: &[u8]) -> Option<(IpAddr, IpAddr, u8, &[u8])> {
             let addr = |at: usize| <[u8; 4]>::try_from(packet.get(at..at + 4)?).ok();
             let header = usize::from(packet.first()? & 0x0f) * 4;
             let (from, to) = (Ipv4Addr::from(addr(12)?), Ipv4Addr::from(addr(16)?));
-            Some((from.into(), to.into(), *packet.get(9)?, packet.get(header..)?))
+            Some((
+                from.into(),
+                to.into(),
+                *packet.get(9)?,
+                packet.get(header..)?,
+            ))
         }
         6 => {
             let addr = |at: usize| <[u8; 16]>::try_from(packet.get(at..at + 16)?).ok();
@@ -22,5 +27,7 @@ pub(super) fn read(packet: &[u8]) -> Option<(IpAddr, IpAddr, u8, &[u8])> {
 
 /// Two bytes as a number.
 pub(super) fn word(bytes: &[u8], at: usize) -> Option<u16> {
-    Some(u16::from_be_bytes(<[u8; 2]>::try_from(bytes.get(at..at + 2)?).ok()?))
+    Some(u16::from_be_bytes(
+        <[u8; 2]>::try_from(bytes.get(at..at + 2)?).ok()?,
+    ))
 }

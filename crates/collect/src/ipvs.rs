@@ -43,19 +43,38 @@ pub(super) fn backends() -> io::Result<Option<Vec<Backend>>> {
 }
 
 fn read(ask: impl Fn(Message) -> io::Result<Vec<Message>>) -> io::Result<Option<Vec<Backend>>> {
-    let Some(family) = family(IPVS_GENL_NAME, &ask)? else { return Ok(None) };
-    let servers = ask(Message { family, command: IPVS_CMD_GET_SERVICE, attributes: Vec::new() })?;
+    let Some(family) = family(IPVS_GENL_NAME, &ask)? else {
+        return Ok(None);
+    };
+    let servers = ask(Message {
+        family,
+        command: IPVS_CMD_GET_SERVICE,
+        attributes: Vec::new(),
+    })?;
     let marks: Vec<u32> = servers.iter().filter_map(mark).collect();
     if marks.len() > MAX_SERVERS {
-        return Err(io::Error::other(format!("an IPVS table has more than {MAX_SERVERS} virtual servers")));
+        return Err(io::Error::other(format!(
+            "an IPVS table has more than {MAX_SERVERS} virtual servers"
+        )));
     }
     let mut backends = Vec::new();
     for mark in marks {
-        let server = [encode(IPVS_SVC_ATTR_AF, &IPV4), encode(IPVS_SVC_ATTR_FWMARK, &mark.to_ne_bytes())];
+        let server = [
+            encode(IPVS_SVC_ATTR_AF, &IPV4),
+            encode(IPVS_SVC_ATTR_FWMARK, &mark.to_ne_bytes()),
+        ];
         let attributes = encode(IPVS_CMD_ATTR_SERVICE | NLA_F_NESTED, &server.concat());
         // The list is empty if the virtual server has been removed meanwhile.
-        let real_servers = ask(Message { family, command: IPVS_CMD_GET_DEST, attributes })?;
-        backends.extend(real_servers.iter().filter_map(|message| backend(mark, message)));
+        let real_servers = ask(Message {
+            family,
+            command: IPVS_CMD_GET_DEST,
+            attributes,
+        })?;
+        backends.extend(
+            real_servers
+                .iter()
+                .filter_map(|message| backend(mark, message)),
+        );
     }
     backends.sort();
     backends.dedup();
@@ -63,12 +82,22 @@ fn read(ask: impl Fn(Message) -> io::Result<Vec<Message>>) -> io::Result<Option<
 }
 
 /// The number of a family, from the list of all. A request by name would make the kernel load the module.
-fn family(name: &str, ask: impl Fn(Message) -> io::Result<Vec<Message>>) -> io::Result<Option<u16>> {
-    let families =
-        ask(Message { family: GENL_ID_CTRL, command: CTRL_CMD_GETFAMILY, attributes: Vec::new() })?;
-    let mut families = families.iter().map(|message| Attributes(&message.attributes));
+fn family(
+    name: &str,
+    ask: impl Fn(Message) -> io::Result<Vec<Message>>,
+) -> io::Result<Option<u16>> {
+    let families = ask(Message {
+        family: GENL_ID_CTRL,
+        command: CTRL_CMD_GETFAMILY,
+        attributes: Vec::new(),
+    })?;
+    let mut families = families
+        .iter()
+        .map(|message| Attributes(&message.attributes));
     let named = families.find(|family| family.text(CTRL_ATTR_FAMILY_NAME).as_deref() == Some(name));
-    Ok(named.and_then(|family| leading(family, CTRL_ATTR_FAMILY_ID)).map(u16::from_ne_bytes))
+    Ok(named
+        .and_then(|family| leading(family, CTRL_ATTR_FAMILY_ID))
+        .map(u16::from_ne_bytes))
 }
 
 /// The firewall mark of a virtual server for IPv4. One with an address and a port has none.
@@ -89,7 +118,11 @@ fn backend(mark: u32, message: &Message) -> Option<Backend> {
     // The attribute has room for an IPv6 address.
     let addr = Ipv4Addr::from(leading::<4>(server, IPVS_DEST_ATTR_ADDR)?);
     let weight = u32::from_ne_bytes(leading(server, IPVS_DEST_ATTR_WEIGHT)?);
-    Some(Backend { mark, addr: addr.into(), weight })
+    Some(Backend {
+        mark,
+        addr: addr.into(),
+        weight,
+    })
 }
 
 /// The first bytes of an attribute. Unlike those of nftables, the numbers here are in host byte order.
@@ -111,7 +144,11 @@ impl NetlinkDeserializable for Message {
         let [command, _, _, _, attributes @ ..] = payload else {
             return Err("a message of generic netlink has no header".into());
         };
-        Ok(Self { family: header.message_type, command: *command, attributes: attributes.to_vec() })
+        Ok(Self {
+            family: header.message_type,
+            command: *command,
+            attributes: attributes.to_vec(),
+        })
     }
 }
 
@@ -139,7 +176,11 @@ mod tests {
     const IPV6: [u8; 2] = 10_u16.to_ne_bytes();
 
     fn answer(attributes: Vec<u8>) -> Message {
-        Message { family: 0, command: 0, attributes }
+        Message {
+            family: 0,
+            command: 0,
+            attributes,
+        }
     }
 
     fn listed_family(name: &[u8], number: u16) -> Message {
@@ -147,7 +188,10 @@ mod tests {
     }
 
     fn virtual_server(family: [u8; 2], selector: Vec<u8>) -> Message {
-        answer(encode(1, &[encode(1, &family), selector, encode(6, b"rr\0")].concat()))
+        answer(encode(
+            1,
+            &[encode(1, &family), selector, encode(6, b"rr\0")].concat(),
+        ))
     }
 
     fn by_mark(mark: u32) -> Vec<u8> {
@@ -158,7 +202,13 @@ mod tests {
         let mut addr = [0; 16];
         addr[..4].copy_from_slice(&octets);
         let (port, method) = (encode(2, &[0; 2]), encode(3, &[0; 4]));
-        let parts = [encode(1, &addr), port, method, encode(4, &weight.to_ne_bytes()), encode(11, &family)];
+        let parts = [
+            encode(1, &addr),
+            port,
+            method,
+            encode(4, &weight.to_ne_bytes()),
+            encode(11, &family),
+        ];
         answer(encode(2, &parts.concat()))
     }
 
@@ -166,7 +216,10 @@ mod tests {
     fn kernel(request: &Message) -> Vec<Message> {
         let about = |mark| encode(0x8001, &[encode(1, &IPV4), by_mark(mark)].concat());
         match (request.family, request.command, &request.attributes[..]) {
-            (0x10, 3, []) => vec![listed_family(b"nlctrl\0", 0x10), listed_family(b"IPVS\0", FAMILY)],
+            (0x10, 3, []) => vec![
+                listed_family(b"nlctrl\0", 0x10),
+                listed_family(b"IPVS\0", FAMILY),
+            ],
             (FAMILY, 4, []) => vec![
                 virtual_server(IPV4, encode(4, &80_u16.to_be_bytes())),
                 virtual_server(IPV4, by_mark(257)),
@@ -185,15 +238,25 @@ mod tests {
 
     #[test]
     fn reads_the_backends_of_firewall_marks() {
-        let backend = |addr: &str, weight| Backend { mark: 256, addr: addr.parse().unwrap(), weight };
+        let backend = |addr: &str, weight| Backend {
+            mark: 256,
+            addr: addr.parse().unwrap(),
+            weight,
+        };
         let backends = read(|request| Ok(kernel(&request))).unwrap();
-        assert_eq!(backends, Some(vec![backend("10.0.1.5", 0), backend("10.0.1.6", 1)]));
+        assert_eq!(
+            backends,
+            Some(vec![backend("10.0.1.5", 0), backend("10.0.1.6", 1)])
+        );
     }
 
     #[test]
     fn a_kernel_without_ipvs_is_only_asked_for_its_list_of_families() {
         let without = |request: Message| {
-            assert_eq!((request.family, request.attributes.len()), (GENL_ID_CTRL, 0));
+            assert_eq!(
+                (request.family, request.attributes.len()),
+                (GENL_ID_CTRL, 0)
+            );
             Ok(vec![listed_family(b"nlctrl\0", 0x10)])
         };
         assert_eq!(read(without).unwrap(), None);
@@ -205,12 +268,22 @@ mod tests {
             IPVS_CMD_GET_DEST => Err(io::ErrorKind::PermissionDenied.into()),
             _ => Ok(kernel(&request)),
         };
-        assert_eq!(read(denied).unwrap_err().kind(), io::ErrorKind::PermissionDenied);
+        assert_eq!(
+            read(denied).unwrap_err().kind(),
+            io::ErrorKind::PermissionDenied
+        );
         let crowded = |request: Message| match request.command {
-            IPVS_CMD_GET_SERVICE => Ok((1..5000).map(|mark| virtual_server(IPV4, by_mark(mark))).collect()),
+            IPVS_CMD_GET_SERVICE => Ok((1..5000)
+                .map(|mark| virtual_server(IPV4, by_mark(mark)))
+                .collect()),
             _ => Ok(kernel(&request)),
         };
-        assert!(read(crowded).unwrap_err().to_string().contains("more than 4096"));
+        assert!(
+            read(crowded)
+                .unwrap_err()
+                .to_string()
+                .contains("more than 4096")
+        );
     }
 
     #[test]

@@ -7,7 +7,9 @@ use swarm_os::proc_table;
 
 pub(super) async fn kernel_stats(session: &Session) -> Vec<Artifact> {
     let origin = "/proc/net/stat/arp_cache, /proc/net/stat/nf_conntrack, /proc/net/netstat";
-    session.read_here::<artifact::KernelStats>(origin, || Ok(read())).await
+    session
+        .read_here::<artifact::KernelStats>(origin, || Ok(read()))
+        .await
 }
 
 fn read() -> KernelStats {
@@ -22,13 +24,19 @@ fn read() -> KernelStats {
 /// The neighbour table. The file exists only in the initial network namespace; the table is one for all of them.
 fn neighbour_table(text: &str) -> Option<NeighbourTable> {
     let rows = Rows::parse(text)?;
-    Some(NeighbourTable { entries: rows.first("entries")?, table_fulls: rows.sum("table_fulls")? })
+    Some(NeighbourTable {
+        entries: rows.first("entries")?,
+        table_fulls: rows.sum("table_fulls")?,
+    })
 }
 
 /// Connection tracking of a network namespace.
 pub(super) fn conntrack(text: &str) -> Option<ConntrackStats> {
     let rows = Rows::parse(text)?;
-    Some(ConntrackStats { insert_failed: rows.sum("insert_failed")?, drop: rows.sum("drop")? })
+    Some(ConntrackStats {
+        insert_failed: rows.sum("insert_failed")?,
+        drop: rows.sum("drop")?,
+    })
 }
 
 /// A table with a header and one line of hexadecimal numbers for each CPU.
@@ -42,8 +50,9 @@ impl<'a> Rows<'a> {
         let mut lines = text.lines();
         let header: Vec<_> = lines.next()?.split_whitespace().collect();
         let number = |word: &str| u64::from_str_radix(word, 16).ok();
-        let lines: Vec<Vec<u64>> =
-            lines.filter_map(|line| line.split_whitespace().map(number).collect()).collect();
+        let lines: Vec<Vec<u64>> = lines
+            .filter_map(|line| line.split_whitespace().map(number).collect())
+            .collect();
         Some(Self { header, lines }).filter(|rows| !rows.lines.is_empty())
     }
 
@@ -65,7 +74,10 @@ impl<'a> Rows<'a> {
 /// A counter of `/proc/net/netstat`, which has a line of names and a line of numbers for each group.
 fn counter(text: &str, group: &str, name: &str) -> Option<u64> {
     let mut lines = text.lines().filter(|line| line.starts_with(group));
-    let at = lines.next()?.split_whitespace().position(|column| column == name)?;
+    let at = lines
+        .next()?
+        .split_whitespace()
+        .position(|column| column == name)?;
     lines.next()?.split_whitespace().nth(at)?.parse().ok()
 }
 
@@ -77,18 +89,29 @@ mod tests {
     fn tables_are_summed_over_all_cpus() {
         let arp = "entries  allocs   destroys hash_grows table_fulls\n00000010 00000001 00000000 00000000 00000002\n\
                    00000010 00000001 00000000 00000000 0000000a\n";
-        assert_eq!(neighbour_table(arp), Some(NeighbourTable { entries: 16, table_fulls: 12 }));
+        assert_eq!(
+            neighbour_table(arp),
+            Some(NeighbourTable {
+                entries: 16,
+                table_fulls: 12
+            })
+        );
         let conntrack_table = "entries  clashres found insert insert_failed drop early_drop\n00000005 0 0 0 00000001 00000003 0\n\
                          00000005 0 0 0 00000001 00000000 0\n";
-        assert_eq!(conntrack(conntrack_table), Some(ConntrackStats { insert_failed: 2, drop: 3 }));
+        assert_eq!(
+            conntrack(conntrack_table),
+            Some(ConntrackStats {
+                insert_failed: 2,
+                drop: 3
+            })
+        );
         assert_eq!(neighbour_table("entries allocs\n"), None);
         assert_eq!(conntrack("no such columns\n1 2 3\n"), None);
     }
 
     #[test]
     fn a_counter_stands_below_its_name() {
-        let text =
-            "TcpExt: SyncookiesSent IPReversePathFilter TW\nTcpExt: 1 42 3\nIpExt: InNoRoutes\nIpExt: 7\n";
+        let text = "TcpExt: SyncookiesSent IPReversePathFilter TW\nTcpExt: 1 42 3\nIpExt: InNoRoutes\nIpExt: 7\n";
         assert_eq!(counter(text, "TcpExt:", "IPReversePathFilter"), Some(42));
         assert_eq!(counter(text, "IpExt:", "InNoRoutes"), Some(7));
         assert_eq!(counter("", "TcpExt:", "IPReversePathFilter"), None);

@@ -154,8 +154,12 @@ pub fn dockerd() -> Option<swarm_facts::engine::Process> {
 /// A gap in words for an error of the operating system.
 fn why(error: &std::io::Error, doing: &str) -> GapReason {
     match error.kind() {
-        std::io::ErrorKind::PermissionDenied => GapReason::Denied { what: doing.to_owned() },
-        _ => GapReason::Unreachable { what: format!("{doing}: {error}") },
+        std::io::ErrorKind::PermissionDenied => GapReason::Denied {
+            what: doing.to_owned(),
+        },
+        _ => GapReason::Unreachable {
+            what: format!("{doing}: {error}"),
+        },
     }
 }
 

@@ -15,13 +15,18 @@ pub(crate) struct LogConfig {
 
 impl LogConfig {
     pub(crate) fn ensure_readable(&self) -> Result<(), GapReason> {
-        ensure_copy(&self.r#type, self.config.as_ref().is_some_and(disables_log_cache))
+        ensure_copy(
+            &self.r#type,
+            self.config.as_ref().is_some_and(disables_log_cache),
+        )
     }
 }
 
 /// A service that names no driver has that of each node, which only that node knows.
 pub(crate) fn ensure_readable(service: &Service) -> Result<(), GapReason> {
-    service.log_driver.as_deref().map_or(Ok(()), |driver| ensure_copy(driver, service.log_cache_disabled))
+    service.log_driver.as_deref().map_or(Ok(()), |driver| {
+        ensure_copy(driver, service.log_cache_disabled)
+    })
 }
 
 /// For a driver that only sends, the engine keeps a copy (moby `daemon/container/container.go`, `StartLogger`).
@@ -37,5 +42,11 @@ fn ensure_copy(driver: &str, is_cache_disabled: bool) -> Result<(), GapReason> {
 
 /// Whether the engine refused because the container is gone, or is being removed.
 pub(crate) fn is_removed(why: &GapReason) -> bool {
-    matches!(why, GapReason::Refused { status: 404 | 409, .. })
+    matches!(
+        why,
+        GapReason::Refused {
+            status: 404 | 409,
+            ..
+        }
+    )
 }

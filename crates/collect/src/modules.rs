@@ -19,13 +19,21 @@ struct Known {
 
 const KNOWN: [Known; 16] = [
     known("bridge", "CONFIG_BRIDGE", None),
-    known("br_netfilter", "CONFIG_BRIDGE_NETFILTER", Some("proc/sys/net/bridge")),
+    known(
+        "br_netfilter",
+        "CONFIG_BRIDGE_NETFILTER",
+        Some("proc/sys/net/bridge"),
+    ),
     known("esp4", "CONFIG_INET_ESP", None),
     known("ip_tables", "CONFIG_IP_NF_IPTABLES", None),
     known("ip_vs", "CONFIG_IP_VS", Some("proc/net/ip_vs")),
     known("ip_vs_rr", "CONFIG_IP_VS_RR", None),
     known("iptable_nat", "CONFIG_IP_NF_NAT", None),
-    known("nf_conntrack", "CONFIG_NF_CONNTRACK", Some("proc/sys/net/netfilter/nf_conntrack_max")),
+    known(
+        "nf_conntrack",
+        "CONFIG_NF_CONNTRACK",
+        Some("proc/sys/net/netfilter/nf_conntrack_max"),
+    ),
     known("nf_conntrack_netlink", "CONFIG_NF_CT_NETLINK", None),
     known("nf_nat", "CONFIG_NF_NAT", None),
     known("nf_tables", "CONFIG_NF_TABLES", None),
@@ -54,7 +62,10 @@ pub(super) async fn modules(session: &Session) -> Vec<Artifact> {
 /// Whether a module is known not to be loaded. A netlink request to it would load it, which `run` must not do.
 pub(super) async fn is_unloaded(session: &Session, name: &str) -> bool {
     let modules = session.fact::<artifact::Modules>().await;
-    let state = modules.get().ok().and_then(|modules| Some(modules.0.get(name)?.state));
+    let state = modules
+        .get()
+        .ok()
+        .and_then(|modules| Some(modules.0.get(name)?.state));
     matches!(state, Some(ModuleState::Loadable | ModuleState::Missing))
 }
 
@@ -68,7 +79,11 @@ struct Kernel<'a> {
 
 impl<'a> Kernel<'a> {
     fn new(root: &'a Path, release: &'a str) -> Self {
-        Self { root, release, loaded: swarm_os::proc_table::text(root.join("proc/modules")).ok() }
+        Self {
+            root,
+            release,
+            loaded: swarm_os::proc_table::text(root.join("proc/modules")).ok(),
+        }
     }
 
     /// Cheap sources come first; files of hundreds of KiB are read only for modules that those do not decide.
@@ -109,7 +124,10 @@ impl<'a> Kernel<'a> {
             });
         }
         if left && let Some((path, configuration)) = self.configuration() {
-            let options: Vec<_> = configuration.lines().filter_map(|line| line.split_once('=')).collect();
+            let options: Vec<_> = configuration
+                .lines()
+                .filter_map(|line| line.split_once('='))
+                .collect();
             left = decide(&|known| self.configured(known, &path, &options));
         }
         if left {
@@ -121,9 +139,15 @@ impl<'a> Kernel<'a> {
     /// A module that is active.
     fn running(&self, known: &Known) -> Option<Module> {
         let loaded = self.loaded.as_deref().unwrap_or_default();
-        if let Some(line) = loaded.lines().find(|line| line.split(' ').next() == Some(known.name)) {
+        if let Some(line) = loaded
+            .lines()
+            .find(|line| line.split(' ').next() == Some(known.name))
+        {
             let source = format!("/proc/modules: {}", line.trim_end());
-            return Some(Module { state: ModuleState::Loaded, source });
+            return Some(Module {
+                state: ModuleState::Loaded,
+                source,
+            });
         }
         let directory = format!("sys/module/{}", known.name);
         let sign = std::iter::once(directory.as_str())
@@ -137,7 +161,10 @@ impl<'a> Kernel<'a> {
 
     /// The state according to the kernel configuration, if that decides.
     fn configured(&self, known: &Known, path: &Path, options: &[(&str, &str)]) -> Option<Module> {
-        let value = options.iter().find(|(option, _)| *option == known.option).map(|(_, value)| *value);
+        let value = options
+            .iter()
+            .find(|(option, _)| *option == known.option)
+            .map(|(_, value)| *value);
         let (state, line) = match value {
             Some("y") => (ModuleState::BuiltIn, format!("{}=y", known.option)),
             None => (ModuleState::Missing, format!("{} is not set", known.option)),
@@ -158,7 +185,11 @@ impl<'a> Kernel<'a> {
             let what = "no module directory for the running kernel; the kernel was updated and the host not rebooted";
             return self.module(ModuleState::Missing, &self.directory(""), what);
         }
-        self.module(ModuleState::Unknown, &self.directory(""), "not found, and no other source decides")
+        self.module(
+            ModuleState::Unknown,
+            &self.directory(""),
+            "not found, and no other source decides",
+        )
     }
 
     /// The kernel configuration, with its path.
@@ -170,8 +201,13 @@ impl<'a> Kernel<'a> {
         {
             return Some((packed, text));
         }
-        let plain = [self.root.join(format!("boot/config-{}", self.release)), self.directory("config")];
-        plain.into_iter().find_map(|path| Some((path.clone(), fs::read_to_string(path).ok()?)))
+        let plain = [
+            self.root.join(format!("boot/config-{}", self.release)),
+            self.directory("config"),
+        ];
+        plain
+            .into_iter()
+            .find_map(|path| Some((path.clone(), fs::read_to_string(path).ok()?)))
     }
 
     /// A file in the module directory of the running kernel.
@@ -180,8 +216,15 @@ impl<'a> Kernel<'a> {
     }
 
     fn module(&self, state: ModuleState, path: &Path, evidence: &str) -> Module {
-        let path = path.strip_prefix(self.root).unwrap_or(path).display().to_string();
-        Module { state, source: format!("/{}: {evidence}", path.trim_end_matches('/')) }
+        let path = path
+            .strip_prefix(self.root)
+            .unwrap_or(path)
+            .display()
+            .to_string();
+        Module {
+            state,
+            source: format!("/{}: {evidence}", path.trim_end_matches('/')),
+        }
     }
 }
 
@@ -213,8 +256,10 @@ mod tests {
 
     impl Root {
         fn new(name: &str, files: &[(&str, &str)]) -> Self {
-            let path =
-                std::env::temp_dir().join(format!("swarm-doctor-modules-{name}-{}", std::process::id()));
+            let path = std::env::temp_dir().join(format!(
+                "swarm-doctor-modules-{name}-{}",
+                std::process::id()
+            ));
             for (file, content) in files {
                 let file = path.join(file);
                 fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -241,20 +286,41 @@ mod tests {
         let root = Root::new(
             "distribution",
             &[
-                ("proc/modules", "ip_vs_rr 12288 1 - Live 0x0\nip_vs 200704 3 ip_vs_rr, Live 0x0\n"),
-                ("lib/modules/6.1.0-9-amd64/modules.builtin", "kernel/net/bridge/bridge.ko\n"),
+                (
+                    "proc/modules",
+                    "ip_vs_rr 12288 1 - Live 0x0\nip_vs 200704 3 ip_vs_rr, Live 0x0\n",
+                ),
+                (
+                    "lib/modules/6.1.0-9-amd64/modules.builtin",
+                    "kernel/net/bridge/bridge.ko\n",
+                ),
                 (
                     "lib/modules/6.1.0-9-amd64/modules.dep",
                     "kernel/drivers/net/vxlan/vxlan.ko.zst: kernel/net/ipv4/udp_tunnel.ko\nextra/br-netfilter.ko:\n",
                 ),
             ],
         );
-        assert_eq!(root.module("ip_vs"), (Loaded, "/proc/modules: ip_vs 200704 3 ip_vs_rr, Live 0x0".into()));
+        assert_eq!(
+            root.module("ip_vs"),
+            (
+                Loaded,
+                "/proc/modules: ip_vs 200704 3 ip_vs_rr, Live 0x0".into()
+            )
+        );
         assert_eq!(
             root.module("bridge"),
-            (BuiltIn, "/lib/modules/6.1.0-9-amd64/modules.builtin: bridge".into())
+            (
+                BuiltIn,
+                "/lib/modules/6.1.0-9-amd64/modules.builtin: bridge".into()
+            )
         );
-        assert_eq!(root.module("vxlan"), (Loadable, "/lib/modules/6.1.0-9-amd64/modules.dep: vxlan".into()));
+        assert_eq!(
+            root.module("vxlan"),
+            (
+                Loadable,
+                "/lib/modules/6.1.0-9-amd64/modules.dep: vxlan".into()
+            )
+        );
         assert_eq!(root.module("br_netfilter").0, Loadable);
         let missing = "/lib/modules/6.1.0-9-amd64/modules.dep: not in the list";
         assert_eq!(root.module("esp4"), (Missing, missing.into()));
@@ -275,9 +341,15 @@ mod tests {
         );
         let witness = |what: &str| format!("/boot/config-6.1.0-9-amd64: {what}");
         assert_eq!(root.module("vxlan"), (BuiltIn, witness("CONFIG_VXLAN=y")));
-        assert_eq!(root.module("ip_vs"), (Missing, witness("CONFIG_IP_VS is not set")));
+        assert_eq!(
+            root.module("ip_vs"),
+            (Missing, witness("CONFIG_IP_VS is not set"))
+        );
         // An option whose parent is disabled is not in the file.
-        assert_eq!(root.module("ip_vs_rr"), (Missing, witness("CONFIG_IP_VS_RR is not set")));
+        assert_eq!(
+            root.module("ip_vs_rr"),
+            (Missing, witness("CONFIG_IP_VS_RR is not set"))
+        );
         assert_eq!(root.module("br_netfilter").0, BuiltIn);
         assert_eq!(root.module("veth").0, Unknown);
     }
@@ -293,14 +365,21 @@ mod tests {
         );
         let (state, source) = root.module("ip_vs");
         assert_eq!(state, Missing);
-        assert!(source.starts_with("/lib/modules/6.1.0-9-amd64: "), "{source}");
+        assert!(
+            source.starts_with("/lib/modules/6.1.0-9-amd64: "),
+            "{source}"
+        );
         assert_eq!(root.module("vxlan").0, Loaded);
     }
 
     #[test]
     fn nothing_to_read_is_unknown() {
         let root = Root::new("nothing", &[("proc/modules", "")]);
-        assert!(KNOWN.iter().all(|known| root.module(known.name).0 == Unknown));
+        assert!(
+            KNOWN
+                .iter()
+                .all(|known| root.module(known.name).0 == Unknown)
+        );
     }
 
     #[test]
@@ -309,11 +388,17 @@ mod tests {
         let modules = Kernel::new(Path::new("/"), release.trim()).modules();
         // A host with a bridge has the bridge module, loaded or built in.
         if Path::new("/sys/class/net/docker0/bridge").exists() {
-            assert!(matches!(modules.0["bridge"].state, Loaded | BuiltIn), "{modules:?}");
+            assert!(
+                matches!(modules.0["bridge"].state, Loaded | BuiltIn),
+                "{modules:?}"
+            );
         }
         if !Path::new("/proc/modules").exists() {
             assert!(
-                modules.0.values().all(|module| !matches!(module.state, Loaded | Loadable)),
+                modules
+                    .0
+                    .values()
+                    .all(|module| !matches!(module.state, Loaded | Loadable)),
                 "{modules:?}"
             );
         }

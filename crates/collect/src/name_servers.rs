@@ -11,14 +11,21 @@ const MAX_SERVERS: usize = 6;
 
 pub(super) async fn name_servers(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::NameServers>("a question to each DNS server");
-    let Some(focus) = &session.options.focus else { return Vec::new() };
-    let is_asked = focus.trim_start_matches("node/") == crate::files::hostname(&session.options.root);
+    let Some(focus) = &session.options.focus else {
+        return Vec::new();
+    };
+    let is_asked =
+        focus.trim_start_matches("node/") == crate::files::hostname(&session.options.root);
     if !is_asked || session.elsewhere().is_some() {
         return Vec::new();
     }
     let mut servers: Vec<IpAddr> = Vec::new();
     if let Some(file) = session.fact::<artifact::ResolvConf>().await.peek() {
-        servers.extend(file.servers.iter().filter_map(|server| server.parse::<IpAddr>().ok()));
+        servers.extend(
+            file.servers
+                .iter()
+                .filter_map(|server| server.parse::<IpAddr>().ok()),
+        );
     }
     for server in crate::netns::upstream_servers(session).await {
         if !servers.contains(&server) {
@@ -27,8 +34,14 @@ pub(super) async fn name_servers(session: &Session) -> Vec<Artifact> {
     }
     let ask = async |addr| {
         let began = Instant::now();
-        let result = probe_server(addr).await.map(|code| format!("{code:?}").to_ascii_uppercase());
-        ServerAnswer { addr, result, took_ms: millis(began.elapsed()) }
+        let result = probe_server(addr)
+            .await
+            .map(|code| format!("{code:?}").to_ascii_uppercase());
+        ServerAnswer {
+            addr,
+            result,
+            took_ms: millis(began.elapsed()),
+        }
     };
     vec![place.collected_as_json(&join_all(servers.into_iter().take(MAX_SERVERS).map(ask)).await)]
 }

@@ -8,7 +8,8 @@ use netlink_packet_sock_diag::unix::nlas::{Nla, UnixDiagName};
 use netlink_packet_sock_diag::unix::{ShowFlags, StateFlags, UnixRequest};
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use nix::sys::socket::{
-    AddressFamily, SockFlag, SockType, UnixAddr, connect, getsockopt, socket, sockopt::PeerCredentials,
+    AddressFamily, SockFlag, SockType, UnixAddr, connect, getsockopt, socket,
+    sockopt::PeerCredentials,
 };
 use std::io;
 use std::os::fd::AsRawFd;
@@ -43,21 +44,38 @@ const COMMAND: &str = "docker run --rm --privileged --pid host IMAGE run";
 impl Foreign {
     /// Compares with the engine behind the endpoint. What cannot be compared counts as shared.
     pub(super) fn new(endpoint: &Endpoint) -> Self {
-        let Some(socket) = endpoint.local_socket() else { return Self::default() };
-        if container::is_container() && listener_pid(socket).is_none() && !engine_process::is_installed() {
-            return Self { network: true, processes: true, alone: true };
+        let Some(socket) = endpoint.local_socket() else {
+            return Self::default();
+        };
+        if container::is_container()
+            && listener_pid(socket).is_none()
+            && !engine_process::is_installed()
+        {
+            return Self {
+                network: true,
+                processes: true,
+                alone: true,
+            };
         }
         Self::of_socket(socket)
     }
 
     fn of_socket(path: &Path) -> Self {
-        let Some(pid) = listener_pid(path) else { return Self::default() };
-        Self { network: !listens_here(path).unwrap_or(true), processes: pid == 0, alone: false }
+        let Some(pid) = listener_pid(path) else {
+            return Self::default();
+        };
+        Self {
+            network: !listens_here(path).unwrap_or(true),
+            processes: pid == 0,
+            alone: false,
+        }
     }
 
     /// Why no engine answers that this process could examine, where it is in a container without one.
     pub(super) fn no_engine(self) -> Option<GapReason> {
-        let what = || format!("this container cannot reach an engine; to examine its host, run: {COMMAND}");
+        let what = || {
+            format!("this container cannot reach an engine; to examine its host, run: {COMMAND}")
+        };
         self.alone.then(|| GapReason::Unreachable { what: what() })
     }
 
@@ -93,7 +111,11 @@ pub fn listener_pid(path: &Path) -> Option<u32> {
     let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
     let socket = socket(AddressFamily::Unix, SockType::Stream, flags, None).ok()?;
     connect(socket.as_raw_fd(), &UnixAddr::new(path).ok()?).ok()?;
-    getsockopt(&socket, PeerCredentials).ok()?.pid().try_into().ok()
+    getsockopt(&socket, PeerCredentials)
+        .ok()?
+        .pid()
+        .try_into()
+        .ok()
 }
 
 /// Whether the socket was made in this network namespace: the kernel lists the unix sockets of each namespace.
@@ -108,9 +130,13 @@ fn listens_here(path: &Path) -> io::Result<bool> {
     });
     let listed = netlink::dump(NETLINK_SOCK_DIAG, question)?;
     let is_it = |message: SockDiagMessage| {
-        let SockDiagMessage::UnixResponse(response) = message else { return false };
+        let SockDiagMessage::UnixResponse(response) = message else {
+            return false;
+        };
         let name = response.nlas.iter().find_map(|nla| match nla {
-            Nla::Name(UnixDiagName::Pathname(name)) => Path::new(name).file_name().map(ToOwned::to_owned),
+            Nla::Name(UnixDiagName::Pathname(name)) => {
+                Path::new(name).file_name().map(ToOwned::to_owned)
+            }
             _ => None,
         });
         response.nlas.iter().any(|nla| match nla {
@@ -131,7 +157,9 @@ fn numbers(attribute: &Nla) -> (u32, u32) {
     let mut value = vec![0; attribute.value_len()];
     attribute.emit_value(&mut value);
     let number = |at: usize| {
-        let bytes = value.get(at..at + 4).and_then(|bytes| bytes.try_into().ok());
+        let bytes = value
+            .get(at..at + 4)
+            .and_then(|bytes| bytes.try_into().ok());
         bytes.map(u32::from_ne_bytes).unwrap_or_default()
     };
     (number(0), number(4))

@@ -24,12 +24,18 @@ pub(super) async fn neighbours(session: &Session) -> Vec<Artifact> {
         // The manager of a join that failed.
         let log = session.fact::<artifact::EngineLog>().await;
         let lines = log.get().into_iter().flat_map(|log| log.lines.iter().rev());
-        wanted.extend(lines.filter_map(|line| Some(line.dialled()?.0.ip())).take(8));
+        wanted.extend(
+            lines
+                .filter_map(|line| Some(line.dialled()?.0.ip()))
+                .take(8),
+        );
     }
     let routes = session.fact::<artifact::Routes>().await;
     wanted.extend(routes.items().iter().filter_map(|route| route.gateway));
     let read = move || table(&wanted).map_err(|error| netlink::gap(&error));
-    session.read_here::<artifact::Neighbours>("netlink: RTM_GETNEIGH", read).await
+    session
+        .read_here::<artifact::Neighbours>("netlink: RTM_GETNEIGH", read)
+        .await
 }
 
 pub(crate) fn table(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
@@ -39,15 +45,27 @@ pub(crate) fn table(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
         let state = match entry.state {
             NeighbourState::Permanent => State::Permanent,
             NeighbourState::Failed | NeighbourState::Incomplete => State::Failed,
-            NeighbourState::Reachable if entry.confirmed.is_some_and(|ago| ago < MAX_CONFIRMATION_AGE) => {
+            NeighbourState::Reachable
+                if entry
+                    .confirmed
+                    .is_some_and(|ago| ago < MAX_CONFIRMATION_AGE) =>
+            {
                 State::Reachable
             }
             _ => State::Stale,
         };
-        Some(Neighbour { addr: entry.addr, interface, mac: entry.mac, state })
+        Some(Neighbour {
+            addr: entry.addr,
+            interface,
+            mac: entry.mac,
+            state,
+        })
     };
-    let mut found: Vec<_> =
-        rows()?.into_iter().filter(|row| wanted.contains(&row.addr)).filter_map(named).collect();
+    let mut found: Vec<_> = rows()?
+        .into_iter()
+        .filter(|row| wanted.contains(&row.addr))
+        .filter_map(named)
+        .collect();
     found.sort_by(|one, other| (one.addr, &one.interface).cmp(&(other.addr, &other.interface)));
     Ok(found)
 }
@@ -68,8 +86,14 @@ pub struct Sight {
 pub fn neighbour(addr: IpAddr) -> io::Result<Option<Sight>> {
     let row = rows()?.into_iter().find(|row| row.addr == addr);
     Ok(row.and_then(|row| {
-        let failed = matches!(row.state, NeighbourState::Failed | NeighbourState::Incomplete);
-        Some(Sight { failed, confirmed: row.confirmed? })
+        let failed = matches!(
+            row.state,
+            NeighbourState::Failed | NeighbourState::Incomplete
+        );
+        Some(Sight {
+            failed,
+            confirmed: row.confirmed?,
+        })
     }))
 }
 
@@ -89,7 +113,9 @@ fn rows() -> io::Result<Vec<Row>> {
     const TICK: Duration = Duration::from_millis(10);
     let question = RouteNetlinkMessage::GetNeighbour(NeighbourMessage::default());
     let row = |message| {
-        let RouteNetlinkMessage::NewNeighbour(entry) = message else { return None };
+        let RouteNetlinkMessage::NewNeighbour(entry) = message else {
+            return None;
+        };
         let (mut addr, mut mac, mut confirmed) = (None, String::new(), None);
         for attribute in &entry.attributes {
             match attribute {
@@ -104,7 +130,16 @@ fn rows() -> io::Result<Vec<Row>> {
                 _ => {}
             }
         }
-        Some(Row { addr: addr?, interface: entry.header.ifindex, mac, state: entry.header.state, confirmed })
+        Some(Row {
+            addr: addr?,
+            interface: entry.header.ifindex,
+            mac,
+            state: entry.header.state,
+            confirmed,
+        })
     };
-    Ok(netlink::dump(NETLINK_ROUTE, question)?.into_iter().filter_map(row).collect())
+    Ok(netlink::dump(NETLINK_ROUTE, question)?
+        .into_iter()
+        .filter_map(row)
+        .collect())
 }

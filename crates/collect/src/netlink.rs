@@ -5,13 +5,13 @@
 
 use super::{Artifact, Session, why};
 use netlink_packet_core::{
-    DecodeError, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
-    NetlinkPayload, NetlinkSerializable, NlasIterator,
+    DecodeError, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader,
+    NetlinkMessage, NetlinkPayload, NetlinkSerializable, NlasIterator,
 };
 use netlink_packet_route::address::{AddressAttribute, AddressMessage};
 use netlink_packet_route::link::{
-    BridgePortState, InfoBridgePort, InfoPortData, LinkAttribute, LinkExtentMask, LinkFlags, LinkInfo,
-    LinkMessage,
+    BridgePortState, InfoBridgePort, InfoPortData, LinkAttribute, LinkExtentMask, LinkFlags,
+    LinkInfo, LinkMessage,
 };
 use netlink_packet_route::route::{
     RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteType, RouteVia,
@@ -42,41 +42,62 @@ pub(super) async fn interfaces(session: &Session) -> Vec<Artifact> {
         super::ethtool::describe(&mut links);
         Ok(links)
     };
-    session.read_here::<artifact::Interfaces>("netlink: RTM_GETLINK, RTM_GETADDR, ethtool", read).await
+    session
+        .read_here::<artifact::Interfaces>("netlink: RTM_GETLINK, RTM_GETADDR, ethtool", read)
+        .await
 }
 
 pub(super) async fn routes(session: &Session) -> Vec<Artifact> {
     let read = || main_table().map_err(|error| gap(&error));
-    session.read_here::<artifact::Routes>("netlink: RTM_GETROUTE, table main", read).await
+    session
+        .read_here::<artifact::Routes>("netlink: RTM_GETROUTE, table main", read)
+        .await
 }
 
 pub(super) async fn policy_rules(session: &Session) -> Vec<Artifact> {
     let read = || plain_rules().map_err(|error| gap(&error));
-    session.read_here::<artifact::PolicyRules>("netlink: RTM_GETRULE", read).await
+    session
+        .read_here::<artifact::PolicyRules>("netlink: RTM_GETRULE", read)
+        .await
 }
 
 pub(super) fn gap(error: &io::Error) -> GapReason {
     match error.kind() {
-        io::ErrorKind::InvalidData => GapReason::Malformed { line: 0, what: error.to_string() },
+        io::ErrorKind::InvalidData => GapReason::Malformed {
+            line: 0,
+            what: error.to_string(),
+        },
         _ => why(error, "ask the kernel over netlink"),
     }
 }
 
 /// Formats a MAC address.
 pub(super) fn spelled(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":")
+    bytes
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect::<Vec<_>>()
+        .join(":")
 }
 
 /// The interfaces of the network namespace of this thread, by index.
 pub(super) fn links() -> io::Result<Vec<Interface>> {
-    let mut interfaces: BTreeMap<_, _> =
-        link_messages()?.into_iter().map(|link| (link.header.index, interface(link))).collect();
-    for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetAddress(AddressMessage::default()))? {
+    let mut interfaces: BTreeMap<_, _> = link_messages()?
+        .into_iter()
+        .map(|link| (link.header.index, interface(link)))
+        .collect();
+    for message in dump(
+        NETLINK_ROUTE,
+        RouteNetlinkMessage::GetAddress(AddressMessage::default()),
+    )? {
         if let RouteNetlinkMessage::NewAddress(message) = message
             && let Some(interface) = interfaces.get_mut(&message.header.index)
             && let Some(addr) = own_address(&message.attributes)
         {
-            interface.addresses.push(Address { addr, prefix: message.header.prefix_len });
+            interface.addresses.push(Address {
+                addr,
+                prefix: message.header.prefix_len,
+            });
         }
     }
     Ok(interfaces.into_values().collect())
@@ -84,13 +105,19 @@ pub(super) fn links() -> io::Result<Vec<Interface>> {
 
 /// The names of these interfaces, by index.
 pub(super) fn link_names() -> io::Result<BTreeMap<u32, String>> {
-    Ok(link_messages()?.into_iter().map(interface).map(|link| (link.index, link.name)).collect())
+    Ok(link_messages()?
+        .into_iter()
+        .map(interface)
+        .map(|link| (link.index, link.name))
+        .collect())
 }
 
 /// These interfaces as the kernel lists them, with the attributes of [`Link`].
 pub(super) fn link_messages() -> io::Result<Vec<LinkMessage>> {
     let mut question = LinkMessage::default();
-    question.attributes.push(LinkAttribute::ExtMask(vec![LinkExtentMask::SkipStats]));
+    question
+        .attributes
+        .push(LinkAttribute::ExtMask(vec![LinkExtentMask::SkipStats]));
     let links: Vec<Link> = dump_as(NETLINK_ROUTE, RouteNetlinkMessage::GetLink(question))?;
     Ok(links.into_iter().filter_map(|link| link.0).collect())
 }
@@ -102,9 +129,18 @@ impl NetlinkDeserializable for Link {
     type Error = DecodeError;
 
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
-        use libc::{IFLA_ADDRESS, IFLA_IFNAME, IFLA_LINK, IFLA_LINKINFO, IFLA_MASTER, IFLA_MTU, IFLA_QDISC};
-        const USED: [u16; 7] =
-            [IFLA_ADDRESS, IFLA_IFNAME, IFLA_LINK, IFLA_LINKINFO, IFLA_MASTER, IFLA_MTU, IFLA_QDISC];
+        use libc::{
+            IFLA_ADDRESS, IFLA_IFNAME, IFLA_LINK, IFLA_LINKINFO, IFLA_MASTER, IFLA_MTU, IFLA_QDISC,
+        };
+        const USED: [u16; 7] = [
+            IFLA_ADDRESS,
+            IFLA_IFNAME,
+            IFLA_LINK,
+            IFLA_LINKINFO,
+            IFLA_MASTER,
+            IFLA_MTU,
+            IFLA_QDISC,
+        ];
         /// The size of `struct ifinfomsg`.
         const FIXED: usize = 16;
         let (fixed, attributes) = payload.split_at(FIXED.min(payload.len()));
@@ -117,10 +153,12 @@ impl NetlinkDeserializable for Link {
                 used.resize(used.len().next_multiple_of(4), 0);
             }
         }
-        Ok(Self(match RouteNetlinkMessage::deserialize(header, &used)? {
-            RouteNetlinkMessage::NewLink(link) => Some(link),
-            _ => None,
-        }))
+        Ok(Self(
+            match RouteNetlinkMessage::deserialize(header, &used)? {
+                RouteNetlinkMessage::NewLink(link) => Some(link),
+                _ => None,
+            },
+        ))
     }
 }
 
@@ -157,17 +195,22 @@ fn interface(link: LinkMessage) -> Interface {
 }
 
 fn is_blocked_port(info: &LinkInfo) -> bool {
-    let LinkInfo::PortData(InfoPortData::BridgePort(port)) = info else { return false };
+    let LinkInfo::PortData(InfoPortData::BridgePort(port)) = info else {
+        return false;
+    };
     port.iter().any(|attribute| matches!(attribute, InfoBridgePort::State(state) if *state != BridgePortState::Forwarding))
 }
 
 /// The interfaces with the file by which systemd-networkd manages each, from its run-time state.
 fn managed(mut interfaces: Vec<Interface>) -> Vec<Interface> {
     for interface in &mut interfaces {
-        let state = std::fs::read_to_string(format!("/run/systemd/netif/links/{}", interface.index));
+        let state =
+            std::fs::read_to_string(format!("/run/systemd/netif/links/{}", interface.index));
         let state = state.unwrap_or_default();
-        interface.network_file =
-            state.lines().find_map(|line| line.strip_prefix("NETWORK_FILE=")).map(str::to_owned);
+        interface.network_file = state
+            .lines()
+            .find_map(|line| line.strip_prefix("NETWORK_FILE="))
+            .map(str::to_owned);
     }
     interfaces
 }
@@ -188,18 +231,25 @@ fn own_address(attributes: &[AddressAttribute]) -> Option<IpAddr> {
 
 /// The routes of the main table in the network namespace of this thread.
 pub(super) fn main_table() -> io::Result<Vec<Route>> {
-    Ok(tables()?.remove(&RouteHeader::RT_TABLE_MAIN.into()).unwrap_or_default())
+    Ok(tables()?
+        .remove(&RouteHeader::RT_TABLE_MAIN.into())
+        .unwrap_or_default())
 }
 
 /// The routes in the network namespace of this thread, by the number of their table.
 fn tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
     let names = link_names()?;
     let mut tables: BTreeMap<u32, Vec<Route>> = BTreeMap::new();
-    for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetRoute(RouteMessage::default()))? {
+    for message in dump(
+        NETLINK_ROUTE,
+        RouteNetlinkMessage::GetRoute(RouteMessage::default()),
+    )? {
         if let RouteNetlinkMessage::NewRoute(message) = message
             && let Some(kind) = kind(message.header.kind)
         {
-            let routes = hops(&message, &names).into_iter().map(|hop| Route { kind, ..hop });
+            let routes = hops(&message, &names)
+                .into_iter()
+                .map(|hop| Route { kind, ..hop });
             tables.entry(table_of(&message)).or_default().extend(routes);
         }
     }
@@ -218,17 +268,23 @@ fn tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
 
 /// The number of the table that a route is in. Only numbers below 256 fit into the header.
 fn table_of(message: &RouteMessage) -> u32 {
-    let long = message.attributes.iter().find_map(|attribute| match attribute {
-        RouteAttribute::Table(number) => Some(*number),
-        _ => None,
-    });
+    let long = message
+        .attributes
+        .iter()
+        .find_map(|attribute| match attribute {
+            RouteAttribute::Table(number) => Some(*number),
+            _ => None,
+        });
     long.unwrap_or(message.header.table.into())
 }
 
 /// The policy rules that reject packets, or look up another table for them, by their addresses and ports alone, in their order.
 pub(super) fn plain_rules() -> io::Result<Vec<PolicyRule>> {
     let mut rules = Vec::new();
-    for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetRule(RuleMessage::default()))? {
+    for message in dump(
+        NETLINK_ROUTE,
+        RouteNetlinkMessage::GetRule(RuleMessage::default()),
+    )? {
         if let RouteNetlinkMessage::NewRule(message) = message {
             rules.extend(plain_rule(&message));
         }
@@ -246,7 +302,14 @@ pub(super) fn plain_rules() -> io::Result<Vec<PolicyRule>> {
 
 /// One with another selector, such as a firewall mark, may not apply to packets of the engine, and is none.
 fn plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
-    let RuleHeader { dst_len, src_len, action, flags, tos, .. } = message.header;
+    let RuleHeader {
+        dst_len,
+        src_len,
+        action,
+        flags,
+        tos,
+        ..
+    } = message.header;
     let kind = match action {
         RuleAction::Blackhole => RouteKind::Blackhole,
         RuleAction::Unreachable => RouteKind::Unreachable,
@@ -255,16 +318,37 @@ fn plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
         _ => return None,
     };
     let mut looked_up = u32::from(message.header.table);
-    let mut rule =
-        PolicyRule { priority: 0, kind, from: None, to: None, protocol: None, ports: None, table: None };
+    let mut rule = PolicyRule {
+        priority: 0,
+        kind,
+        from: None,
+        to: None,
+        protocol: None,
+        ports: None,
+        table: None,
+    };
     for attribute in &message.attributes {
         match attribute {
             RuleAttribute::Priority(priority) => rule.priority = *priority,
             RuleAttribute::Table(number) => looked_up = *number,
-            RuleAttribute::Destination(addr) => rule.to = Some(Address { addr: *addr, prefix: dst_len }),
-            RuleAttribute::Source(addr) => rule.from = Some(Address { addr: *addr, prefix: src_len }),
-            RuleAttribute::IpProtocol(protocol) => rule.protocol = u8::try_from(i32::from(*protocol)).ok(),
-            RuleAttribute::DestinationPortRange(range) => rule.ports = Some((range.start, range.end)),
+            RuleAttribute::Destination(addr) => {
+                rule.to = Some(Address {
+                    addr: *addr,
+                    prefix: dst_len,
+                })
+            }
+            RuleAttribute::Source(addr) => {
+                rule.from = Some(Address {
+                    addr: *addr,
+                    prefix: src_len,
+                })
+            }
+            RuleAttribute::IpProtocol(protocol) => {
+                rule.protocol = u8::try_from(i32::from(*protocol)).ok()
+            }
+            RuleAttribute::DestinationPortRange(range) => {
+                rule.ports = Some((range.start, range.end))
+            }
             RuleAttribute::FwMark(_)
             | RuleAttribute::Iifname(_)
             | RuleAttribute::Oifname(_)
@@ -276,7 +360,10 @@ fn plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
         }
     }
     let is_plain = tos == 0 && !flags.contains(RuleFlags::Invert);
-    rule.table = (kind == RouteKind::Unicast).then(|| RouteTable { number: looked_up, routes: Vec::new() });
+    rule.table = (kind == RouteKind::Unicast).then(|| RouteTable {
+        number: looked_up,
+        routes: Vec::new(),
+    });
     (is_plain && (rule.from.is_some() || rule.to.is_some() || rule.is_by_flow())).then_some(rule)
 }
 
@@ -373,7 +460,10 @@ fn exchange<T: NetlinkDeserializable>(
     question: impl NetlinkSerializable,
     flags: u16,
 ) -> io::Result<Vec<T>> {
-    let mut message = NetlinkMessage::new(NetlinkHeader::default(), NetlinkPayload::InnerMessage(question));
+    let mut message = NetlinkMessage::new(
+        NetlinkHeader::default(),
+        NetlinkPayload::InnerMessage(question),
+    );
     message.header.flags = NLM_F_REQUEST | flags;
     message.finalize();
     let mut question = vec![0; message.buffer_len()];
@@ -388,11 +478,16 @@ fn exchange<T: NetlinkDeserializable>(
             return Ok(answer);
         }
     }
-    Err(io::Error::other(format!("what is listed changed {TRIES} times meanwhile")))
+    Err(io::Error::other(format!(
+        "what is listed changed {TRIES} times meanwhile"
+    )))
 }
 
 /// One complete answer; none if it is inconsistent or larger than the buffer.
-fn answer<T: NetlinkDeserializable>(socket: &Socket, room: &mut usize) -> io::Result<Option<Vec<T>>> {
+fn answer<T: NetlinkDeserializable>(
+    socket: &Socket,
+    room: &mut usize,
+) -> io::Result<Option<Vec<T>>> {
     let malformed = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
     let mut answer = Vec::new();
     let mut whole = true;
@@ -406,8 +501,8 @@ fn answer<T: NetlinkDeserializable>(socket: &Socket, room: &mut usize) -> io::Re
         }
         let mut rest = datagram.as_slice();
         while !rest.is_empty() {
-            let message =
-                NetlinkMessage::<T>::deserialize(rest).map_err(|error| malformed(error.to_string()))?;
+            let message = NetlinkMessage::<T>::deserialize(rest)
+                .map_err(|error| malformed(error.to_string()))?;
             whole &= message.header.flags & INTERRUPTED == 0;
             match message.payload {
                 NetlinkPayload::InnerMessage(inner) => answer.push(inner),
@@ -433,15 +528,27 @@ mod tests {
     fn the_loopback_interface_holds_its_address() {
         let links = links().unwrap();
         let lo = links.iter().find(|link| link.name == "lo").unwrap();
-        assert_eq!((lo.index, lo.up, lo.kind.as_str(), lo.mac.as_str()), (1, true, "", "00:00:00:00:00:00"));
-        assert!(lo.addresses.contains(&Address { addr: Ipv4Addr::LOCALHOST.into(), prefix: 8 }), "{lo:?}");
+        assert_eq!(
+            (lo.index, lo.up, lo.kind.as_str(), lo.mac.as_str()),
+            (1, true, "", "00:00:00:00:00:00")
+        );
+        assert!(
+            lo.addresses.contains(&Address {
+                addr: Ipv4Addr::LOCALHOST.into(),
+                prefix: 8
+            }),
+            "{lo:?}"
+        );
         assert!(links.is_sorted_by_key(|link| link.index));
     }
 
     #[test]
     fn this_end_of_a_point_to_point_link_is_the_local_address() {
         let (this, peer) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
-        let both = [AddressAttribute::Address(peer), AddressAttribute::Local(this)];
+        let both = [
+            AddressAttribute::Address(peer),
+            AddressAttribute::Local(this),
+        ];
         assert_eq!(own_address(&both), Some(this));
         assert_eq!(own_address(&both[..1]), Some(peer));
     }

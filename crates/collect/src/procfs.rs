@@ -36,20 +36,30 @@ const SYSCTLS: [&str; 24] = [
 ];
 
 pub(super) async fn sysctls(session: &Session) -> Vec<Artifact> {
-    session.read_here::<artifact::Sysctls>("/proc/sys", settings).await
+    session
+        .read_here::<artifact::Sysctls>("/proc/sys", settings)
+        .await
 }
 
 /// The forwarding, reverse path and ARP settings of each interface, except veth interfaces. A name with a dot has no unambiguous
 /// sysctl name.
 fn interface_settings() -> impl Iterator<Item = (String, String)> {
-    let devices = fs::read_dir("/proc/sys/net/ipv4/conf").into_iter().flatten().flatten();
+    let devices = fs::read_dir("/proc/sys/net/ipv4/conf")
+        .into_iter()
+        .flatten()
+        .flatten();
     let settings = devices.filter_map(move |device| {
         let name = device.file_name().into_string().ok()?;
         let named = !name.starts_with("veth") && !name.contains('.');
-        let settings = ["forwarding", "rp_filter", "arp_ignore"].into_iter().filter_map(|setting| {
-            let value = fs::read_to_string(device.path().join(setting)).ok()?;
-            Some((format!("net.ipv4.conf.{name}.{setting}"), value.trim_end().to_owned()))
-        });
+        let settings = ["forwarding", "rp_filter", "arp_ignore"]
+            .into_iter()
+            .filter_map(|setting| {
+                let value = fs::read_to_string(device.path().join(setting)).ok()?;
+                Some((
+                    format!("net.ipv4.conf.{name}.{setting}"),
+                    value.trim_end().to_owned(),
+                ))
+            });
         named.then(|| settings.collect::<Vec<_>>())
     });
     settings.flatten()
@@ -61,14 +71,20 @@ fn settings() -> Result<Sysctls, GapReason> {
     for key in SYSCTLS {
         let path = format!("/proc/sys/{}", key.replace('.', "/"));
         match fs::read_to_string(&path) {
-            Ok(value) => drop(sysctls.0.insert(key.to_owned(), value.trim_end().to_owned())),
+            Ok(value) => drop(
+                sysctls
+                    .0
+                    .insert(key.to_owned(), value.trim_end().to_owned()),
+            ),
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => return Err(why(&error, &format!("read {path}"))),
         }
     }
     sysctls.0.extend(interface_settings());
     if sysctls.0.is_empty() {
-        return Err(GapReason::Unreachable { what: "/proc/sys is empty".into() });
+        return Err(GapReason::Unreachable {
+            what: "/proc/sys is empty".into(),
+        });
     }
     Ok(sysctls)
 }
@@ -76,8 +92,8 @@ fn settings() -> Result<Sysctls, GapReason> {
 pub(super) async fn memory(session: &Session) -> Vec<Artifact> {
     session
         .read_in::<artifact::Memory>(Scope::Kernel, "/proc/meminfo", || {
-            let text =
-                fs::read_to_string("/proc/meminfo").map_err(|error| why(&error, "read /proc/meminfo"))?;
+            let text = fs::read_to_string("/proc/meminfo")
+                .map_err(|error| why(&error, "read /proc/meminfo"))?;
             meminfo(&text)
         })
         .await
@@ -85,14 +101,23 @@ pub(super) async fn memory(session: &Session) -> Vec<Artifact> {
 
 fn meminfo(text: &str) -> Result<Memory, GapReason> {
     let bytes = |key: &str| -> Result<u64, GapReason> {
-        let number =
-            text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':')?.strip_suffix(" kB"));
+        let number = text.lines().find_map(|line| {
+            line.strip_prefix(key)?
+                .strip_prefix(':')?
+                .strip_suffix(" kB")
+        });
         let kilobytes: Option<u64> = number.and_then(|number| number.trim().parse().ok());
         kilobytes
             .map(|number| number * 1024)
-            .ok_or_else(|| GapReason::Malformed { line: 0, what: format!("no {key}") })
+            .ok_or_else(|| GapReason::Malformed {
+                line: 0,
+                what: format!("no {key}"),
+            })
     };
-    Ok(Memory { total_bytes: bytes("MemTotal")?, available_bytes: bytes("MemAvailable")? })
+    Ok(Memory {
+        total_bytes: bytes("MemTotal")?,
+        available_bytes: bytes("MemAvailable")?,
+    })
 }
 
 #[cfg(test)]
@@ -119,8 +144,19 @@ mod tests {
     #[test]
     fn memory_is_counted_in_bytes() {
         let text = "MemTotal:       16384 kB\nMemFree:            1 kB\nMemAvailable:    8192 kB\n";
-        assert_eq!(meminfo(text), Ok(Memory { total_bytes: 16_777_216, available_bytes: 8_388_608 }));
+        assert_eq!(
+            meminfo(text),
+            Ok(Memory {
+                total_bytes: 16_777_216,
+                available_bytes: 8_388_608
+            })
+        );
         assert!(meminfo("MemTotal: 1 kB\n").is_err());
-        assert!(meminfo(&fs::read_to_string("/proc/meminfo").unwrap()).unwrap().total_bytes > 0);
+        assert!(
+            meminfo(&fs::read_to_string("/proc/meminfo").unwrap())
+                .unwrap()
+                .total_bytes
+                > 0
+        );
     }
 }

@@ -14,7 +14,9 @@ use std::pin::pin;
 use std::time::Duration;
 use swarm_facts::program::{HOST, Program};
 use swarm_facts::program::{ProgramEnd, ProgramRun};
-use swarm_facts::{Fact, FactGroup, FactVisitor, GapReason, NodeName, Snapshot, Timestamp, artifact};
+use swarm_facts::{
+    Fact, FactGroup, FactVisitor, GapReason, NodeName, Snapshot, Timestamp, artifact,
+};
 use swarm_os::process_group::ProcessGroup;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
@@ -32,7 +34,10 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How long all programs may take together.
 pub(super) fn limit(programs: &[Program]) -> Duration {
-    programs.iter().map(|program| program.timeout + DRAIN_TIMEOUT).sum()
+    programs
+        .iter()
+        .map(|program| program.timeout + DRAIN_TIMEOUT)
+        .sum()
 }
 
 pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
@@ -40,7 +45,12 @@ pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
     if let Some(why) = session.other_host() {
         return vec![place.unavailable(why)];
     }
-    let needs: BTreeSet<FactGroup> = session.options.programs.iter().flat_map(Program::needs).collect();
+    let needs: BTreeSet<FactGroup> = session
+        .options
+        .programs
+        .iter()
+        .flat_map(Program::needs)
+        .collect();
     let needs: Vec<FactGroup> = needs.into_iter().collect();
     let snapshot = swarm_facts::Snapshot::from_bundle(&session.partial(&needs).await);
     let run = |program: &Program| {
@@ -50,7 +60,10 @@ pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
                 Ok(input) => run(&program, input).await,
                 Err(why) => Err(why),
             };
-            ProgramRun { check: program.check, end: end.unwrap_or_else(|why| ProgramEnd::Failed { why }) }
+            ProgramRun {
+                check: program.check,
+                end: end.unwrap_or_else(|why| ProgramEnd::Failed { why }),
+            }
         }
     };
     let runs: Vec<_> = session.options.programs.iter().map(run).collect();
@@ -73,16 +86,31 @@ fn input(program: &Program, snapshot: &Snapshot) -> Result<Vec<u8>, GapReason> {
     let host = snapshot
         .hosts
         .first()
-        .ok_or_else(|| GapReason::Undecidable { what: "no host was examined".into() })?;
-    let mut wanted = Wanted { prefix: "", names: &program.facts, found: Map::new(), missing: None };
+        .ok_or_else(|| GapReason::Undecidable {
+            what: "no host was examined".into(),
+        })?;
+    let mut wanted = Wanted {
+        prefix: "",
+        names: &program.facts,
+        found: Map::new(),
+        missing: None,
+    };
     snapshot.visit(&mut wanted);
     wanted.prefix = HOST;
     host.visit(&mut wanted);
     if let Some(why) = wanted.missing {
         return Err(why);
     }
-    let input = Input { version: VERSION, taken: snapshot.taken, node: &host.name, facts: wanted.found };
-    serde_json::to_vec(&input).map_err(|error| GapReason::Malformed { line: 0, what: error.to_string() })
+    let input = Input {
+        version: VERSION,
+        taken: snapshot.taken,
+        node: &host.name,
+        facts: wanted.found,
+    };
+    serde_json::to_vec(&input).map_err(|error| GapReason::Malformed {
+        line: 0,
+        what: error.to_string(),
+    })
 }
 
 /// Picks facts by their names.
@@ -101,7 +129,8 @@ impl FactVisitor for Wanted<'_> {
         }
         match fact {
             Fact::Seen(seen) => {
-                self.found.insert(name, serde_json::to_value(&seen.value).unwrap_or_default());
+                self.found
+                    .insert(name, serde_json::to_value(&seen.value).unwrap_or_default());
             }
             Fact::Unseen(gap) => drop(self.missing.get_or_insert_with(|| gap.why.clone())),
         }
@@ -111,24 +140,33 @@ impl FactVisitor for Wanted<'_> {
 async fn run(program: &Program, input: Vec<u8>) -> Result<ProgramEnd, GapReason> {
     let declared = program.clone();
     let mut command = spawn_detached(move || command(&declared)).await?;
-    command.env_clear().env("PATH", PATH).env("LC_ALL", "C").current_dir("/");
-    let mut running =
-        ProcessGroup::start(command).map_err(|error| why(&error, &format!("start {}", name(program))))?;
+    command
+        .env_clear()
+        .env("PATH", PATH)
+        .env("LC_ALL", "C")
+        .current_dir("/");
+    let mut running = ProcessGroup::start(command)
+        .map_err(|error| why(&error, &format!("start {}", name(program))))?;
     let ended = tokio::time::timeout(program.timeout, answer(&mut running, input)).await;
     running.kill_rest();
-    ended.map_err(|_| GapReason::TimedOut { after_ms: millis(program.timeout) })?
+    ended.map_err(|_| GapReason::TimedOut {
+        after_ms: millis(program.timeout),
+    })?
 }
 
 /// Writes the input and reads the output until the program ends.
 async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd, GapReason> {
     let Some((mut stdin, stdout, stderr)) = running.pipes() else {
-        return Err(GapReason::Undecidable { what: "the program was started without pipes".into() });
+        return Err(GapReason::Undecidable {
+            what: "the program was started without pipes".into(),
+        });
     };
     // A program may end without reading. A task of its own writes, so that neither waits for the other.
     tokio::spawn(async move { stdin.write_all(&input).await });
     let (mut output, mut errors) = (Vec::new(), Vec::new());
     let status = {
-        let mut read = pin!(async { tokio::join!(read(stdout, &mut output), read(stderr, &mut errors)) });
+        let mut read =
+            pin!(async { tokio::join!(read(stdout, &mut output), read(stderr, &mut errors)) });
         tokio::select! {
             status = running.wait() => {
                 let _ = tokio::time::timeout(DRAIN_TIMEOUT, &mut read).await;
@@ -138,7 +176,10 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
         }
     };
     if output.len() > MAX_OUTPUT {
-        let what = format!("it wrote more than {} KiB to standard output", MAX_OUTPUT >> 10);
+        let what = format!(
+            "it wrote more than {} KiB to standard output",
+            MAX_OUTPUT >> 10
+        );
         return Err(GapReason::Malformed { line: 0, what });
     }
     let status = match status {
@@ -147,10 +188,16 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
     };
     let status = status.map_err(|error| why(&error, "wait for the program"))?;
     let Some(status) = status.code() else {
-        return Err(GapReason::Undecidable { what: format!("the program was ended by a signal ({status})") });
+        return Err(GapReason::Undecidable {
+            what: format!("the program was ended by a signal ({status})"),
+        });
     };
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    Ok(ProgramEnd::Exited { status, output: text(&output), errors: text(&errors) })
+    Ok(ProgramEnd::Exited {
+        status,
+        output: text(&output),
+        errors: text(&errors),
+    })
 }
 
 /// Reads until the end, or a little more than is accepted.
@@ -160,23 +207,31 @@ async fn read(mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) {
 
 /// The command of a program, if only root and the current user can change what it runs.
 fn command(program: &Program) -> Result<Command, GapReason> {
-    let file = std::path::absolute(&program.file).map_err(|error| why(&error, "find the current folder"))?;
+    let file = std::path::absolute(&program.file)
+        .map_err(|error| why(&error, "find the current folder"))?;
     let path = file.parent().unwrap_or(Path::new("/")).join(name(program));
     let own = Uid::effective();
     ensure_protected(&file, own)?;
     ensure_protected(&path, own)?;
-    #[expect(clippy::disallowed_methods, reason = "the user installed this program as a check")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the user installed this program as a check"
+    )]
     let mut command = Command::new(&path);
     command.args(program.command.iter().skip(1));
     let user = program.user.as_deref();
     if own.is_root() {
         let name = user.unwrap_or("nobody");
-        let found = User::from_name(name).map_err(|error| why(&error.into(), "read the list of users"))?;
         let found =
-            found.ok_or_else(|| GapReason::Undecidable { what: format!("there is no user {name}") })?;
+            User::from_name(name).map_err(|error| why(&error.into(), "read the list of users"))?;
+        let found = found.ok_or_else(|| GapReason::Undecidable {
+            what: format!("there is no user {name}"),
+        })?;
         command.uid(found.uid.as_raw()).gid(found.gid.as_raw());
     } else if let Some(user) = user {
-        return Err(GapReason::Denied { what: format!("only root can run it as {user}") });
+        return Err(GapReason::Denied {
+            what: format!("only root can run it as {user}"),
+        });
     }
     Ok(command)
 }
@@ -187,18 +242,24 @@ fn ensure_protected(path: &Path, own: Uid) -> Result<(), GapReason> {
     const OTHERS_MAY_WRITE: u32 = 0o022;
     const STICKY: u32 = 0o1000;
     // This also refuses a loop of links.
-    path.metadata().map_err(|error| why(&error, &format!("find {}", path.display())))?;
+    path.metadata()
+        .map_err(|error| why(&error, &format!("find {}", path.display())))?;
     let mut folder = PathBuf::new();
     for component in path.components() {
         let part = folder.join(component);
         let unreadable = |error| why(&error, &format!("read {}", part.display()));
         let metadata = part.symlink_metadata().map_err(unreadable)?;
         // The mode of a link means nothing, and in a folder with the sticky bit others cannot replace files.
-        let mode_counts = !(metadata.is_symlink() || metadata.is_dir() && metadata.mode() & STICKY != 0);
+        let mode_counts =
+            !(metadata.is_symlink() || metadata.is_dir() && metadata.mode() & STICKY != 0);
         let owner = metadata.uid();
-        if (mode_counts && metadata.mode() & OTHERS_MAY_WRITE != 0) || (owner != 0 && owner != own.as_raw()) {
-            let what =
-                format!("{} can be changed by other users than root, so it is not run", part.display());
+        if (mode_counts && metadata.mode() & OTHERS_MAY_WRITE != 0)
+            || (owner != 0 && owner != own.as_raw())
+        {
+            let what = format!(
+                "{} can be changed by other users than root, so it is not run",
+                part.display()
+            );
             return Err(GapReason::Denied { what });
         }
         if metadata.is_symlink() {
@@ -242,7 +303,10 @@ mod tests {
     }
 
     fn answered(program: &Program, input: &[u8]) -> Result<(i32, String), GapReason> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         match runtime.block_on(run(program, input.to_vec()))? {
             ProgramEnd::Exited { status, output, .. } => Ok((status, output)),
             ProgramEnd::Failed { why } => Err(why),
@@ -253,26 +317,49 @@ mod tests {
     fn gets_its_input_and_its_arguments_and_no_more() {
         let (_folder, program) = written("cat; echo \" $1 ${HOME-unset} $(id -u)\"; exit 2");
         let own = Uid::effective();
-        let user = if own.is_root() { User::from_name("nobody").unwrap().unwrap().uid } else { own };
-        assert_eq!(answered(&program, b"{}"), Ok((2, format!("{{}} $HOME ; x unset {user}\n"))));
+        let user = if own.is_root() {
+            User::from_name("nobody").unwrap().unwrap().uid
+        } else {
+            own
+        };
+        assert_eq!(
+            answered(&program, b"{}"),
+            Ok((2, format!("{{}} $HOME ; x unset {user}\n")))
+        );
         // More input than a pipe holds, which the program does not read.
         let (_folder, program) = written("echo done");
-        assert_eq!(answered(&program, &vec![b' '; 1 << 20]), Ok((0, "done\n".to_owned())));
+        assert_eq!(
+            answered(&program, &vec![b' '; 1 << 20]),
+            Ok((0, "done\n".to_owned()))
+        );
     }
 
     #[test]
     fn ends_whatever_the_program_does() {
         let began = Instant::now();
         let (_folder, hanging) = written("trap '' TERM; sleep 600");
-        let hanging = Program { timeout: Duration::from_millis(300), ..hanging };
-        assert_eq!(answered(&hanging, b""), Err(GapReason::TimedOut { after_ms: 300 }));
+        let hanging = Program {
+            timeout: Duration::from_millis(300),
+            ..hanging
+        };
+        assert_eq!(
+            answered(&hanging, b""),
+            Err(GapReason::TimedOut { after_ms: 300 })
+        );
         let (_folder, chattering) = written("exec yes");
-        assert!(answered(&chattering, b"").unwrap_err().to_string().contains("more than 64 KiB"));
+        assert!(
+            answered(&chattering, b"")
+                .unwrap_err()
+                .to_string()
+                .contains("more than 64 KiB")
+        );
         let (folder, forking) = written("sleep 600 & echo $! > /dev/stderr; echo $!");
         let (_, pid) = answered(&forking, b"").unwrap();
         drop(folder);
-        let alive =
-            || fs::read_to_string(format!("/proc/{}/stat", pid.trim())).is_ok_and(|it| !it.contains(") Z "));
+        let alive = || {
+            fs::read_to_string(format!("/proc/{}/stat", pid.trim()))
+                .is_ok_and(|it| !it.contains(") Z "))
+        };
         while alive() && began.elapsed() < Duration::from_secs(300) {
             std::thread::sleep(Duration::from_millis(10));
         }
@@ -283,21 +370,40 @@ mod tests {
     #[test]
     fn is_not_run_if_others_can_change_it() {
         let (folder, program) = written("echo never");
-        fs::set_permissions(folder.path().join("check.toml"), Permissions::from_mode(0o666)).unwrap();
-        assert!(matches!(answered(&program, b""), Err(GapReason::Denied { .. })));
+        fs::set_permissions(
+            folder.path().join("check.toml"),
+            Permissions::from_mode(0o666),
+        )
+        .unwrap();
+        assert!(matches!(
+            answered(&program, b""),
+            Err(GapReason::Denied { .. })
+        ));
         let (folder, program) = written("echo never");
         fs::set_permissions(folder.path(), Permissions::from_mode(0o777)).unwrap();
-        assert!(matches!(answered(&program, b""), Err(GapReason::Denied { .. })));
+        assert!(matches!(
+            answered(&program, b""),
+            Err(GapReason::Denied { .. })
+        ));
         let (_folder, program) = written("echo never");
-        let missing = Program { command: vec!["no-such-program".into()], ..program };
-        assert!(matches!(answered(&missing, b""), Err(GapReason::Unreachable { .. })));
+        let missing = Program {
+            command: vec!["no-such-program".into()],
+            ..program
+        };
+        assert!(matches!(
+            answered(&missing, b""),
+            Err(GapReason::Unreachable { .. })
+        ));
     }
 
     #[test]
     fn the_sticky_bit_protects_no_file() {
         let (folder, program) = written("echo never");
         fs::set_permissions(folder.path().join("check"), Permissions::from_mode(0o1777)).unwrap();
-        assert!(matches!(answered(&program, b""), Err(GapReason::Denied { .. })));
+        assert!(matches!(
+            answered(&program, b""),
+            Err(GapReason::Denied { .. })
+        ));
     }
 
     #[test]
@@ -308,13 +414,28 @@ mod tests {
         symlink("../check", links.join("second")).unwrap();
         symlink("links/second", folder.path().join("first")).unwrap();
         for link in ["first", "links/second"] {
-            let program = Program { command: vec![link.into()], ..program.clone() };
+            let program = Program {
+                command: vec![link.into()],
+                ..program.clone()
+            };
             fs::set_permissions(&links, Permissions::from_mode(0o755)).unwrap();
             assert_eq!(answered(&program, b""), Ok((0, "ran\n".to_owned())));
             fs::set_permissions(&links, Permissions::from_mode(0o777)).unwrap();
-            assert!(matches!(answered(&program, b""), Err(GapReason::Denied { .. })), "{link}");
+            assert!(
+                matches!(answered(&program, b""), Err(GapReason::Denied { .. })),
+                "{link}"
+            );
         }
         symlink("loop", folder.path().join("loop")).unwrap();
-        assert!(answered(&Program { command: vec!["loop".into()], ..program }, b"").is_err());
+        assert!(
+            answered(
+                &Program {
+                    command: vec!["loop".into()],
+                    ..program
+                },
+                b""
+            )
+            .is_err()
+        );
     }
 }

@@ -31,7 +31,9 @@ pub(super) async fn log_end(session: &Session) -> Vec<Artifact> {
         Ok(Ok(Some(log))) => place.collected_as_json(&log),
         Ok(Ok(None)) => place.absent(),
         Ok(Err(why)) => place.unavailable(why),
-        Err(_) => place.unavailable(GapReason::TimedOut { after_ms: millis(READ_TIMEOUT) }),
+        Err(_) => place.unavailable(GapReason::TimedOut {
+            after_ms: millis(READ_TIMEOUT),
+        }),
     }]
 }
 
@@ -41,11 +43,15 @@ pub fn raft_log(swarm: &Path) -> io::Result<Option<RaftLog>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         listed => listed?,
     };
-    let mut paths = listed.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    let mut paths = listed
+        .map(|entry| Ok(entry?.path()))
+        .collect::<io::Result<Vec<_>>>()?;
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));
     // Their names count up.
     paths.sort();
-    paths.iter().try_fold(None, |end, path| end_of(BufReader::new(File::open(path)?), end))
+    paths.iter().try_fold(None, |end, path| {
+        end_of(BufReader::new(File::open(path)?), end)
+    })
 }
 
 /// Where the log ends after one more of its files (etcd `wal/decoder.go`). A later entry takes the place of earlier ones
@@ -83,8 +89,15 @@ fn end_of(mut file: BufReader<File>, mut end: Option<RaftLog>) -> io::Result<Opt
 fn numbers(mut bytes: &[u8]) -> ([u64; 4], &[u8]) {
     let mut numbers = [0; 4];
     while let Some(key) = number(&mut bytes) {
-        let Some(value) = number(&mut bytes) else { break };
-        match (key & 7, usize::try_from(key >> 3).ok().and_then(|field| numbers.get_mut(field))) {
+        let Some(value) = number(&mut bytes) else {
+            break;
+        };
+        match (
+            key & 7,
+            usize::try_from(key >> 3)
+                .ok()
+                .and_then(|field| numbers.get_mut(field)),
+        ) {
             (0, Some(number)) => *number = value,
             (0, None) => {}
             _ => return (numbers, bytes),
@@ -140,7 +153,16 @@ mod tests {
             fs::write(place.join(name), [records.concat(), vec![0; 64]].concat()).unwrap();
         };
         let end = || raft_log(swarm.path()).unwrap();
-        file("0-0.wal", &[record(4, &[]), entry(2, 7), entry(2, 8), record(3, &[8, 2, 24, 8]), entry(3, 7)]);
+        file(
+            "0-0.wal",
+            &[
+                record(4, &[]),
+                entry(2, 7),
+                entry(2, 8),
+                record(3, &[8, 2, 24, 8]),
+                entry(3, 7),
+            ],
+        );
         assert_eq!(end(), Some(RaftLog { term: 3, index: 7 }));
         file("1-8.wal", &[record(4, &[]), record(5, &[8, 5, 16, 2])]);
         assert_eq!(end(), Some(RaftLog { term: 3, index: 7 }));

@@ -2,7 +2,9 @@
 
 use super::firewall::Reader;
 use super::netns::connect_all;
-use super::{Artifact, ArtifactLocation, Session, files, ipvs, kernel_stats, netlink, spawn_detached, why};
+use super::{
+    Artifact, ArtifactLocation, Session, files, ipvs, kernel_stats, netlink, spawn_detached, why,
+};
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -42,7 +44,10 @@ pub(super) async fn sandboxes(session: &Session) -> Vec<Artifact> {
             }
         }
         compare_again(&mut sandboxes, &networks)?;
-        Ok(sandboxes.into_iter().map(|(sandbox, _)| sandbox).collect::<Vec<_>>())
+        Ok(sandboxes
+            .into_iter()
+            .map(|(sandbox, _)| sandbox)
+            .collect::<Vec<_>>())
     });
     vec![match all.await {
         Ok(sandboxes) => place.collected_as_json(&sandboxes),
@@ -57,10 +62,12 @@ fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, GapReason> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
         Err(error) => return Err(why(&error, &format!("read {}", directory.display()))),
     };
-    let named =
-        entries.flatten().filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry.path())));
-    let mut names: Vec<_> =
-        named.filter(|(name, _)| name == "ingress_sbox" || name.starts_with("lb_")).collect();
+    let named = entries
+        .flatten()
+        .filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry.path())));
+    let mut names: Vec<_> = named
+        .filter(|(name, _)| name == "ingress_sbox" || name.starts_with("lb_"))
+        .collect();
     names.sort();
     names.truncate(MAX_NAMESPACES);
     Ok(names)
@@ -71,7 +78,12 @@ async fn networks(session: &Session) -> Vec<Network> {
     if !session.options.needs.contains(&FactGroup::Networks) {
         return Vec::new();
     }
-    match tokio::time::timeout(session.options.deadline, session.fact::<artifact::Networks>()).await {
+    match tokio::time::timeout(
+        session.options.deadline,
+        session.fact::<artifact::Networks>(),
+    )
+    .await
+    {
         Ok(Fact::Seen(networks)) => networks.value.clone(),
         _ => Vec::new(),
     }
@@ -82,21 +94,37 @@ fn enter(path: &Path) -> Result<bool, GapReason> {
     let namespace = match File::open(path) {
         Ok(namespace) => namespace,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
-        Err(error) => return Err(why(&error, &format!("open the network namespace {}", path.display()))),
+        Err(error) => {
+            return Err(why(
+                &error,
+                &format!("open the network namespace {}", path.display()),
+            ));
+        }
     };
     match setns(namespace, CloneFlags::CLONE_NEWNET) {
         Ok(()) => Ok(true),
         Err(nix::Error::EINVAL) => Ok(false),
-        Err(errno) => Err(why(&errno.into(), &format!("enter the network namespace {}", path.display()))),
+        Err(errno) => Err(why(
+            &errno.into(),
+            &format!("enter the network namespace {}", path.display()),
+        )),
     }
 }
 
 /// Reads the tables that differ from the engine's records a second time: a difference may be a change in progress.
-fn compare_again(sandboxes: &mut [(Sandbox, PathBuf)], networks: &[Network]) -> Result<(), GapReason> {
+fn compare_again(
+    sandboxes: &mut [(Sandbox, PathBuf)],
+    networks: &[Network],
+) -> Result<(), GapReason> {
     let differs = |sandbox: &Sandbox| {
-        networks.iter().any(|network| sandbox.serves(network) && !sandbox.differences(network).is_empty())
+        networks
+            .iter()
+            .any(|network| sandbox.serves(network) && !sandbox.differences(network).is_empty())
     };
-    let doubtful: Vec<_> = sandboxes.iter_mut().filter(|(sandbox, _)| differs(sandbox)).collect();
+    let doubtful: Vec<_> = sandboxes
+        .iter_mut()
+        .filter(|(sandbox, _)| differs(sandbox))
+        .collect();
     if !doubtful.is_empty() {
         thread::sleep(CATCH_UP);
     }
@@ -112,24 +140,35 @@ fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox,
     let number = |key: &str| value(key)?.trim().parse::<u64>().ok();
     let stats = proc_table::text("/proc/thread-self/net/stat/nf_conntrack").unwrap_or_default();
     let backends = table()?;
-    let ruleset = backends.as_ref().filter(|all| !all.is_empty()).and_then(|_| firewall.all());
+    let ruleset = backends
+        .as_ref()
+        .filter(|all| !all.is_empty())
+        .and_then(|_| firewall.all());
     let mut sandbox = Sandbox {
         name,
         ip_forward: value("ipv4/ip_forward").map(|value| value.trim() != "0"),
-        conn_reuse_mode: number("ipv4/vs/conn_reuse_mode").and_then(|mode| u32::try_from(mode).ok()),
+        conn_reuse_mode: number("ipv4/vs/conn_reuse_mode")
+            .and_then(|mode| u32::try_from(mode).ok()),
         conntrack_count: number("netfilter/nf_conntrack_count"),
         conntrack: kernel_stats::conntrack(&stats),
         interfaces: netlink::links().map_err(|error| netlink::gap(&error))?,
         has_default_route: proc_table::text("/proc/thread-self/net/route")
             .ok()
-            .map(|table| table.lines().any(|route| route.split_whitespace().nth(MASK) == Some("00000000"))),
+            .map(|table| {
+                table
+                    .lines()
+                    .any(|route| route.split_whitespace().nth(MASK) == Some("00000000"))
+            }),
         rules: ruleset.map(|ruleset| Rules::of(&ruleset, number("ipv4/vs/conntrack") != Some(0))),
         // The engine adds a virtual server after its address and its rules, and removes it before them.
         changing: table()? != backends,
         backends,
         connects: Vec::new(),
     };
-    if let Some(ingress) = networks.iter().find(|network| network.ingress && sandbox.serves(network)) {
+    if let Some(ingress) = networks
+        .iter()
+        .find(|network| network.ingress && sandbox.serves(network))
+    {
         sandbox.connects = connect_all(published(&sandbox, ingress))
             .map_err(|error| why(&error, "probe the published ports"))?;
     }
@@ -138,14 +177,24 @@ fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox,
 
 /// Where the routing mesh delivers TCP: to the published port of a task, which a rule in the task turns into its target port.
 fn published(sandbox: &Sandbox, ingress: &Network) -> Vec<SocketAddr> {
-    let is_tcp =
-        |port| sandbox.rules.as_ref().is_none_or(|it| it.marked_ports.contains(&(port, Protocol::Tcp)));
+    let is_tcp = |port| {
+        sandbox
+            .rules
+            .as_ref()
+            .is_none_or(|it| it.marked_ports.contains(&(port, Protocol::Tcp)))
+    };
     // The records name no protocol, so they do not tell which of two services with the same number has it for TCP.
     let is_shared = |port: &MeshPort| {
-        ingress.ports.iter().any(|other| other.published == port.published && other.service != port.service)
+        ingress
+            .ports
+            .iter()
+            .any(|other| other.published == port.published && other.service != port.service)
     };
-    let mut ports: Vec<_> =
-        ingress.ports.iter().filter(|port| is_tcp(port.published) && !is_shared(port)).collect();
+    let mut ports: Vec<_> = ingress
+        .ports
+        .iter()
+        .filter(|port| is_tcp(port.published) && !is_shared(port))
+        .collect();
     ports.dedup_by_key(|port| port.published);
     let targets = ports.into_iter().flat_map(|port| {
         let tasks = ingress
@@ -153,7 +202,9 @@ fn published(sandbox: &Sandbox, ingress: &Network) -> Vec<SocketAddr> {
             .iter()
             .filter(|server| server.service == port.service)
             .flat_map(|server| &server.tasks);
-        tasks.take(CONNECTS.1).map(|addr| SocketAddr::new(*addr, port.published))
+        tasks
+            .take(CONNECTS.1)
+            .map(|addr| SocketAddr::new(*addr, port.published))
     });
     targets.take(CONNECTS.0).collect()
 }
@@ -171,8 +222,11 @@ mod tests {
     #[test]
     fn only_ports_that_a_service_certainly_has_for_tcp_are_probed() {
         use Protocol::{Tcp, Udp};
-        let port =
-            |(service, published): (&str, u16)| MeshPort { service: service.into(), published, target: 80 };
+        let port = |(service, published): (&str, u16)| MeshPort {
+            service: service.into(),
+            published,
+            target: 80,
+        };
         let server = |(service, host): (&str, u8)| VirtualServer {
             service: service.into(),
             vip: [10, 0, 0, 2].into(),
@@ -180,14 +234,30 @@ mod tests {
             tasks: vec![[10, 0, 0, host].into()],
         };
         let ingress = Network {
-            ports: [("dns", 53), ("dns", 53), ("dns", 443), ("dns", 514), ("web", 443)].map(port).into(),
+            ports: [
+                ("dns", 53),
+                ("dns", 53),
+                ("dns", 443),
+                ("dns", 514),
+                ("web", 443),
+            ]
+            .map(port)
+            .into(),
             servers: [("dns", 5), ("web", 6)].map(server).into(),
             ..Network::default()
         };
         let marked_ports = [(53, Tcp), (53, Udp), (443, Tcp), (443, Udp), (514, Udp)].into();
-        let sandbox =
-            Sandbox { rules: Some(Rules { marked_ports, ..Rules::default() }), ..Sandbox::default() };
-        assert_eq!(published(&sandbox, &ingress), [SocketAddr::from(([10, 0, 0, 5], 53))]);
+        let sandbox = Sandbox {
+            rules: Some(Rules {
+                marked_ports,
+                ..Rules::default()
+            }),
+            ..Sandbox::default()
+        };
+        assert_eq!(
+            published(&sandbox, &ingress),
+            [SocketAddr::from(([10, 0, 0, 5], 53))]
+        );
     }
 
     #[test]
@@ -196,11 +266,22 @@ mod tests {
         for name in ["lb_b", "lb_a", "ingress_sbox", "1-abc", "default"] {
             fs::write(directory.path().join(name), "").unwrap();
         }
-        let names: Vec<_> = names(directory.path()).unwrap().into_iter().map(|(name, _)| name).collect();
+        let names: Vec<_> = names(directory.path())
+            .unwrap()
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect();
         assert_eq!(names, ["ingress_sbox", "lb_a", "lb_b"]);
-        assert!(super::names(&directory.path().join("none")).unwrap().is_empty());
+        assert!(
+            super::names(&directory.path().join("none"))
+                .unwrap()
+                .is_empty()
+        );
         // A file that is no namespace is what a removed one leaves.
         let plain = directory.path().join("lb_a");
-        assert_eq!(std::thread::spawn(move || enter(&plain)).join().unwrap(), Ok(false));
+        assert_eq!(
+            std::thread::spawn(move || enter(&plain)).join().unwrap(),
+            Ok(false)
+        );
     }
 }

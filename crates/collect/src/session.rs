@@ -2,8 +2,8 @@
 
 use crate::namespaces::{Foreign, Scope};
 use crate::{
-    Artifact, ArtifactLocation, Options, collect, connections, engine_api, engine_log, files, join_all,
-    millis, programs, secrets, spawn_detached,
+    Artifact, ArtifactLocation, Options, collect, connections, engine_api, engine_log, files,
+    join_all, millis, programs, secrets, spawn_detached,
 };
 use futures_util::future::{LocalBoxFuture, join};
 use std::any::Any;
@@ -66,7 +66,11 @@ impl Session {
         Self {
             utc_offset_seconds: files::utc_offset(&options.root, taken),
             secrets: secrets::KnownSecrets::new(
-                options.request.iter().chain(&options.listed_urls).chain(&options.masked_urls),
+                options
+                    .request
+                    .iter()
+                    .chain(&options.listed_urls)
+                    .chain(&options.masked_urls),
             ),
             options,
             taken,
@@ -87,26 +91,34 @@ impl Session {
     /// The future is boxed, because collectors call this for the facts that they need.
     pub fn artifacts(&self, need: FactGroup) -> LocalBoxFuture<'_, &[Artifact]> {
         Box::pin(async move {
-            let cell =
-                FactGroup::ALL.iter().position(|other| *other == need).and_then(|at| self.kept.get(at));
+            let cell = FactGroup::ALL
+                .iter()
+                .position(|other| *other == need)
+                .and_then(|at| self.kept.get(at));
             let Some(cell) = cell else { return &[][..] };
             cell.get_or_init(|| async {
                 let place = unseen(need);
                 let deadline = match need {
-                    FactGroup::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
-                    FactGroup::Connections if self.options.has_requests() => {
-                        self.options.deadline.saturating_add(connections::request::MAX_EXTRA_TIME)
+                    FactGroup::GossipCapture => {
+                        self.options.deadline.saturating_add(self.options.listen)
                     }
-                    FactGroup::Programs => {
-                        self.options.deadline.saturating_add(programs::limit(&self.options.programs))
-                    }
+                    FactGroup::Connections if self.options.has_requests() => self
+                        .options
+                        .deadline
+                        .saturating_add(connections::request::MAX_EXTRA_TIME),
+                    FactGroup::Programs => self
+                        .options
+                        .deadline
+                        .saturating_add(programs::limit(&self.options.programs)),
                     _ => self.options.deadline,
                 };
                 let ids = Id::ALL.iter().filter(|id| id.need() == need);
                 let collected = join_all(ids.map(|id| collect(*id, self)));
                 let artifacts = match tokio::time::timeout(deadline, collected).await {
                     Ok(artifacts) => artifacts.into_iter().flatten().collect(),
-                    Err(_) => vec![place.unavailable(GapReason::TimedOut { after_ms: millis(deadline) })],
+                    Err(_) => vec![place.unavailable(GapReason::TimedOut {
+                        after_ms: millis(deadline),
+                    })],
                 };
                 artifacts.iter().for_each(log_outcome);
                 artifacts
@@ -118,16 +130,18 @@ impl Session {
     /// A fact that another artifact rests on. It is parsed once.
     pub async fn fact<A: artifact::Artifact>(&self) -> &Fact<A::Value> {
         let artifacts = self.artifacts(A::NEED).await;
-        let parsed =
-            self.parsed[A::ID as usize].get_or_init(|| Box::new(A::read(&self.bundle_of(&[artifacts]))));
-        parsed.downcast_ref().unwrap_or_else(|| unreachable!("each artifact has one type of fact"))
+        let parsed = self.parsed[A::ID as usize]
+            .get_or_init(|| Box::new(A::read(&self.bundle_of(&[artifacts]))));
+        parsed
+            .downcast_ref()
+            .unwrap_or_else(|| unreachable!("each artifact has one type of fact"))
     }
 
     /// A bundle with only these kinds in it.
     pub fn partial<'a>(&'a self, needs: &'a [FactGroup]) -> LocalBoxFuture<'a, Bundle> {
-        Box::pin(
-            async move { self.bundle_of(&join_all(needs.iter().map(|need| self.artifacts(*need))).await) },
-        )
+        Box::pin(async move {
+            self.bundle_of(&join_all(needs.iter().map(|need| self.artifacts(*need))).await)
+        })
     }
 
     fn bundle_of(&self, kinds: &[&[Artifact]]) -> Bundle {
@@ -147,7 +161,9 @@ impl Session {
             FactGroup::Certificates,
             FactGroup::Interfaces,
         ];
-        let sample = || async { swarm_facts::sample_of(&Snapshot::from_bundle(&self.partial(&needs).await)) };
+        let sample = || async {
+            swarm_facts::sample_of(&Snapshot::from_bundle(&self.partial(&needs).await))
+        };
         self.peers.get_or_init(sample).await
     }
 
@@ -170,8 +186,11 @@ impl Session {
     pub fn bundle(&self) -> LocalBoxFuture<'_, Bundle> {
         Box::pin(async move {
             let mut bundle = self.empty();
-            let (chain, others): (Vec<FactGroup>, _) =
-                self.options.needs.iter().partition(|need| LONGEST_CHAIN.contains(need));
+            let (chain, others): (Vec<FactGroup>, _) = self
+                .options
+                .needs
+                .iter()
+                .partition(|need| LONGEST_CHAIN.contains(need));
             let mut chain = pin!(join_all(chain.into_iter().map(|need| self.artifacts(need))));
             // An engine that hangs delays nothing else.
             let is_complete = tokio::time::timeout(HEAD_START, &mut chain).await.is_ok();
@@ -183,10 +202,9 @@ impl Session {
             }
             for (need, kept) in FactGroup::ALL.into_iter().zip(&self.kept) {
                 let not_asked = || {
-                    vec![
-                        unseen(need)
-                            .unavailable(GapReason::NotAsked { reason: "not part of this run".into() }),
-                    ]
+                    vec![unseen(need).unavailable(GapReason::NotAsked {
+                        reason: "not part of this run".into(),
+                    })]
                 };
                 for artifact in kept.get().cloned().unwrap_or_else(not_asked) {
                     bundle.put(artifact.entry, artifact.content);
@@ -212,12 +230,19 @@ impl Session {
     /// How long to wait for something that a run can do without. The answer to a question may depend on it.
     pub(crate) fn patience(&self, of_run: Duration) -> Duration {
         let is_question = self.options.has_requests() || self.options.focus.is_some();
-        if is_question { of_run.max(self.options.request_deadline) } else { of_run }
+        if is_question {
+            of_run.max(self.options.request_deadline)
+        } else {
+            of_run
+        }
     }
 
     /// Whether the user asks about this service.
     pub(crate) fn is_in_focus(&self, service: &str) -> bool {
-        self.options.focus.as_ref().is_some_and(|typed| swarm_facts::service::is_meant(typed, service))
+        self.options
+            .focus
+            .as_ref()
+            .is_some_and(|typed| swarm_facts::service::is_meant(typed, service))
     }
 
     /// The engine, once it answered.
@@ -227,12 +252,16 @@ impl Session {
             let reason = format!("the engine here is not that of {root}; -H names one");
             return Err(GapReason::NotApplicable { reason });
         }
-        self.engine.get_or_init(|| engine_api::Engine::connect(&self.options)).await.as_ref().map_err(|why| {
-            match why {
-                GapReason::Unreachable { .. } => self.foreign().no_engine().unwrap_or_else(|| why.clone()),
+        self.engine
+            .get_or_init(|| engine_api::Engine::connect(&self.options))
+            .await
+            .as_ref()
+            .map_err(|why| match why {
+                GapReason::Unreachable { .. } => {
+                    self.foreign().no_engine().unwrap_or_else(|| why.clone())
+                }
                 why => why.clone(),
-            }
-        })
+            })
     }
 
     /// Whether the files are those of a machine that does not run here.
@@ -243,7 +272,9 @@ impl Session {
     /// The path of a host file below the given root.
     pub(crate) fn path(&self, path: impl AsRef<Path>) -> PathBuf {
         let path = path.as_ref();
-        self.options.root.join(path.strip_prefix("/").unwrap_or(path))
+        self.options
+            .root
+            .join(path.strip_prefix("/").unwrap_or(path))
     }
 
     /// Why the files of this machine are not those of the engine, where they are not.
@@ -260,8 +291,16 @@ impl Session {
 
     /// Why this host is not the one that is examined, if it is not.
     pub(crate) fn other_host(&self) -> Option<GapReason> {
-        let reason = || format!("the kernel here is not that of {}", self.options.root.display());
-        self.remote().or_else(|| self.is_elsewhere().then(|| GapReason::NotApplicable { reason: reason() }))
+        let reason = || {
+            format!(
+                "the kernel here is not that of {}",
+                self.options.root.display()
+            )
+        };
+        self.remote().or_else(|| {
+            self.is_elsewhere()
+                .then(|| GapReason::NotApplicable { reason: reason() })
+        })
     }
 
     /// The namespaces of the engine that this process is not in.
@@ -269,7 +308,9 @@ impl Session {
         if self.is_elsewhere() {
             return Foreign::default();
         }
-        *self.foreign.get_or_init(|| Foreign::new(&self.options.endpoint))
+        *self
+            .foreign
+            .get_or_init(|| Foreign::new(&self.options.endpoint))
     }
 
     /// Why what is read here does not belong to the node that is examined, if it does not.
@@ -319,10 +360,15 @@ impl Session {
             took_ms: 0,
             utc_offset_seconds: self.utc_offset_seconds,
             unprivileged: !nix::unistd::geteuid().is_root(),
-            root: self.is_elsewhere().then(|| self.options.root.display().to_string()),
+            root: self
+                .is_elsewhere()
+                .then(|| self.options.root.display().to_string()),
             entries: Vec::new(),
         };
-        Bundle { manifest, artifacts: Default::default() }
+        Bundle {
+            manifest,
+            artifacts: Default::default(),
+        }
     }
 }
 
@@ -338,7 +384,10 @@ fn log_outcome(Artifact { entry, content }: &Artifact) {
 /// The hostname in `GET /info`.
 fn engine_hostname(info: &[Artifact]) -> Option<String> {
     let info: serde_json::Value = serde_json::from_slice(info.first()?.content.as_ref()?).ok()?;
-    info.get("Name")?.as_str().filter(|name| !name.is_empty()).map(str::to_owned)
+    info.get("Name")?
+        .as_str()
+        .filter(|name| !name.is_empty())
+        .map(str::to_owned)
 }
 
 /// The slot of an artifact that was not collected.

@@ -25,9 +25,14 @@ const NO_PEER: u8 = 0x07;
 
 pub(super) async fn listeners(session: &Session) -> Vec<Artifact> {
     let engine = session.fact::<artifact::EngineProcess>().await;
-    let engine = engine.get().ok().and_then(|engine| Some(engine.process.as_ref()?.pid));
+    let engine = engine
+        .get()
+        .ok()
+        .and_then(|engine| Some(engine.process.as_ref()?.pid));
     let read = move || owned(engine).map_err(|error| why(&error, "list sockets"));
-    session.read_here::<artifact::Listeners>("netlink: sock_diag, /proc/PID/fd", read).await
+    session
+        .read_here::<artifact::Listeners>("netlink: sock_diag, /proc/PID/fd", read)
+        .await
 }
 
 /// A listening or bound socket.
@@ -64,13 +69,19 @@ fn owned(engine: Option<u32>) -> io::Result<Vec<Listener>> {
     if bound.iter().any(is_doubtful) {
         let waiting = unaccepted::at_ipv6_sockets().unwrap_or_default();
         for socket in bound.iter_mut().filter(|socket| is_doubtful(socket)) {
-            let own = waiting.iter().filter(|connection| connection.port == socket.port);
+            let own = waiting
+                .iter()
+                .filter(|connection| connection.port == socket.port);
             let (over_ipv4, over_ipv6): (Vec<_>, Vec<_>) =
                 own.partition(|connection| connection.is_over_ipv4);
             let others = over_ipv4.len().try_into().unwrap_or(u32::MAX);
-            socket.queued =
-                socket.queued.and_then(|all| accept_queue(socket.protocol, all.saturating_sub(others)));
-            socket.unread_seconds = over_ipv6.iter().filter_map(|connection| connection.unread_seconds).min();
+            socket.queued = socket
+                .queued
+                .and_then(|all| accept_queue(socket.protocol, all.saturating_sub(others)));
+            socket.unread_seconds = over_ipv6
+                .iter()
+                .filter_map(|connection| connection.unread_seconds)
+                .min();
         }
     }
     owners(bound, engine)
@@ -78,9 +89,14 @@ fn owned(engine: Option<u32>) -> io::Result<Vec<Listener>> {
 
 fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
     let open = |socket: &Bound| socket.protocol == Protocol::Tcp && !socket.addr.is_loopback();
-    let matter =
-        |socket: &&Bound| (PORTS_THAT_MATTER.contains(&socket.port) || open(socket)) && !socket.tunnel;
-    let sought: BTreeSet<_> = bound.iter().filter(matter).map(|socket| socket.inode).collect();
+    let matter = |socket: &&Bound| {
+        (PORTS_THAT_MATTER.contains(&socket.port) || open(socket)) && !socket.tunnel
+    };
+    let sought: BTreeSet<_> = bound
+        .iter()
+        .filter(matter)
+        .map(|socket| socket.inode)
+        .collect();
     let mut search = Search::new(&bound);
     // The engine owns most relevant sockets, so it is examined first, which often avoids a search in all processes.
     let engine_seen = engine.is_some_and(|pid| search.examine(pid).is_ok());
@@ -88,7 +104,10 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
     // A socket of no process belongs to the kernel. This needs a search in all processes of the host, which is
     // complete if the engine was found, and a second list, because sockets change.
     let still_there = if engine_seen && all_seen {
-        self::bound()?.into_iter().map(|socket| socket.inode).collect::<BTreeSet<_>>()
+        self::bound()?
+            .into_iter()
+            .map(|socket| socket.inode)
+            .collect::<BTreeSet<_>>()
     } else {
         BTreeSet::new()
     };
@@ -104,14 +123,22 @@ struct Search {
 
 impl Search {
     fn new(bound: &[Bound]) -> Self {
-        Self { sought: bound.iter().map(|socket| socket.inode).collect(), found: BTreeMap::new(), files: 0 }
+        Self {
+            sought: bound.iter().map(|socket| socket.inode).collect(),
+            found: BTreeMap::new(),
+            files: 0,
+        }
     }
 
     /// Examines the other processes until every socket has an owner. Returns whether all processes could be read.
     fn examine_all(&mut self, sought: &BTreeSet<u64>, seen: Option<u32>) -> bool {
         let own = fs::read_link("/proc/thread-self/ns/net");
-        let (Ok(own), Ok(entries)) = (own, fs::read_dir("/proc")) else { return false };
-        let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        let (Ok(own), Ok(entries)) = (own, fs::read_dir("/proc")) else {
+            return false;
+        };
+        let pids = entries
+            .flatten()
+            .filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         let mut all_seen = true;
         for pid in pids.filter(|pid| Some(*pid) != seen) {
             if self.sought.is_disjoint(sought) || self.files > MAX_FILES {
@@ -135,13 +162,23 @@ impl Search {
         };
         for entry in entries.flatten() {
             self.files += 1;
-            let Ok(target) = fs::read_link(entry.path()) else { continue };
-            let inode = target.to_str().and_then(|target| target.strip_prefix("socket:[")?.strip_suffix(']'));
+            let Ok(target) = fs::read_link(entry.path()) else {
+                continue;
+            };
+            let inode = target
+                .to_str()
+                .and_then(|target| target.strip_prefix("socket:[")?.strip_suffix(']'));
             if let Some(inode) = inode.and_then(|inode| inode.parse().ok())
                 && self.sought.remove(&inode)
             {
                 let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
-                self.found.insert(inode, Owner::Process { pid, name: name.trim_end().to_owned() });
+                self.found.insert(
+                    inode,
+                    Owner::Process {
+                        pid,
+                        name: name.trim_end().to_owned(),
+                    },
+                );
             }
         }
         Ok(())
@@ -186,8 +223,10 @@ fn asked() -> io::Result<Vec<Bound>> {
     let tcp = (Protocol::Tcp, libc::IPPROTO_TCP, StateFlags::LISTEN);
     let udp = (Protocol::Udp, libc::IPPROTO_UDP, StateFlags::CLOSE);
     for (protocol, number, states) in [tcp, udp] {
-        for (family, socket_id) in [(libc::AF_INET, SocketId::new_v4()), (libc::AF_INET6, SocketId::new_v6())]
-        {
+        for (family, socket_id) in [
+            (libc::AF_INET, SocketId::new_v4()),
+            (libc::AF_INET6, SocketId::new_v6()),
+        ] {
             let question = SockDiagMessage::InetRequest(InetRequest {
                 family: family as u8,
                 protocol: number as u8,
@@ -200,8 +239,9 @@ fn asked() -> io::Result<Vec<Bound>> {
                     let id = &socket.header.socket_id;
                     let addr = id.source_address.to_canonical();
                     let inode = socket.header.inode.into();
-                    let tunnel =
-                        protocol == Protocol::Udp && addr.is_unspecified() && is_kernel_tunnel(&socket.nlas);
+                    let tunnel = protocol == Protocol::Udp
+                        && addr.is_unspecified()
+                        && is_kernel_tunnel(&socket.nlas);
                     let queued = accept_queue(protocol, socket.header.recv_queue);
                     bound.push(Bound {
                         protocol,
@@ -225,7 +265,11 @@ fn asked() -> io::Result<Vec<Bound>> {
 fn is_kernel_tunnel(attributes: &[Nla]) -> bool {
     const INET_DIAG_SOCKOPT: u16 = 22;
     // The fifth bit field of `struct inet_diag_sockopt`.
-    const MC_LOOP: u8 = if cfg!(target_endian = "little") { 1 << 4 } else { 1 << 3 };
+    const MC_LOOP: u8 = if cfg!(target_endian = "little") {
+        1 << 4
+    } else {
+        1 << 3
+    };
     let options = attributes.iter().find_map(|attribute| match attribute {
         Nla::Other(other) if other.kind() == INET_DIAG_SOCKOPT => {
             let mut value = vec![0; other.value_len()];
@@ -240,15 +284,18 @@ fn is_kernel_tunnel(attributes: &[Nla]) -> bool {
 /// The sockets from `/proc/net`, for a kernel without sock_diag.
 fn read() -> io::Result<Vec<Bound>> {
     let mut bound = Vec::new();
-    for (protocol, state, files) in
-        [(Protocol::Tcp, LISTENS, ["tcp", "tcp6"]), (Protocol::Udp, NO_PEER, ["udp", "udp6"])]
-    {
+    for (protocol, state, files) in [
+        (Protocol::Tcp, LISTENS, ["tcp", "tcp6"]),
+        (Protocol::Udp, NO_PEER, ["udp", "udp6"]),
+    ] {
         for file in files {
             // `/proc/net` belongs to the main thread, which does not enter the namespace of this one.
             match swarm_os::proc_table::text(format!("/proc/thread-self/net/{file}")) {
-                Ok(text) => {
-                    bound.extend(text.lines().skip(1).filter_map(|line| listed(line, protocol, state)))
-                }
+                Ok(text) => bound.extend(
+                    text.lines()
+                        .skip(1)
+                        .filter_map(|line| listed(line, protocol, state)),
+                ),
                 Err(error) if file.ends_with('6') && error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
@@ -265,7 +312,9 @@ fn listed(line: &str, protocol: Protocol, state: u8) -> Option<Bound> {
     }
     let addr = match addr.len() {
         // The words are in host byte order.
-        8 => IpAddr::from(Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes())),
+        8 => IpAddr::from(Ipv4Addr::from(
+            u32::from_str_radix(addr, 16).ok()?.to_ne_bytes(),
+        )),
         32 => {
             let mut bytes = [0; 16];
             for (index, word) in bytes.chunks_exact_mut(4).enumerate() {
@@ -283,7 +332,10 @@ fn listed(line: &str, protocol: Protocol, state: u8) -> Option<Bound> {
         addr: addr.to_canonical(),
         inode: fields.get(9)?.parse().ok()?,
         tunnel: false,
-        queued: accept_queue(protocol, u32::from_str_radix(fields.get(4)?.split_once(':')?.1, 16).ok()?),
+        queued: accept_queue(
+            protocol,
+            u32::from_str_radix(fields.get(4)?.split_once(':')?.1, 16).ok()?,
+        ),
         unread_seconds: None,
     })
 }
@@ -296,8 +348,14 @@ mod tests {
     use std::os::fd::AsRawFd;
 
     fn own_process() -> Owner {
-        let name = fs::read_to_string("/proc/self/comm").unwrap().trim_end().to_owned();
-        Owner::Process { pid: std::process::id(), name }
+        let name = fs::read_to_string("/proc/self/comm")
+            .unwrap()
+            .trim_end()
+            .to_owned();
+        Owner::Process {
+            pid: std::process::id(),
+            name,
+        }
     }
 
     #[test]
@@ -315,9 +373,18 @@ mod tests {
             queued: None,
             unread_seconds: None,
         };
-        assert!(listeners.contains(&ours(Protocol::Tcp, tcp.local_addr().unwrap())), "{listeners:?}");
-        assert!(listeners.contains(&ours(Protocol::Udp, udp.local_addr().unwrap())), "{listeners:?}");
-        assert!(!listeners.contains(&ours(Protocol::Udp, connected.local_addr().unwrap())), "{listeners:?}");
+        assert!(
+            listeners.contains(&ours(Protocol::Tcp, tcp.local_addr().unwrap())),
+            "{listeners:?}"
+        );
+        assert!(
+            listeners.contains(&ours(Protocol::Udp, udp.local_addr().unwrap())),
+            "{listeners:?}"
+        );
+        assert!(
+            !listeners.contains(&ours(Protocol::Udp, connected.local_addr().unwrap())),
+            "{listeners:?}"
+        );
         // A program that another test starts holds a copy of the socket for a moment, so closing it is not enough.
         let address = tcp.local_addr().unwrap();
         nix::sys::socket::shutdown(tcp.as_raw_fd(), nix::sys::socket::Shutdown::Read).unwrap();
@@ -327,18 +394,34 @@ mod tests {
 
     #[test]
     fn a_vxlan_port_belongs_to_the_kernel() {
-        let commands = &["ip link add vxlan0 type vxlan id 7 dstport 4789", "ip link set vxlan0 up"];
+        let commands = &[
+            "ip link add vxlan0 type vxlan id 7 dstport 4789",
+            "ip link set vxlan0 up",
+        ];
         let seen = in_new_namespace(commands, || {
             let program = UdpSocket::bind("0.0.0.0:7946").unwrap();
-            let unmarked =
-                || bound().unwrap().into_iter().map(|socket| Bound { tunnel: false, ..socket }).collect();
+            let unmarked = || {
+                bound()
+                    .unwrap()
+                    .into_iter()
+                    .map(|socket| Bound {
+                        tunnel: false,
+                        ..socket
+                    })
+                    .collect()
+            };
             let pid = Some(std::process::id());
-            let seen =
-                (owned(pid).unwrap(), owners(unmarked(), pid).unwrap(), owners(unmarked(), None).unwrap());
+            let seen = (
+                owned(pid).unwrap(),
+                owners(unmarked(), pid).unwrap(),
+                owners(unmarked(), None).unwrap(),
+            );
             drop(program);
             seen
         });
-        let Some((marked, searched, unseen)) = seen else { return };
+        let Some((marked, searched, unseen)) = seen else {
+            return;
+        };
         let udp = |port, owner| Listener {
             protocol: Protocol::Udp,
             addr: Ipv4Addr::UNSPECIFIED.into(),
@@ -352,7 +435,10 @@ mod tests {
         // An older kernel sets no mark, and then all processes are searched, including the engine. This
         // process is skipped unless it is named: its main thread is in another namespace.
         assert_eq!(searched, [vxlan, program]);
-        assert_eq!(unseen, [udp(4789, Owner::Unknown), udp(7946, Owner::Unknown)]);
+        assert_eq!(
+            unseen,
+            [udp(4789, Owner::Unknown), udp(7946, Owner::Unknown)]
+        );
     }
 
     #[test]
@@ -364,16 +450,27 @@ mod tests {
             owned(None).unwrap()
         });
         let Some(listeners) = seen else { return };
-        assert_eq!(listeners.iter().map(|it| it.queued).collect::<Vec<_>>(), [Some(1)]);
+        assert_eq!(
+            listeners.iter().map(|it| it.queued).collect::<Vec<_>>(),
+            [Some(1)]
+        );
     }
 
     #[test]
     fn only_data_over_ipv6_counts_as_unread() {
         let seen = in_new_namespace(&["ip link set lo up"], || {
             let _listener = TcpListener::bind("[::]:8080").unwrap();
-            [("[::1]:8080", ""), ("127.0.0.1:8080", "GET /"), ("[::1]:8080", "GET /")].map(|(to, request)| {
-                io::Write::write_all(&mut std::net::TcpStream::connect(to).unwrap(), request.as_bytes())
-                    .unwrap();
+            [
+                ("[::1]:8080", ""),
+                ("127.0.0.1:8080", "GET /"),
+                ("[::1]:8080", "GET /"),
+            ]
+            .map(|(to, request)| {
+                io::Write::write_all(
+                    &mut std::net::TcpStream::connect(to).unwrap(),
+                    request.as_bytes(),
+                )
+                .unwrap();
                 owned(None).unwrap()[0].unread_seconds
             })
         });
@@ -383,7 +480,10 @@ mod tests {
 
     #[test]
     fn proc_files_match_sock_diag() {
-        let sockets = [TcpListener::bind("127.0.0.1:0").unwrap(), TcpListener::bind("[::]:0").unwrap()];
+        let sockets = [
+            TcpListener::bind("127.0.0.1:0").unwrap(),
+            TcpListener::bind("[::]:0").unwrap(),
+        ];
         let _udp = UdpSocket::bind("[::]:0").unwrap();
         let ours = |mut bound: Vec<Bound>| {
             let mut search = Search::new(&bound);
@@ -407,7 +507,8 @@ mod tests {
     #[test]
     #[cfg(target_endian = "little")]
     fn lines_of_files_are_read_in_both_families() {
-        let four = "  1: 0100007F:0016 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 42 1";
+        let four =
+            "  1: 0100007F:0016 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 42 1";
         let six = "  1: 00000000000000000000000001000000:0016 00000000000000000000000000000000:0000 07 0:0 0:0 0 0 0 43 2";
         let mapped = "  1: 0000000000000000FFFF00000100007F:0016 00000000000000000000000000000000:0000 07 0:0 0:0 0 0 0 44 2";
         let socket = |protocol, addr: &str, inode| {
@@ -421,12 +522,25 @@ mod tests {
                 unread_seconds: None,
             })
         };
-        assert_eq!(listed(four, Protocol::Tcp, LISTENS), socket(Protocol::Tcp, "127.0.0.1", 42));
-        assert_eq!(listed(six, Protocol::Udp, NO_PEER), socket(Protocol::Udp, "::1", 43));
-        assert_eq!(listed(mapped, Protocol::Udp, NO_PEER), socket(Protocol::Udp, "127.0.0.1", 44));
+        assert_eq!(
+            listed(four, Protocol::Tcp, LISTENS),
+            socket(Protocol::Tcp, "127.0.0.1", 42)
+        );
+        assert_eq!(
+            listed(six, Protocol::Udp, NO_PEER),
+            socket(Protocol::Udp, "::1", 43)
+        );
+        assert_eq!(
+            listed(mapped, Protocol::Udp, NO_PEER),
+            socket(Protocol::Udp, "127.0.0.1", 44)
+        );
         assert_eq!(listed(four, Protocol::Tcp, NO_PEER), None);
-        let waiting = "  1: 0100007F:0016 00000000:0000 0A 00000000:0000000F 00:00000000 00000000 0 0 42 1";
-        assert_eq!(listed(waiting, Protocol::Tcp, LISTENS).unwrap().queued, Some(15));
+        let waiting =
+            "  1: 0100007F:0016 00000000:0000 0A 00000000:0000000F 00:00000000 00000000 0 0 42 1";
+        assert_eq!(
+            listed(waiting, Protocol::Tcp, LISTENS).unwrap().queued,
+            Some(15)
+        );
         assert_eq!(listed("", Protocol::Tcp, LISTENS), None);
     }
 }

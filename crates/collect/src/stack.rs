@@ -9,8 +9,8 @@ use swarm_facts::dotenv;
 use swarm_facts::encoding::{Encoding, decode, unix_lines};
 use swarm_facts::parse::{compose_files, redact_compose_in_shell};
 use swarm_facts::stack::{
-    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS, StackResource,
-    Surroundings, resolved,
+    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS,
+    StackResource, Surroundings, resolved,
 };
 use swarm_facts::{FactGroup, artifact};
 
@@ -21,8 +21,17 @@ const MAX_SERVERS: usize = 8;
 /// The timeout of one name.
 const LOOKUP: std::time::Duration = std::time::Duration::from_secs(2);
 /// How such files end.
-const SETTINGS: [&str; 9] =
-    [".properties", ".conf", ".cfg", ".cnf", ".ini", ".yml", ".yaml", ".json", ".xml"];
+const SETTINGS: [&str; 9] = [
+    ".properties",
+    ".conf",
+    ".cfg",
+    ".cnf",
+    ".ini",
+    ".yml",
+    ".yaml",
+    ".json",
+    ".xml",
+];
 /// The most bytes that are read of one.
 const MAX_FILE_BYTES: u64 = 256 << 10;
 
@@ -44,7 +53,10 @@ pub struct StackFile {
 impl StackFile {
     /// The paths and contents of all files, in order.
     pub fn all(&self) -> impl Iterator<Item = (&Path, &[u8])> {
-        let later = self.overrides.iter().map(|(path, content)| (path.as_path(), content.as_slice()));
+        let later = self
+            .overrides
+            .iter()
+            .map(|(path, content)| (path.as_path(), content.as_slice()));
         std::iter::once((self.path.as_path(), self.content.as_slice())).chain(later)
     }
 }
@@ -64,10 +76,16 @@ fn decoded(content: &[u8]) -> Result<String, String> {
 }
 
 pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
-    let Some(file) = &session.options.stack else { return Vec::new() };
+    let Some(file) = &session.options.stack else {
+        return Vec::new();
+    };
     // Relative paths of all files begin beside the first.
     let first = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
-    let directory = first.parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
+    let directory = first
+        .parent()
+        .unwrap_or(Path::new("/"))
+        .to_string_lossy()
+        .into_owned();
     let directory = resolved("", directory.trim_start_matches('/'));
     let around = ArtifactLocation::new(
         FactGroup::Stack,
@@ -87,7 +105,9 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
         offline: file.offline,
         ..Surroundings::default()
     };
-    let mounted = spawn_detached(move || Ok(look(paths))).await.unwrap_or_default();
+    let mounted = spawn_detached(move || Ok(look(paths)))
+        .await
+        .unwrap_or_default();
     surroundings.paths = mounted.there;
     note_dotenv(&mut surroundings).await;
     if is_node {
@@ -101,14 +121,25 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
         );
     }
     if is_node {
-        let volumes = compose.resources.iter().filter_map(|resource| resource.server());
+        let volumes = compose
+            .resources
+            .iter()
+            .filter_map(|resource| resource.server());
         let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
         surroundings.servers = resolved_servers(names).await;
     }
-    let (secrets, configs) =
-        if file.offline { (None, None) } else { engine_api::secrets_and_configs(session).await };
+    let (secrets, configs) = if file.offline {
+        (None, None)
+    } else {
+        engine_api::secrets_and_configs(session).await
+    };
     surroundings.secrets = secrets;
-    surroundings.changed_configs = changed(&compose, &file.name, &surroundings.directory, configs.as_ref());
+    surroundings.changed_configs = changed(
+        &compose,
+        &file.name,
+        &surroundings.directory,
+        configs.as_ref(),
+    );
     surroundings.configs = configs.map(|configs| configs.into_keys().collect());
     artifacts.push(around.collected_as_json(&surroundings));
     artifacts
@@ -119,10 +150,18 @@ fn stack_files(file: &StackFile) -> (Vec<Artifact>, Vec<String>, Vec<String>) {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let (mut artifacts, mut texts, mut redacted) = (Vec::new(), Vec::new(), Vec::new());
     for (number, (path, content)) in file.all().enumerate() {
-        let origin = if path == Path::new("-") { STANDARD_INPUT.into() } else { path.to_string_lossy() };
+        let origin = if path == Path::new("-") {
+            STANDARD_INPUT.into()
+        } else {
+            path.to_string_lossy()
+        };
         let place = match number {
             0 => ArtifactLocation::of::<artifact::Stack>(origin),
-            _ => ArtifactLocation::new(FactGroup::Stack, format!("{OVERRIDES}{number:02}.yml"), origin),
+            _ => ArtifactLocation::new(
+                FactGroup::Stack,
+                format!("{OVERRIDES}{number:02}.yml"),
+                origin,
+            ),
         };
         let decoded = decoded(content);
         let is_text = decoded.is_ok();
@@ -130,7 +169,11 @@ fn stack_files(file: &StackFile) -> (Vec<Artifact>, Vec<String>, Vec<String>) {
         let clean = redact_compose_in_shell(&text, &is_set).into_owned();
         // A check reports the first byte that is not UTF-8.
         let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
-        artifacts.push(place.collected(if is_text { clean.clone().into_bytes() } else { parts.join(&0xff) }));
+        artifacts.push(place.collected(if is_text {
+            clean.clone().into_bytes()
+        } else {
+            parts.join(&0xff)
+        }));
         texts.push(text);
         redacted.push(clean);
     }
@@ -154,11 +197,17 @@ fn shell_variables(compose: &Compose) -> BTreeMap<String, Option<String>> {
 /// Notes which unset variables stand in the `.env` beside the stack, which `docker stack deploy` does not read.
 async fn note_dotenv(surroundings: &mut Surroundings) {
     let dotenv = format!("{}/.env", surroundings.directory);
-    let dotenv = spawn_detached(move || Ok(content(&dotenv))).await.ok().flatten().unwrap_or_default();
+    let dotenv = spawn_detached(move || Ok(content(&dotenv)))
+        .await
+        .ok()
+        .flatten()
+        .unwrap_or_default();
     let defined = dotenv::names(&dotenv);
     surroundings.dotenv_flaw = dotenv::flaw(&dotenv);
-    let unset =
-        surroundings.variables.iter().filter(|(name, value)| value.is_none() && defined.contains(*name));
+    let unset = surroundings
+        .variables
+        .iter()
+        .filter(|(name, value)| value.is_none() && defined.contains(*name));
     surroundings.in_dotenv = unset.map(|(name, _)| name.clone()).collect();
 }
 
@@ -181,10 +230,18 @@ impl NamedPaths {
                     paths.binds.insert(resolved(directory, &mount.source));
                 }
             }
-            paths.env_files.extend(service.env_files.iter().map(|file| resolved(directory, &file.value)));
+            paths.env_files.extend(
+                service
+                    .env_files
+                    .iter()
+                    .map(|file| resolved(directory, &file.value)),
+            );
         }
         for resource in &compose.resources {
-            let path = resource.file.as_ref().map(|file| resolved(directory, &file.value));
+            let path = resource
+                .file
+                .as_ref()
+                .map(|file| resolved(directory, &file.value));
             match resource.kind {
                 Kind::Config => paths.configs.extend(path),
                 Kind::Secret if !resource.external => paths.secrets.extend(path),
@@ -202,8 +259,10 @@ fn changed(
     directory: &str,
     existing: Option<&BTreeMap<String, String>>,
 ) -> Vec<String> {
-    let configs =
-        compose.resources.iter().filter(|resource| resource.kind == Kind::Config && !resource.external);
+    let configs = compose
+        .resources
+        .iter()
+        .filter(|resource| resource.kind == Kind::Config && !resource.external);
     let differs = |config: &StackResource| {
         let name = config.name_in(stack.as_deref())?;
         let data = existing?.get(&name).filter(|data| !data.is_empty())?;
@@ -216,7 +275,11 @@ fn changed(
 /// Whether this host resolves the names of servers; a name without an answer in time is left out.
 async fn resolved_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
     let mut servers = BTreeMap::new();
-    for name in names.into_iter().take(MAX_SERVERS).filter(|name| name.parse::<std::net::IpAddr>().is_err()) {
+    for name in names
+        .into_iter()
+        .take(MAX_SERVERS)
+        .filter(|name| name.parse::<std::net::IpAddr>().is_err())
+    {
         let lookup = tokio::time::timeout(LOOKUP, tokio::net::lookup_host((name.clone(), 0))).await;
         if let Ok(found) = lookup {
             servers.insert(name, found.is_ok_and(|mut addrs| addrs.next().is_some()));
@@ -238,37 +301,61 @@ struct Mounted {
     files: Vec<(String, Vec<u8>)>,
 }
 
-fn look(NamedPaths { binds: paths, configs, env_files, secrets }: NamedPaths) -> Mounted {
+fn look(
+    NamedPaths {
+        binds: paths,
+        configs,
+        env_files,
+        secrets,
+    }: NamedPaths,
+) -> Mounted {
     let mut mounted = Mounted::default();
     let settings = |path: &str| SETTINGS.iter().any(|end| path.ends_with(end));
     // A path that may not be read may exist.
     let exists = |found: &std::io::Result<std::fs::Metadata>| {
-        !found.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+        !found
+            .as_ref()
+            .is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
     };
     for path in configs.iter().chain(&secrets) {
         let found = std::fs::metadata(path);
         mounted.there.insert(path.clone(), exists(&found));
         let file = found.ok().filter(std::fs::Metadata::is_file);
-        mounted.sizes.extend(file.map(|file| (path.clone(), file.len())));
+        mounted
+            .sizes
+            .extend(file.map(|file| (path.clone(), file.len())));
     }
     for path in &env_files {
-        mounted.there.insert(path.clone(), exists(&std::fs::metadata(path)));
-        mounted.files.extend(content(path).map(|content| (path.clone(), content)));
+        mounted
+            .there
+            .insert(path.clone(), exists(&std::fs::metadata(path)));
+        mounted
+            .files
+            .extend(content(path).map(|content| (path.clone(), content)));
     }
-    let configs = configs.difference(&paths).filter(|path| settings(path)).take(MAX_FILES);
-    mounted.files.extend(configs.filter_map(|path| Some((path.clone(), content(path)?))));
+    let configs = configs
+        .difference(&paths)
+        .filter(|path| settings(path))
+        .take(MAX_FILES);
+    mounted
+        .files
+        .extend(configs.filter_map(|path| Some((path.clone(), content(path)?))));
     for path in paths.into_iter().filter(|path| !path.starts_with('~')) {
         let found = std::fs::metadata(&path);
         let is_file = found.as_ref().is_ok_and(std::fs::Metadata::is_file);
         if is_file && settings(&path) && mounted.files.len() < MAX_FILES {
-            mounted.files.extend(content(&path).map(|content| (path.clone(), content)));
+            mounted
+                .files
+                .extend(content(&path).map(|content| (path.clone(), content)));
         }
         if found.as_ref().is_ok_and(std::fs::Metadata::is_dir) && mounted.files.len() < MAX_FILES {
             let inside = IN_FOLDERS
                 .iter()
                 .map(|name| format!("{path}/{name}"))
                 .filter(|file| Path::new(file).is_file());
-            mounted.files.extend(inside.filter_map(|file| Some((file.clone(), content(&file)?))));
+            mounted
+                .files
+                .extend(inside.filter_map(|file| Some((file.clone(), content(&file)?))));
         }
         mounted.binds.insert(path, exists(&found));
     }
@@ -277,9 +364,15 @@ fn look(NamedPaths { binds: paths, configs, env_files, secrets }: NamedPaths) ->
 
 fn content(path: &str) -> Option<Vec<u8>> {
     // A pipe or a device would never end.
-    std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file)?;
+    std::fs::metadata(path)
+        .ok()
+        .filter(std::fs::Metadata::is_file)?;
     let mut content = Vec::new();
-    std::fs::File::open(path).ok()?.take(MAX_FILE_BYTES + 1).read_to_end(&mut content).ok()?;
+    std::fs::File::open(path)
+        .ok()?
+        .take(MAX_FILE_BYTES + 1)
+        .read_to_end(&mut content)
+        .ok()?;
     (content.len() as u64 <= MAX_FILE_BYTES).then_some(content)
 }
 
@@ -294,14 +387,24 @@ mod tests {
             std::fs::write(folder.path().join(name), "a").unwrap();
         }
         let path = folder.path().to_str().unwrap();
-        let mounted = look(NamedPaths { binds: [path.to_owned()].into(), ..NamedPaths::default() });
-        assert_eq!(mounted.files, [(format!("{path}/prometheus.yml"), b"a".to_vec())]);
+        let mounted = look(NamedPaths {
+            binds: [path.to_owned()].into(),
+            ..NamedPaths::default()
+        });
+        assert_eq!(
+            mounted.files,
+            [(format!("{path}/prometheus.yml"), b"a".to_vec())]
+        );
     }
 
     #[test]
     fn a_file_from_windows_is_the_same_text() {
-        for content in [&b"\xef\xbb\xbfa:\r\n"[..], b"\xff\xfea\0:\0\r\0\n\0", b"\xfe\xff\0a\0:\0\n", b"a:\r"]
-        {
+        for content in [
+            &b"\xef\xbb\xbfa:\r\n"[..],
+            b"\xff\xfea\0:\0\r\0\n\0",
+            b"\xfe\xff\0a\0:\0\n",
+            b"a:\r",
+        ] {
             assert_eq!(decoded(content).as_deref(), Ok("a:\n"));
         }
         assert!(decoded(b"a\0:\0").is_err() && decoded(b"# \xe9").is_err());

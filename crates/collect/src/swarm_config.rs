@@ -6,8 +6,15 @@ use swarm_facts::service::ConfigFile;
 
 /// The path and the text of a config, which the swarm limits to 1000 KiB. Callers store only what they parse from it.
 pub(super) async fn config(session: &Session, file: &ConfigFile) -> Option<(String, String)> {
-    let config: serde_json::Value =
-        session.engine().await.ok()?.read(&format!("/configs/{}", file.name)).await.ok()?;
-    let data = base64::engine::general_purpose::STANDARD.decode(config["Spec"]["Data"].as_str()?).ok()?;
+    let config: serde_json::Value = session
+        .engine()
+        .await
+        .ok()?
+        .read(&format!("/configs/{}", file.name))
+        .await
+        .ok()?;
+    let data = base64::engine::general_purpose::STANDARD
+        .decode(config["Spec"]["Data"].as_str()?)
+        .ok()?;
     Some((file.path.clone(), String::from_utf8(data).ok()?))
 }

@@ -2,12 +2,18 @@
 
 use std::sync::{Arc, OnceLock};
 use swarm_facts::connection::request::Served;
-use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use tokio_rustls::rustls::client::danger::{
+    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
+};
 use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use tokio_rustls::rustls::crypto::{
+    CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature,
+};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
-use tokio_rustls::rustls::{self, CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme};
+use tokio_rustls::rustls::{
+    self, CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme,
+};
 
 /// A configuration that takes any certificate and shows none.
 pub(super) fn accepting() -> Result<ClientConfig, rustls::Error> {
@@ -17,10 +23,12 @@ pub(super) fn accepting() -> Result<ClientConfig, rustls::Error> {
 /// The same, with the verifier that keeps the chain of the first server.
 pub(super) fn recording() -> Result<(ClientConfig, Arc<Unverified>), rustls::Error> {
     let provider = Arc::new(ring::default_provider());
-    let builder =
-        ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions()?;
+    let builder = ClientConfig::builder_with_provider(provider.clone())
+        .with_safe_default_protocol_versions()?;
     let verifier = Unverified::with(provider);
-    let builder = builder.dangerous().with_custom_certificate_verifier(verifier.clone());
+    let builder = builder
+        .dangerous()
+        .with_custom_certificate_verifier(verifier.clone());
     Ok((builder.with_no_client_auth(), verifier))
 }
 
@@ -34,23 +42,31 @@ pub(super) struct Unverified {
 impl Unverified {
     /// One that knows these algorithms.
     pub(super) fn with(provider: Arc<CryptoProvider>) -> Arc<Self> {
-        Arc::new(Self { provider, chain: OnceLock::new() })
+        Arc::new(Self {
+            provider,
+            chain: OnceLock::new(),
+        })
     }
 
     /// The DNS names in the certificate that the server showed, if it is not valid for this host.
     pub(super) fn names_instead_of(&self, host: &str) -> Vec<String> {
-        let parsed = self.chain.get().and_then(|chain| ParsedCertificate::try_from(chain.first()?).ok());
-        let verdict =
-            parsed.zip(ServerName::try_from(host).ok()).map(|(own, name)| verify_server_name(&own, &name));
-        let Some(Err(rustls::Error::InvalidCertificate(CertificateError::NotValidForNameContext {
-            presented,
-            ..
-        }))) = verdict
+        let parsed = self
+            .chain
+            .get()
+            .and_then(|chain| ParsedCertificate::try_from(chain.first()?).ok());
+        let verdict = parsed
+            .zip(ServerName::try_from(host).ok())
+            .map(|(own, name)| verify_server_name(&own, &name));
+        let Some(Err(rustls::Error::InvalidCertificate(
+            CertificateError::NotValidForNameContext { presented, .. },
+        ))) = verdict
         else {
             return Vec::new();
         };
         // rustls gives them only as `DnsName("shop.example")`.
-        let names = presented.iter().filter_map(|name| name.strip_prefix("DnsName(\"")?.strip_suffix("\")"));
+        let names = presented
+            .iter()
+            .filter_map(|name| name.strip_prefix("DnsName(\"")?.strip_suffix("\")"));
         names.map(str::to_owned).collect()
     }
 
@@ -62,7 +78,13 @@ impl Unverified {
         let is_alone = issuers.is_empty();
         // A certificate of version 1 cannot be parsed, and lists no names that a browser would accept.
         let Ok(parsed) = ParsedCertificate::try_from(own) else {
-            return Some(Served { not_before, not_after, has_name: false, is_trusted: false, is_alone });
+            return Some(Served {
+                not_before,
+                not_after,
+                has_name: false,
+                is_trusted: false,
+                is_alone,
+            });
         };
         let has_name =
             ServerName::try_from(host).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok());
@@ -71,10 +93,21 @@ impl Unverified {
         let mut roots = rustls::RootCertStore::empty();
         roots.add_parsable_certificates(trusted);
         let algorithms = self.provider.signature_verification_algorithms.all;
-        let is_signed =
-            verify_server_cert_signed_by_trust_anchor(&parsed, &roots, issuers, UnixTime::now(), algorithms)
-                .is_ok();
-        Some(Served { not_before, not_after, has_name, is_trusted: is_pinned || is_signed, is_alone })
+        let is_signed = verify_server_cert_signed_by_trust_anchor(
+            &parsed,
+            &roots,
+            issuers,
+            UnixTime::now(),
+            algorithms,
+        )
+        .is_ok();
+        Some(Served {
+            not_before,
+            not_after,
+            has_name,
+            is_trusted: is_pinned || is_signed,
+            is_alone,
+        })
     }
 }
 
@@ -87,8 +120,13 @@ impl ServerCertVerifier for Unverified {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        self.chain
-            .get_or_init(|| [own].into_iter().chain(issuers).map(|der| der.clone().into_owned()).collect());
+        self.chain.get_or_init(|| {
+            [own]
+                .into_iter()
+                .chain(issuers)
+                .map(|der| der.clone().into_owned())
+                .collect()
+        });
         Ok(ServerCertVerified::assertion())
     }
 
@@ -98,7 +136,12 @@ impl ServerCertVerifier for Unverified {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signed, &self.provider.signature_verification_algorithms)
+        verify_tls12_signature(
+            message,
+            certificate,
+            signed,
+            &self.provider.signature_verification_algorithms,
+        )
     }
 
     fn verify_tls13_signature(
@@ -107,10 +150,17 @@ impl ServerCertVerifier for Unverified {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signed, &self.provider.signature_verification_algorithms)
+        verify_tls13_signature(
+            message,
+            certificate,
+            signed,
+            &self.provider.signature_verification_algorithms,
+        )
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        self.provider
+            .signature_verification_algorithms
+            .supported_schemes()
     }
 }

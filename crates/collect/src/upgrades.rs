@@ -16,18 +16,29 @@ const MAX_BYTES: u64 = 512 << 10;
 pub(super) async fn upgrades(session: &Session) -> Vec<Artifact> {
     let local = Offset::from_seconds(session.utc_offset_seconds).unwrap_or(Offset::UTC);
     let read = move || since(Timestamp::now() - MAX_AGE, Path::new("/var/log"), local);
-    session.read_here::<artifact::Upgrades>("the log of the package manager", read).await
+    session
+        .read_here::<artifact::Upgrades>("the log of the package manager", read)
+        .await
 }
 
 /// Fails if it finds none and could not read everything.
 fn since(start: Timestamp, folder: &Path, local: Offset) -> Result<Vec<Upgrade>, GapReason> {
     let (mut found, mut unread) = (Vec::new(), None);
-    for name in
-        ["dpkg.log.1.gz", "dpkg.log.1", "dpkg.log", "dnf.rpm.log.1.gz", "dnf.rpm.log.1", "dnf.rpm.log"]
-    {
+    for name in [
+        "dpkg.log.1.gz",
+        "dpkg.log.1",
+        "dpkg.log",
+        "dnf.rpm.log.1.gz",
+        "dnf.rpm.log.1",
+        "dnf.rpm.log",
+    ] {
         let path = folder.join(name);
         let Ok(about) = path.metadata() else { continue };
-        if !about.is_file() || about.modified().is_ok_and(|written| written < SystemTime::from(start)) {
+        if !about.is_file()
+            || about
+                .modified()
+                .is_ok_and(|written| written < SystemTime::from(start))
+        {
             continue;
         }
         if path.extension().is_some_and(|end| end == "gz") {
@@ -38,7 +49,10 @@ fn since(start: Timestamp, folder: &Path, local: Offset) -> Result<Vec<Upgrade>,
             unread = Some(format!("only the end of {name} was read"));
         }
         match tail(&path, about.len()) {
-            Ok(text) => found.extend(text.lines().filter_map(|line| Upgrade::from_line(line, local))),
+            Ok(text) => found.extend(
+                text.lines()
+                    .filter_map(|line| Upgrade::from_line(line, local)),
+            ),
             Err(error) => unread = Some(format!("{name}: {error}")),
         }
     }
@@ -71,23 +85,40 @@ mod tests {
     /// The file has a hole of `offset` bytes before its content.
     fn read(name: &str, offset: u64, content: &[u8]) -> Result<Vec<Upgrade>, GapReason> {
         let folder = tempfile::tempdir().unwrap();
-        File::create(folder.path().join(name)).unwrap().write_all_at(content, offset).unwrap();
+        File::create(folder.path().join(name))
+            .unwrap()
+            .write_all_at(content, offset)
+            .unwrap();
         since(Timestamp::UNIX_EPOCH, folder.path(), Offset::constant(2))
     }
 
     #[test]
     fn a_rotated_huge_or_damaged_log_still_gives_its_last_upgrade() {
         let at = "2020-05-01T12:00:00Z".parse().unwrap();
-        let wanted = Ok(vec![Upgrade { at, package: "docker-ce".into(), version: "29.0.0".into() }]);
+        let wanted = Ok(vec![Upgrade {
+            at,
+            package: "docker-ce".into(),
+            version: "29.0.0".into(),
+        }]);
         assert_eq!(read("dnf.rpm.log", 0, DNF.as_bytes()), wanted);
         assert_eq!(read("dpkg.log.1", 0, DPKG.as_bytes()), wanted);
         assert_eq!(read("dpkg.log", 1 << 31, DPKG.as_bytes()), wanted);
-        assert_eq!(read("dpkg.log", 0, &[b"\xff\0 x upgrade runc 1 2", DPKG.as_bytes()].concat()), wanted);
+        assert_eq!(
+            read(
+                "dpkg.log",
+                0,
+                &[b"\xff\0 x upgrade runc 1 2", DPKG.as_bytes()].concat()
+            ),
+            wanted
+        );
     }
 
     #[test]
     fn what_was_not_read_is_unknown() {
-        assert!(read("dpkg.log.1.gz", 0, b"\x1f\x8b").is_err() && read("dpkg.log", 1 << 31, b"\n").is_err());
+        assert!(
+            read("dpkg.log.1.gz", 0, b"\x1f\x8b").is_err()
+                && read("dpkg.log", 1 << 31, b"\n").is_err()
+        );
         assert_eq!(read("dpkg.log", 0, b"\n"), Ok(Vec::new()));
     }
 }

@@ -21,11 +21,23 @@ pub fn offline(paths: &[PathBuf], policy: &Policy) -> Result<(Snapshot, Diagnosi
             // The names of all nodes are known now. The bundles are read again, to have few of them in memory at a time.
             let checks = policy.catalogue.checks();
             let extracts = Mutex::default();
-            let read = |judge: &mut dyn FnMut(_)| each(paths, &mut |bundle| judge(Noted(bundle, &extracts)));
+            let read = |judge: &mut dyn FnMut(_)| {
+                each(paths, &mut |bundle| judge(Noted(bundle, &extracts)))
+            };
             let judged = judge_each(checks, profiles, read, policy)?;
-            let extracts = extracts.into_inner().unwrap_or_else(PoisonError::into_inner);
+            let extracts = extracts
+                .into_inner()
+                .unwrap_or_else(PoisonError::into_inner);
             let timeline = Timeline::recent(&extracts.iter().collect::<Vec<_>>());
-            judged.map(|(snapshot, diagnosis)| (snapshot, Diagnosis { timeline, ..diagnosis }))
+            judged.map(|(snapshot, diagnosis)| {
+                (
+                    snapshot,
+                    Diagnosis {
+                        timeline,
+                        ..diagnosis
+                    },
+                )
+            })
         }
     };
     judged.ok_or_else(|| ExpectedError::usage("the bundle contains no node"))
@@ -38,7 +50,10 @@ impl From<Noted<'_>> for Member {
     fn from(Noted(bundle, extracts): Noted<'_>) -> Self {
         let member = Self::of(bundle);
         let extract = timeline::extract(&member.snapshot);
-        extracts.lock().unwrap_or_else(PoisonError::into_inner).push(extract);
+        extracts
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(extract);
         member
     }
 }
@@ -48,24 +63,31 @@ fn skim(paths: &[PathBuf]) -> Result<(Option<Bundle>, Vec<Profile>), ExpectedErr
     let (sender, bundles) = mpsc::sync_channel(4);
     thread::scope(|scope| {
         let reader = scope.spawn(move || {
-            paths
-                .iter()
-                .try_for_each(|path| swarm_bundle::skim(path, &mut |bundle| drop(sender.send(bundle))))
+            paths.iter().try_for_each(|path| {
+                swarm_bundle::skim(path, &mut |bundle| drop(sender.send(bundle)))
+            })
         });
         let (mut first, mut profiles) = (None, Vec::new());
         for bundle in bundles {
             match first.take() {
                 None if profiles.is_empty() => first = Some(bundle),
-                before => profiles.extend(before.into_iter().chain([bundle]).map(Profile::of_bundle)),
+                before => {
+                    profiles.extend(before.into_iter().chain([bundle]).map(Profile::of_bundle))
+                }
             }
         }
-        reader.join().unwrap_or_else(|panic| resume_unwind(panic)).map(|()| (first, profiles))
+        reader
+            .join()
+            .unwrap_or_else(|panic| resume_unwind(panic))
+            .map(|()| (first, profiles))
     })
 }
 
 /// Reads the nodes in these bundles, one after the other.
 fn each(paths: &[PathBuf], each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedError> {
-    paths.iter().try_for_each(|path| swarm_bundle::each(path, each))
+    paths
+        .iter()
+        .try_for_each(|path| swarm_bundle::each(path, each))
 }
 
 /// Judges nodes together; `None` where there are none.
@@ -73,18 +95,45 @@ pub fn together(mut members: Vec<Member>, policy: &Policy) -> Option<(Snapshot, 
     if members.len() == 1 {
         return Some(alone(members.pop()?, None, policy));
     }
-    let timeline = Timeline::recent(&members.iter().map(|member| &member.snapshot).collect::<Vec<_>>());
+    let timeline = Timeline::recent(
+        &members
+            .iter()
+            .map(|member| &member.snapshot)
+            .collect::<Vec<_>>(),
+    );
     let (snapshot, diagnosis) = judge_swarm(policy.catalogue.checks(), members, policy)?;
-    Some((snapshot, Diagnosis { timeline, ..diagnosis }))
+    Some((
+        snapshot,
+        Diagnosis {
+            timeline,
+            ..diagnosis
+        },
+    ))
 }
 
 /// Judges one node, with a further check that brings its own facts.
-pub fn alone(member: Member, further: Option<&dyn Check>, policy: &Policy) -> (Snapshot, Diagnosis) {
+pub fn alone(
+    member: Member,
+    further: Option<&dyn Check>,
+    policy: &Policy,
+) -> (Snapshot, Diagnosis) {
     let Member { snapshot, manifest } = member;
-    let checks = || further.into_iter().chain(policy.catalogue.checks().map(|check| check as &dyn Check));
-    let (diagnosis, timeline) =
-        parallel::both(|| judge(checks(), &snapshot, &manifest, policy), || Timeline::recent(&[&snapshot]));
-    (snapshot, Diagnosis { timeline, ..diagnosis })
+    let checks = || {
+        further
+            .into_iter()
+            .chain(policy.catalogue.checks().map(|check| check as &dyn Check))
+    };
+    let (diagnosis, timeline) = parallel::both(
+        || judge(checks(), &snapshot, &manifest, policy),
+        || Timeline::recent(&[&snapshot]),
+    );
+    (
+        snapshot,
+        Diagnosis {
+            timeline,
+            ..diagnosis
+        },
+    )
 }
 
 /// The nodes in these bundles. The bytes of each are dropped before the next is read, to bound the memory.
@@ -103,7 +152,11 @@ pub fn diagnose(bundle: &Bundle) -> Diagnosis {
 
 /// Judges a bundle by a policy.
 pub fn diagnose_by(bundle: &Bundle, policy: &Policy) -> Diagnosis {
-    judged(&swarm_facts::Snapshot::from_bundle(bundle), &bundle.manifest, policy)
+    judged(
+        &swarm_facts::Snapshot::from_bundle(bundle),
+        &bundle.manifest,
+        policy,
+    )
 }
 
 /// Judges the facts of one node.

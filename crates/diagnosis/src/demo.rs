@@ -28,5 +28,7 @@ pub const URL: &str = "https://shop.example/api/products";
 
 /// A web site whose API has a wrong variable since its last update.
 pub fn site() -> Result<crate::Examination, ExpectedError> {
-    crate::Examination::of(vec![embedded(include_bytes!("../../../fixtures/site.tar.zst"))?.into()])
+    crate::Examination::of(vec![
+        embedded(include_bytes!("../../../fixtures/site.tar.zst"))?.into(),
+    ])
 }

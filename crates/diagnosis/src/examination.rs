@@ -34,18 +34,30 @@ impl Examination {
     pub fn with_policy(members: Vec<Member>, policy: &Policy) -> Result<Self, ExpectedError> {
         let manifest = members.first().map(|member| member.manifest.clone());
         let several = if members.len() > 1 {
-            members.iter().map(|member| member.snapshot.clone()).collect()
+            members
+                .iter()
+                .map(|member| member.snapshot.clone())
+                .collect()
         } else {
             Vec::new()
         };
         let judged = manifest.zip(crate::together(members, policy));
         let (manifest, (snapshot, diagnosis)) =
             judged.ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
-        Ok(Self { snapshot, diagnosis, manifest, several })
+        Ok(Self {
+            snapshot,
+            diagnosis,
+            manifest,
+            several,
+        })
     }
 
     /// All facts of each node.
     pub fn nodes(&self) -> &[Snapshot] {
-        if self.several.is_empty() { std::slice::from_ref(&self.snapshot) } else { &self.several }
+        if self.several.is_empty() {
+            std::slice::from_ref(&self.snapshot)
+        } else {
+            &self.several
+        }
     }
 }

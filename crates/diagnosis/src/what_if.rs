@@ -15,23 +15,47 @@ pub fn predict(
     seen: &Examination,
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
-    let Examination { snapshot, diagnosis: now, manifest, .. } = seen;
-    let change = match (&asked.drain, &asked.reboot, asked.upgrade.as_deref().unwrap_or_default()) {
+    let Examination {
+        snapshot,
+        diagnosis: now,
+        manifest,
+        ..
+    } = seen;
+    let change = match (
+        &asked.drain,
+        &asked.reboot,
+        asked.upgrade.as_deref().unwrap_or_default(),
+    ) {
         (Some(node), ..) => Change::Drain(node_id(node, snapshot)?),
         (_, Some(node), _) => Change::Reboot(node_id(node, snapshot)?),
         (.., version) => Change::upgrade(version).ok_or_else(|| {
-            ExpectedError::usage(format!("{version:?} is not an engine version, such as 29.1.3"))
+            ExpectedError::usage(format!(
+                "{version:?} is not an engine version, such as 29.1.3"
+            ))
         })?,
     };
     let found: Vec<Finding> = now.all_findings().cloned().collect();
     let predictions = change.predictions(&found);
-    let mut diagnosis = judge(predictions.iter().map(|it| it as &dyn Check), snapshot, manifest, policy);
-    let changes = [("drain", &asked.drain), ("reboot", &asked.reboot), ("upgrade to", &asked.upgrade)];
-    diagnosis.change =
-        changes.into_iter().find_map(|(verb, object)| Some(format!("{verb} {}", object.as_ref()?)));
+    let mut diagnosis = judge(
+        predictions.iter().map(|it| it as &dyn Check),
+        snapshot,
+        manifest,
+        policy,
+    );
+    let changes = [
+        ("drain", &asked.drain),
+        ("reboot", &asked.reboot),
+        ("upgrade to", &asked.upgrade),
+    ];
+    diagnosis.change = changes
+        .into_iter()
+        .find_map(|(verb, object)| Some(format!("{verb} {}", object.as_ref()?)));
     diagnosis.services = None;
     diagnosis.header = now.header.clone();
-    if diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
+    if diagnosis
+        .all_findings()
+        .all(|finding| finding.severity < Severity::Error)
+    {
         diagnosis.next = change.steps(&CheckContext::new(snapshot));
     }
     Ok(diagnosis)
@@ -39,14 +63,20 @@ pub fn predict(
 
 /// The node with this hostname or id. Without a node list each prediction is unknown, whatever the id.
 fn node_id(name: &str, snapshot: &Snapshot) -> Result<NodeId, ExpectedError> {
-    let Ok(nodes) = snapshot.nodes.get() else { return Ok(NodeId::default()) };
-    let named: Vec<_> =
-        nodes.iter().filter(|node| node.name.as_str() == name || node.id.as_str() == name).collect();
+    let Ok(nodes) = snapshot.nodes.get() else {
+        return Ok(NodeId::default());
+    };
+    let named: Vec<_> = nodes
+        .iter()
+        .filter(|node| node.name.as_str() == name || node.id.as_str() == name)
+        .collect();
     match named.as_slice() {
         [node] => Ok(node.id.clone()),
         [] => {
             let hint = hint(name, nodes.iter().map(|node| node.name.as_str()));
-            Err(ExpectedError::usage(format!("the swarm has no node {name:?}{hint}")))
+            Err(ExpectedError::usage(format!(
+                "the swarm has no node {name:?}{hint}"
+            )))
         }
         all => {
             let ids: Vec<&str> = all.iter().map(|node| node.id.as_str()).collect();

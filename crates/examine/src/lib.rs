@@ -45,7 +45,10 @@ pub async fn examine(
         return offline(&run.bundle, policy);
     }
     if run.fleet.all_nodes {
-        let run = Run { source: requesting(&run.source, policy), ..run.clone() };
+        let run = Run {
+            source: requesting(&run.source, policy),
+            ..run.clone()
+        };
         return all_nodes(gather(&run).await?, policy);
     }
     this_host(run, policy, asked, None).await
@@ -58,7 +61,13 @@ pub async fn this_host(
     asked: ExtraFacts,
     further: Option<&dyn Check>,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    let member = live(&requesting(&run.source, policy), run.save.as_deref(), policy, asked).await?;
+    let member = live(
+        &requesting(&run.source, policy),
+        run.save.as_deref(),
+        policy,
+        asked,
+    )
+    .await?;
     Ok(swarm_diagnosis::alone(member, further, policy))
 }
 
@@ -71,8 +80,21 @@ pub fn is_live(run: &Run) -> bool {
 /// The facts of all nodes.
 pub async fn gather(run: &Run) -> Result<fleet::Gathered, ExpectedError> {
     let progress = run.output.wants_progress();
-    let wanted = fleet::Wanted { save: run.save.as_deref(), progress, ..fleet::Wanted::default() };
-    fleet::gather(&run.source, &run.fleet, ExtraFacts { clocks: true, ..ExtraFacts::default() }, wanted).await
+    let wanted = fleet::Wanted {
+        save: run.save.as_deref(),
+        progress,
+        ..fleet::Wanted::default()
+    };
+    fleet::gather(
+        &run.source,
+        &run.fleet,
+        ExtraFacts {
+            clocks: true,
+            ..ExtraFacts::default()
+        },
+        wanted,
+    )
+    .await
 }
 
 /// The facts of this host. They are saved where a path is given.
@@ -99,15 +121,25 @@ fn parse_tables() {
 }
 
 /// Judges the nodes that were examined; those that were not are an incomplete check.
-pub fn all_nodes(gathered: fleet::Gathered, policy: &Policy) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    let fleet::Gathered { members, missing, .. } = gathered;
-    let (snapshot, mut diagnosis) = together(members, policy).ok_or_else(|| none_examined(&missing))?;
+pub fn all_nodes(
+    gathered: fleet::Gathered,
+    policy: &Policy,
+) -> Result<(Snapshot, Diagnosis), ExpectedError> {
+    let fleet::Gathered {
+        members, missing, ..
+    } = gathered;
+    let (snapshot, mut diagnosis) =
+        together(members, policy).ok_or_else(|| none_examined(&missing))?;
     fleet::report(&mut diagnosis, &missing);
     Ok((snapshot, diagnosis))
 }
 
 fn none_examined(missing: &[fleet::Missing]) -> ExpectedError {
-    let reasons: Vec<String> = missing.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    let reasons: Vec<String> = missing
+        .iter()
+        .take(MAX_LISTED)
+        .map(ToString::to_string)
+        .collect();
     ExpectedError::usage(format!("no node could be examined: {}", reasons.join("; ")))
 }
 
@@ -117,19 +149,32 @@ pub async fn matrix(matrix: &swarm_options::Matrix) -> Result<Vec<Matrix>, Expec
         return Ok(matrices(members(&matrix.bundle)?));
     }
     let listen = matrix.source.listen.or(Some(MATRIX_LISTENS));
-    let asked = ExtraFacts { clocks: true, ..ExtraFacts::default() };
-    let source = swarm_options::Source { listen, ..matrix.source.clone() };
+    let asked = ExtraFacts {
+        clocks: true,
+        ..ExtraFacts::default()
+    };
+    let source = swarm_options::Source {
+        listen,
+        ..matrix.source.clone()
+    };
     if matrix.fleet.all_nodes {
         let progress = matrix.output.format == swarm_options::Layout::Table;
-        let wanted = fleet::Wanted { progress, ..fleet::Wanted::default() };
-        let fleet::Gathered { members, missing, .. } =
-            fleet::gather(&source, &matrix.fleet, asked, wanted).await?;
+        let wanted = fleet::Wanted {
+            progress,
+            ..fleet::Wanted::default()
+        };
+        let fleet::Gathered {
+            members, missing, ..
+        } = fleet::gather(&source, &matrix.fleet, asked, wanted).await?;
         let mut all = matrices(members);
         all.extend(missing.iter().map(fleet::Missing::matrix));
         return Ok(all);
     }
     let bundle = collect(&source, &Policy::default(), asked).await?;
-    Ok(vec![Matrix::of(&swarm_facts::Snapshot::from_bundle(&bundle), bundle.manifest.took_ms)])
+    Ok(vec![Matrix::of(
+        &swarm_facts::Snapshot::from_bundle(&bundle),
+        bundle.manifest.took_ms,
+    )])
 }
 
 /// The paths between these nodes.

@@ -27,7 +27,11 @@ pub fn examination_by<'a>(
     Box::pin(examine(scope, save, policy))
 }
 
-async fn examine(scope: &Scope, save: Option<&Path>, policy: &Policy) -> Result<Examination, ExpectedError> {
+async fn examine(
+    scope: &Scope,
+    save: Option<&Path>,
+    policy: &Policy,
+) -> Result<Examination, ExpectedError> {
     if !scope.bundle.is_empty() {
         return Examination::with_policy(crate::members(&scope.bundle)?, policy);
     }
@@ -41,9 +45,13 @@ async fn examine(scope: &Scope, save: Option<&Path>, policy: &Policy) -> Result<
     if let Ok(options) = request::options(&source, ExtraFacts::default()) {
         source.request_at = swarm_collect::entrance(&swarm_collect::Session::new(options)).await;
     }
-    let wanted = fleet::Wanted { save, ..fleet::Wanted::default() };
-    let fleet::Gathered { members, missing, .. } =
-        fleet::gather(&source, &scope.fleet, ExtraFacts::default(), wanted).await?;
+    let wanted = fleet::Wanted {
+        save,
+        ..fleet::Wanted::default()
+    };
+    let fleet::Gathered {
+        members, missing, ..
+    } = fleet::gather(&source, &scope.fleet, ExtraFacts::default(), wanted).await?;
     let mut examination =
         Examination::with_policy(members, policy).map_err(|_| crate::none_examined(&missing))?;
     fleet::report(&mut examination.diagnosis, &missing);
@@ -55,10 +63,15 @@ pub fn asking(scope: &Scope, question: Question) -> Scope {
     let mut scope = scope.clone();
     match question {
         Question::Connection { client, host, port } => {
-            scope.source.connections.push(Connection { client, host, port })
+            scope
+                .source
+                .connections
+                .push(Connection { client, host, port })
         }
         Question::Url(url) => scope.source.request = Some(url),
-        Question::Name(name) => scope.source.focus = Some(name.trim_start_matches("service/").to_owned()),
+        Question::Name(name) => {
+            scope.source.focus = Some(name.trim_start_matches("service/").to_owned())
+        }
         Question::Port(_) => {}
     }
     scope

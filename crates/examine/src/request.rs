@@ -48,9 +48,16 @@ impl ExtraFacts {
 }
 
 /// Collects the facts that a run needs.
-pub async fn collect(source: &Source, policy: &Policy, asked: ExtraFacts) -> Result<Bundle, ExpectedError> {
+pub async fn collect(
+    source: &Source,
+    policy: &Policy,
+    asked: ExtraFacts,
+) -> Result<Bundle, ExpectedError> {
     let mut options = options(source, asked)?;
-    let programs = policy.catalogue.programs().filter(|check| policy.selection.judges(check.meta()));
+    let programs = policy
+        .catalogue
+        .programs()
+        .filter(|check| policy.selection.judges(check.meta()));
     options.programs = programs.map(|check| check.program.clone()).collect();
     options.needs.retain(|need| match need {
         FactGroup::Programs => !options.programs.is_empty(),
@@ -65,7 +72,11 @@ fn environment(name: &str) -> Option<String> {
 
 /// The engine that the options, the environment or the docker context name.
 pub fn endpoint(source: &Source) -> Result<Endpoint, EndpointError> {
-    Endpoint::resolve(source.host.as_deref(), source.context.as_deref(), &environment)
+    Endpoint::resolve(
+        source.host.as_deref(),
+        source.context.as_deref(),
+        &environment,
+    )
 }
 
 /// The options of collecting, from those of the command line.
@@ -77,12 +88,20 @@ pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedEr
         endpoint(source)?
     };
     if !source.root.is_dir() {
-        return Err(ExpectedError::usage(format!("--root {} is not a directory", source.root.display())));
+        return Err(ExpectedError::usage(format!(
+            "--root {} is not a directory",
+            source.root.display()
+        )));
     }
     let variables = ["DOCKER_HOST", "DOCKER_CONTEXT"];
     let engine_named = source.host.is_some()
-        || source.context.as_ref().is_some_and(|name| name != "default")
-        || variables.iter().any(|name| environment(name).is_some_and(|value| !value.is_empty()));
+        || source
+            .context
+            .as_ref()
+            .is_some_and(|name| name != "default")
+        || variables
+            .iter()
+            .any(|name| environment(name).is_some_and(|value| !value.is_empty()));
     Ok(Options {
         endpoint,
         engine_named,
@@ -92,7 +111,9 @@ pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedEr
         request_deadline: source.timeout,
         probe_deadline: PROBE_DEADLINE,
         listen: source.listen.unwrap_or_default(),
-        deadline: source.check_timeout.unwrap_or(source.timeout.saturating_add(COLLECTOR_MARGIN)),
+        deadline: source
+            .check_timeout
+            .unwrap_or(source.timeout.saturating_add(COLLECTOR_MARGIN)),
         needs: FactGroup::ALL
             .into_iter()
             .filter(|need| {
@@ -100,7 +121,11 @@ pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedEr
             })
             .collect(),
         join: asked.join,
-        apps: source.apps.iter().map(|app| (app.service.clone(), app.program.clone())).collect(),
+        apps: source
+            .apps
+            .iter()
+            .map(|app| (app.service.clone(), app.program.clone()))
+            .collect(),
         connections: source.connections.clone(),
         request: source.request.clone(),
         listed_urls: source.listed_urls.clone(),

@@ -7,7 +7,11 @@ pub const DATE: Option<&str> = option_env!("SWARM_DOCTOR_DATE");
 
 /// What makes two programs the same: the version and the commit, in one line.
 pub fn identity() -> String {
-    format!("swarm-doctor {} commit: {} ", env!("CARGO_PKG_VERSION"), commit())
+    format!(
+        "swarm-doctor {} commit: {} ",
+        env!("CARGO_PKG_VERSION"),
+        commit()
+    )
 }
 
 /// The commit, or a note that it is unknown.

@@ -72,25 +72,46 @@ pub struct Rules {
 impl Rules {
     /// From the firewall of the namespace.
     pub fn of(ruleset: &Ruleset, conntrack: bool) -> Self {
-        let mut rules = Self { conntrack, ..Self::default() };
+        let mut rules = Self {
+            conntrack,
+            ..Self::default()
+        };
         for table in &ruleset.tables {
             for rule in table.chains.iter().flat_map(|chain| &chain.rules) {
-                rules.snat |= rule.exprs.iter().any(|it| matches!(it, Expr::Masquerade { .. }));
-                if !rule.exprs.iter().any(|it| matches!(it, Expr::SetMark { .. })) {
+                rules.snat |= rule
+                    .exprs
+                    .iter()
+                    .any(|it| matches!(it, Expr::Masquerade { .. }));
+                if !rule
+                    .exprs
+                    .iter()
+                    .any(|it| matches!(it, Expr::SetMark { .. }))
+                {
                     continue;
                 }
                 let (asked, _) = conditions(table, rule);
-                let values =
-                    |field: Field| asked.iter().filter(move |it| it.field == field).flat_map(|it| &it.values);
-                let addrs = values(Field::Destination).map(|it| it.trim_end_matches("/32").parse::<IpAddr>());
+                let values = |field: Field| {
+                    asked
+                        .iter()
+                        .filter(move |it| it.field == field)
+                        .flat_map(|it| &it.values)
+                };
+                let addrs = values(Field::Destination)
+                    .map(|it| it.trim_end_matches("/32").parse::<IpAddr>());
                 rules.marked_addrs.extend(addrs.flatten());
                 let is_for = |protocol: &str| values(Field::Protocol).any(|it| it == protocol);
                 let ports = values(Field::DestinationPort).filter_map(|it| it.parse::<u16>().ok());
                 if is_for("sctp") {
                     rules.marked_sctp_ports.extend(ports);
                 } else {
-                    let protocol = if is_for("udp") { Protocol::Udp } else { Protocol::Tcp };
-                    rules.marked_ports.extend(ports.map(|port| (port, protocol)));
+                    let protocol = if is_for("udp") {
+                        Protocol::Udp
+                    } else {
+                        Protocol::Tcp
+                    };
+                    rules
+                        .marked_ports
+                        .extend(ports.map(|port| (port, protocol)));
                 }
             }
         }
@@ -120,19 +141,36 @@ impl Sandbox {
 
     /// The backends of a service.
     pub fn backends_of(&self, server: &VirtualServer) -> impl Iterator<Item = &Backend> {
-        self.backends.iter().flatten().filter(|it| it.mark == server.mark)
+        self.backends
+            .iter()
+            .flatten()
+            .filter(|it| it.mark == server.mark)
     }
 
     /// The services of its network whose backends are wrong; none without IPVS.
     pub fn differences<'a>(&self, network: &'a Network) -> Vec<Difference<'a>> {
-        let Some(backends) = &self.backends else { return Vec::new() };
+        let Some(backends) = &self.backends else {
+            return Vec::new();
+        };
         // While its ports change, a service has tasks under two marks.
         let known: BTreeSet<IpAddr> = backends.iter().map(|backend| backend.addr).collect();
         let compare = |server: &'a VirtualServer| {
-            let active = self.backends_of(server).filter(|it| it.weight > 0).map(|it| it.addr);
+            let active = self
+                .backends_of(server)
+                .filter(|it| it.weight > 0)
+                .map(|it| it.addr);
             let stale = active.filter(|addr| !server.tasks.contains(addr)).collect();
-            let missing = server.tasks.iter().copied().filter(|addr| !known.contains(addr)).collect();
-            Difference { server, stale, missing }
+            let missing = server
+                .tasks
+                .iter()
+                .copied()
+                .filter(|addr| !known.contains(addr))
+                .collect();
+            Difference {
+                server,
+                stale,
+                missing,
+            }
         };
         network
             .servers

@@ -89,23 +89,41 @@ impl Bundle {
             root: None,
             entries: Vec::new(),
         };
-        Self { manifest, artifacts: BTreeMap::new() }
+        Self {
+            manifest,
+            artifacts: BTreeMap::new(),
+        }
     }
 
     /// Puts in the content of an artifact.
     pub fn put_answer<A: Artifact>(&mut self, origin: &str, content: Vec<u8>) {
         let (artifact, origin, status) = (A::PATH.into(), origin.into(), ArtifactStatus::Collected);
-        self.put(Entry { need: A::NEED, artifact, origin, status, written: None, took_us: 0 }, Some(content));
+        self.put(
+            Entry {
+                need: A::NEED,
+                artifact,
+                origin,
+                status,
+                written: None,
+                took_us: 0,
+            },
+            Some(content),
+        );
     }
 
     /// The entries of one kind.
     pub fn entries(&self, need: FactGroup) -> impl Iterator<Item = &Entry> {
-        self.manifest.entries.iter().filter(move |entry| entry.need == need)
+        self.manifest
+            .entries
+            .iter()
+            .filter(move |entry| entry.need == need)
     }
 
     /// Puts one thing in, replacing what stood under the same path.
     pub fn put(&mut self, entry: Entry, content: Option<Vec<u8>>) {
-        self.manifest.entries.retain(|old| old.artifact != entry.artifact);
+        self.manifest
+            .entries
+            .retain(|old| old.artifact != entry.artifact);
         match content {
             Some(content) => drop(self.artifacts.insert(entry.artifact.clone(), content)),
             None => drop(self.artifacts.remove(&entry.artifact)),

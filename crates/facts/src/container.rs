@@ -150,21 +150,33 @@ impl Netns {
     /// The addresses in the answer for a name; empty without an answer.
     pub fn addresses_of(&self, name: &str) -> &[IpAddr] {
         let answer = self.answers.iter().find(|answer| answer.name == name);
-        answer.and_then(|answer| answer.result.as_ref().ok()).map_or(&[], Vec::as_slice)
+        answer
+            .and_then(|answer| answer.result.as_ref().ok())
+            .map_or(&[], Vec::as_slice)
     }
 
     /// The VIPs behind a name: its addresses without those of the tasks of the service.
     pub fn vips_of(&self, name: &str, service: &str) -> Vec<IpAddr> {
         let tasks = self.addresses_of(&format!("tasks.{service}"));
-        self.addresses_of(name).iter().copied().filter(|addr| !tasks.contains(addr)).collect()
+        self.addresses_of(name)
+            .iter()
+            .copied()
+            .filter(|addr| !tasks.contains(addr))
+            .collect()
     }
 }
 
 /// A question to the embedded DNS server, as the firewall of a container sees it.
 pub fn dns_query() -> Packet {
     let [own, server] = [1, 11].map(|last| IpAddr::from([127, 0, 0, last]));
-    let link = Some(Link { name: "lo".into(), index: 1 });
-    Packet { link, ..Packet::first(Direction::Out, Protocol::Udp, own, server, Some(53)) }
+    let link = Some(Link {
+        name: "lo".into(),
+        index: 1,
+    });
+    Packet {
+        link,
+        ..Packet::first(Direction::Out, Protocol::Udp, own, server, Some(53))
+    }
 }
 
 /// One question to the embedded DNS server, 127.0.0.11, and its answer.
@@ -188,12 +200,17 @@ impl DnsAnswer {
     /// Whether the server answered at all: a timeout says nothing about a name.
     pub fn is_answered(&self) -> bool {
         let codes = ["NXDOMAIN", "SERVFAIL", "REFUSED", Self::NO_ADDRESS];
-        self.result.as_ref().err().is_none_or(|error| codes.contains(&error.as_str()))
+        self.result
+            .as_ref()
+            .err()
+            .is_none_or(|error| codes.contains(&error.as_str()))
     }
 
     /// Whether the question got no answer at all, not even NXDOMAIN.
     pub fn is_unanswered(&self) -> bool {
-        self.result.as_ref().is_err_and(|error| error.starts_with(Self::SILENT) || error.contains("os error"))
+        self.result
+            .as_ref()
+            .is_err_and(|error| error.starts_with(Self::SILENT) || error.contains("os error"))
     }
 }
 
@@ -217,7 +234,9 @@ pub struct HostsLine {
 impl HostsFile {
     /// The entries with the name, in any letter case.
     pub fn lines_for<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a HostsLine> {
-        self.0.iter().filter(move |line| line.names.iter().any(|n| n.eq_ignore_ascii_case(name)))
+        self.0
+            .iter()
+            .filter(move |line| line.names.iter().any(|n| n.eq_ignore_ascii_case(name)))
     }
 }
 

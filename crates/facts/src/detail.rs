@@ -40,9 +40,18 @@ pub fn folded<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Folded> {
             kept.replace(|char: char| char.is_ascii_digit(), ""),
             crate::connection::access::status(line.text),
         );
-        let before =
-            shapes.iter().position(|(other, _)| *other == shape).map_or(0, |at| shapes.remove(at).1.count);
-        shapes.push((shape, Folded { at: line.at, count: before + 1, line: kept }));
+        let before = shapes
+            .iter()
+            .position(|(other, _)| *other == shape)
+            .map_or(0, |at| shapes.remove(at).1.count);
+        shapes.push((
+            shape,
+            Folded {
+                at: line.at,
+                count: before + 1,
+                line: kept,
+            },
+        ));
     }
     shapes.into_iter().map(|(_, folded)| folded).collect()
 }

@@ -17,13 +17,27 @@ pub enum DotenvFlaw {
 
 /// The names of its variables.
 pub fn names(content: &[u8]) -> BTreeSet<String> {
-    let name = |line: &str| Some(line.split_once('=')?.0.trim_start_matches("export ").trim().to_owned());
-    unix_lines(&decode(content).0).lines().filter_map(name).collect()
+    let name = |line: &str| {
+        Some(
+            line.split_once('=')?
+                .0
+                .trim_start_matches("export ")
+                .trim()
+                .to_owned(),
+        )
+    };
+    unix_lines(&decode(content).0)
+        .lines()
+        .filter_map(name)
+        .collect()
 }
 
 /// The first reason why a shell cannot load it.
 pub fn flaw(content: &[u8]) -> Option<DotenvFlaw> {
-    if content.starts_with("\u{feff}".as_bytes()) || content.contains(&0) || content.contains(&b'\r') {
+    if content.starts_with("\u{feff}".as_bytes())
+        || content.contains(&0)
+        || content.contains(&b'\r')
+    {
         return Some(DotenvFlaw::FromWindows);
     }
     for (number, line) in (1..).zip(decode(content).0.lines()) {
@@ -33,7 +47,8 @@ pub fn flaw(content: &[u8]) -> Option<DotenvFlaw> {
             [] => true,
             [word] => {
                 word.contains('=')
-                    && (line.contains(['"', '\'']) || !word.contains([';', '&', '|', '<', '>', '(', '`']))
+                    && (line.contains(['"', '\''])
+                        || !word.contains([';', '&', '|', '<', '>', '(', '`']))
             }
             _ => false,
         };

@@ -14,7 +14,10 @@ pub enum Encoding {
 /// The text of a file, without its byte order mark.
 pub fn decode(bytes: &[u8]) -> (String, Encoding) {
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
+        let units: Vec<u16> = bytes
+            .chunks_exact(2)
+            .map(|pair| unit([pair[0], pair[1]]))
+            .collect();
         String::from_utf16_lossy(&units)
     };
     match bytes {
@@ -36,5 +39,8 @@ pub fn unix_lines(text: &str) -> String {
 
 /// The number of the first line that could not be decoded.
 pub fn undecoded_line(text: &str) -> u32 {
-    (1..).zip(text.lines()).find(|(_, line)| line.contains('\u{fffd}')).map_or(1, |(number, _)| number)
+    (1..)
+        .zip(text.lines())
+        .find(|(_, line)| line.contains('\u{fffd}'))
+        .map_or(1, |(number, _)| number)
 }

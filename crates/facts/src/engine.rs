@@ -147,14 +147,18 @@ pub struct EngineProcess {
 impl EngineProcess {
     /// The running dockerd; a zombie is not running.
     pub fn running(&self) -> Option<&Process> {
-        self.process.as_ref().filter(|process| !matches!(process.state, 'Z' | 'X'))
+        self.process
+            .as_ref()
+            .filter(|process| !matches!(process.state, 'Z' | 'X'))
     }
 
     /// Whether the running dockerd has read the present content of a file: it was started after the file was last
     /// written, and dockerd exits at startup on a file that it rejects.
     pub fn accepted(&self, file: &DaemonJson) -> bool {
         let started = self.running().and_then(|process| process.started);
-        started.zip(file.written).is_some_and(|(started, written)| started > written)
+        started
+            .zip(file.written)
+            .is_some_and(|(started, written)| started > written)
     }
 }
 
@@ -248,8 +252,10 @@ impl std::fmt::Display for EngineAction {
 impl EngineService {
     /// Whether it is `docker.service` of systemd, for which remedies are written.
     pub fn is_usual(&self) -> bool {
-        matches!(self.manager, ServiceManager::Systemd | ServiceManager::Unknown)
-            && self.short_name() == "docker"
+        matches!(
+            self.manager,
+            ServiceManager::Systemd | ServiceManager::Unknown
+        ) && self.short_name() == "docker"
     }
 
     fn short_name(&self) -> &str {
@@ -271,7 +277,9 @@ impl EngineService {
             (ServiceManager::Systemd | ServiceManager::Unknown, EngineAction::Stop) => {
                 format!("systemctl stop docker.socket {name}")
             }
-            (ServiceManager::Systemd | ServiceManager::Unknown, _) => format!("systemctl {action} {name}"),
+            (ServiceManager::Systemd | ServiceManager::Unknown, _) => {
+                format!("systemctl {action} {name}")
+            }
         }
     }
 
@@ -284,13 +292,18 @@ impl EngineService {
 
     /// All commands for an action, in order.
     pub fn commands(&self, action: EngineAction) -> Vec<String> {
-        self.reset_before(action).into_iter().chain([self.command(action)]).collect()
+        self.reset_before(action)
+            .into_iter()
+            .chain([self.command(action)])
+            .collect()
     }
 
     /// The command that restarts the engine and what holds its socket.
     pub fn restart_with_socket(&self) -> String {
         match self.manager {
-            ServiceManager::Systemd => format!("systemctl restart docker.socket {}", self.short_name()),
+            ServiceManager::Systemd => {
+                format!("systemctl restart docker.socket {}", self.short_name())
+            }
             _ => self.command(EngineAction::Restart),
         }
     }
@@ -346,7 +359,10 @@ impl Process {
             if *arg == long {
                 return Some(args.next().map_or("", String::as_str));
             }
-            if let Some(value) = arg.strip_prefix(&long).and_then(|rest| rest.strip_prefix('=')) {
+            if let Some(value) = arg
+                .strip_prefix(&long)
+                .and_then(|rest| rest.strip_prefix('='))
+            {
                 return Some(value);
             }
         }
@@ -372,11 +388,15 @@ impl Process {
     /// Whether a boolean flag is on; the last one wins, as in dockerd.
     pub fn switched_on(&self, name: &str) -> Option<bool> {
         let long = format!("--{name}");
-        self.args.iter().skip(1).rev().find_map(|arg| match arg.strip_prefix(&long)? {
-            "" | "=true" | "=1" | "=t" | "=T" | "=TRUE" | "=True" => Some(true),
-            "=false" | "=0" | "=f" | "=F" | "=FALSE" | "=False" => Some(false),
-            _ => None,
-        })
+        self.args
+            .iter()
+            .skip(1)
+            .rev()
+            .find_map(|arg| match arg.strip_prefix(&long)? {
+                "" | "=true" | "=1" | "=t" | "=T" | "=TRUE" | "=True" => Some(true),
+                "=false" | "=0" | "=f" | "=F" | "=FALSE" | "=False" => Some(false),
+                _ => None,
+            })
     }
 }
 
@@ -385,44 +405,92 @@ mod tests {
     use super::{EngineAction, EngineService, Process, ServiceManager};
 
     fn dockerd(args: &[&str]) -> Process {
-        let args = std::iter::once("dockerd").chain(args.iter().copied()).map(str::to_owned).collect();
-        Process { pid: 1, args, state: 'S', ..Process::default() }
+        let args = std::iter::once("dockerd")
+            .chain(args.iter().copied())
+            .map(str::to_owned)
+            .collect();
+        Process {
+            pid: 1,
+            args,
+            state: 'S',
+            ..Process::default()
+        }
     }
 
     #[test]
     fn reads_a_switch_in_each_of_its_forms() {
-        assert_eq!(dockerd(&["--live-restore"]).switched_on("live-restore"), Some(true));
-        assert_eq!(dockerd(&["--live-restore=true"]).switched_on("live-restore"), Some(true));
+        assert_eq!(
+            dockerd(&["--live-restore"]).switched_on("live-restore"),
+            Some(true)
+        );
+        assert_eq!(
+            dockerd(&["--live-restore=true"]).switched_on("live-restore"),
+            Some(true)
+        );
         assert_eq!(
             dockerd(&["--live-restore", "--live-restore=false"]).switched_on("live-restore"),
             Some(false)
         );
-        assert_eq!(dockerd(&["--live-restored"]).switched_on("live-restore"), None);
+        assert_eq!(
+            dockerd(&["--live-restored"]).switched_on("live-restore"),
+            None
+        );
     }
 
     #[test]
     fn reads_where_it_listens() {
-        let args = ["-H", "fd://", "--host=tcp://192.0.2.1:2376", "-Hunix:///run/a.sock", "--host", "b"];
-        assert_eq!(dockerd(&args).endpoints(), ["fd://", "tcp://192.0.2.1:2376", "unix:///run/a.sock", "b"]);
+        let args = [
+            "-H",
+            "fd://",
+            "--host=tcp://192.0.2.1:2376",
+            "-Hunix:///run/a.sock",
+            "--host",
+            "b",
+        ];
+        assert_eq!(
+            dockerd(&args).endpoints(),
+            ["fd://", "tcp://192.0.2.1:2376", "unix:///run/a.sock", "b"]
+        );
     }
 
     #[test]
     fn reads_a_value_beside_or_after_its_flag() {
         assert_eq!(dockerd(&["--data-root=/a"]).flag("data-root"), Some("/a"));
-        assert_eq!(dockerd(&["--data-root", "/a"]).flag("data-root"), Some("/a"));
+        assert_eq!(
+            dockerd(&["--data-root", "/a"]).flag("data-root"),
+            Some("/a")
+        );
         assert_eq!(dockerd(&["--debug"]).flag("data-root"), None);
     }
 
     #[test]
     fn names_the_command_of_each_service_manager() {
-        let service =
-            |manager, name: &str| EngineService { manager, name: name.into(), ..Default::default() };
+        let service = |manager, name: &str| EngineService {
+            manager,
+            name: name.into(),
+            ..Default::default()
+        };
         let start = |manager, name| service(manager, name).command(EngineAction::Start);
-        assert_eq!(start(ServiceManager::Systemd, "docker.service"), "systemctl start docker");
-        assert_eq!(start(ServiceManager::Systemd, "docker-custom.service"), "systemctl start docker-custom");
-        assert_eq!(start(ServiceManager::Snap, "docker.dockerd"), "snap start docker.dockerd");
-        assert_eq!(start(ServiceManager::InitScript, "docker"), "/etc/init.d/docker start");
-        assert_eq!(start(ServiceManager::Openrc, "docker"), "rc-service docker start");
+        assert_eq!(
+            start(ServiceManager::Systemd, "docker.service"),
+            "systemctl start docker"
+        );
+        assert_eq!(
+            start(ServiceManager::Systemd, "docker-custom.service"),
+            "systemctl start docker-custom"
+        );
+        assert_eq!(
+            start(ServiceManager::Snap, "docker.dockerd"),
+            "snap start docker.dockerd"
+        );
+        assert_eq!(
+            start(ServiceManager::InitScript, "docker"),
+            "/etc/init.d/docker start"
+        );
+        assert_eq!(
+            start(ServiceManager::Openrc, "docker"),
+            "rc-service docker start"
+        );
         assert_eq!(
             service(ServiceManager::Snap, "docker.dockerd").command(EngineAction::Status),
             "snap services docker.dockerd"

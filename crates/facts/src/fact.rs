@@ -37,7 +37,10 @@ impl<T: Serialize> Serialize for Fact<T> {
             Self::Seen(seen) => seen.value.serialize(serializer),
             Self::Unseen(gap) => {
                 let mut map = serializer.serialize_map(Some(1))?;
-                map.serialize_entry(GAP_KEY, &serde_json::to_string(gap).map_err(S::Error::custom)?)?;
+                map.serialize_entry(
+                    GAP_KEY,
+                    &serde_json::to_string(gap).map_err(S::Error::custom)?,
+                )?;
                 map.end()
             }
         }
@@ -47,22 +50,38 @@ impl<T: Serialize> Serialize for Fact<T> {
 impl<T> Sourced<T> {
     /// The gap where it does not decide a question.
     pub fn undecidable(&self, what: impl Into<String>) -> Gap {
-        Gap { source: self.source.clone(), why: GapReason::Undecidable { what: what.into() } }
+        Gap {
+            source: self.source.clone(),
+            why: GapReason::Undecidable { what: what.into() },
+        }
     }
 
     /// The gap where it shows that something is still starting.
     pub fn starting(&self, what: impl Into<String>) -> Gap {
-        Gap { source: self.source.clone(), why: GapReason::Starting { what: what.into() } }
+        Gap {
+            source: self.source.clone(),
+            why: GapReason::Starting { what: what.into() },
+        }
     }
 
     /// The gap where it shows that a question does not arise.
     pub fn not_applicable(&self, reason: impl Into<String>) -> Gap {
-        Gap { source: self.source.clone(), why: GapReason::NotApplicable { reason: reason.into() } }
+        Gap {
+            source: self.source.clone(),
+            why: GapReason::NotApplicable {
+                reason: reason.into(),
+            },
+        }
     }
 
     /// The gap where a question needs more than this run collected.
     pub fn not_asked(&self, reason: impl Into<String>) -> Gap {
-        Gap { source: self.source.clone(), why: GapReason::NotAsked { reason: reason.into() } }
+        Gap {
+            source: self.source.clone(),
+            why: GapReason::NotAsked {
+                reason: reason.into(),
+            },
+        }
     }
 }
 
@@ -192,7 +211,9 @@ impl GapReason {
             Self::Undecidable { what } => what.clone(),
             other => other.to_string(),
         };
-        Self::Undecidable { what: format!("what {name} logs ({reason})") }
+        Self::Undecidable {
+            what: format!("what {name} logs ({reason})"),
+        }
     }
 }
 
@@ -340,15 +361,23 @@ impl<T> Fact<T> {
     /// Drops the value, to free its memory; the source stays.
     pub(crate) fn forget(&mut self) {
         if let Self::Seen(seen) = self {
-            let why = GapReason::NotAsked { reason: "only the checks of the node itself read it".into() };
-            *self = Self::Unseen(Gap { source: seen.source.clone(), why });
+            let why = GapReason::NotAsked {
+                reason: "only the checks of the node itself read it".into(),
+            };
+            *self = Self::Unseen(Gap {
+                source: seen.source.clone(),
+                why,
+            });
         }
     }
 
     /// The fact in another shape; the source stays.
     pub fn map<U>(self, change: impl FnOnce(T) -> U) -> Fact<U> {
         match self {
-            Self::Seen(seen) => Fact::Seen(Sourced { value: change(seen.value), source: seen.source }),
+            Self::Seen(seen) => Fact::Seen(Sourced {
+                value: change(seen.value),
+                source: seen.source,
+            }),
             Self::Unseen(gap) => Fact::Unseen(gap),
         }
     }

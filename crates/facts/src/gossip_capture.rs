@@ -71,11 +71,25 @@ impl GossipCapture {
     pub fn gossip(&self, heard: &PeerCapture) -> Gossip {
         let silence = self.conclusive;
         match heard {
-            PeerCapture { refused: true, answers: 0, .. } => Gossip::Refused,
-            PeerCapture { answered: 0, ignored: 2.., .. } if silence => Gossip::DeafHere,
+            PeerCapture {
+                refused: true,
+                answers: 0,
+                ..
+            } => Gossip::Refused,
+            PeerCapture {
+                answered: 0,
+                ignored: 2..,
+                ..
+            } if silence => Gossip::DeafHere,
             PeerCapture { answers: 1.., .. } => Gossip::Proven,
-            PeerCapture { received: 0, unanswered: 1.., .. } if silence => Gossip::Mute,
-            PeerCapture { unanswered: 2.., .. } if silence => Gossip::Deaf,
+            PeerCapture {
+                received: 0,
+                unanswered: 1..,
+                ..
+            } if silence => Gossip::Mute,
+            PeerCapture {
+                unanswered: 2.., ..
+            } if silence => Gossip::Deaf,
             _ => Gossip::NoProof,
         }
     }

@@ -11,7 +11,11 @@ pub use swarm_redaction::Withheld;
 pub fn harmless_command(words: &[String]) -> Vec<String> {
     let mut harmless = swarm_redaction::Harmless::new([], |_| false);
     let kept = |(at, word): (usize, &String)| {
-        if at == 0 { harmless.command(word) } else { harmless.argument(&words[..at], word) }
+        if at == 0 {
+            harmless.command(word)
+        } else {
+            harmless.argument(&words[..at], word)
+        }
     };
     words.iter().enumerate().map(kept).collect()
 }
@@ -53,8 +57,17 @@ impl Snapshot {
 pub fn withheld_on(snapshots: &[&Snapshot]) -> Withheld {
     let (mut withheld, mut names) = (Withheld::default(), Vec::new());
     for snapshot in snapshots {
-        snapshot.hosts.iter().for_each(|host| withheld.extend(&host.withheld));
-        names.extend(snapshot.services.items().iter().map(|service| service.name.as_str()));
+        snapshot
+            .hosts
+            .iter()
+            .for_each(|host| withheld.extend(&host.withheld));
+        names.extend(
+            snapshot
+                .services
+                .items()
+                .iter()
+                .map(|service| service.name.as_str()),
+        );
         names.extend(snapshot.nodes.items().iter().map(|node| node.name.as_str()));
     }
     // A worker does not know all names, and may have taken one for a secret.
@@ -64,13 +77,29 @@ pub fn withheld_on(snapshots: &[&Snapshot]) -> Withheld {
 
 /// Whether the name of a variable says that it holds a password.
 pub fn is_password(variable: &str) -> bool {
-    ["PASSWORD", "PASSWD", "PASS", "PWD"].iter().any(|end| variable.to_ascii_uppercase().ends_with(end))
+    ["PASSWORD", "PASSWD", "PASS", "PWD"]
+        .iter()
+        .any(|end| variable.to_ascii_uppercase().ends_with(end))
 }
 
 /// The password in a variable: its value, or that in a URL.
 pub(crate) fn password_in<'a>(variable: &str, value: &'a str) -> Option<&'a str> {
-    let of_url = || Some(value.split_once("://")?.1.rsplit_once('@')?.0.split_once(':')?.1);
-    let password = if is_password(variable) { Some(value) } else { of_url() };
+    let of_url = || {
+        Some(
+            value
+                .split_once("://")?
+                .1
+                .rsplit_once('@')?
+                .0
+                .split_once(':')?
+                .1,
+        )
+    };
+    let password = if is_password(variable) {
+        Some(value)
+    } else {
+        of_url()
+    };
     // A URL may have it in percent-encoding, and then it cannot be compared.
     password.filter(|it| {
         !it.is_empty() && !it.starts_with("/run/secrets/") && (*it == value || !it.contains('%'))
@@ -104,8 +133,13 @@ impl ValueFlaw {
         };
         match () {
             () if is_quoted('"') || is_quoted('\'') => Some(Self::Quoted),
-            () if value.ends_with([' ', '\t', '\r']) && !value.trim().is_empty() => Some(Self::TrailingBlank),
-            () if ["$(cat /run/secrets/", "`cat /run/secrets/"].iter().any(|it| value.starts_with(it)) => {
+            () if value.ends_with([' ', '\t', '\r']) && !value.trim().is_empty() => {
+                Some(Self::TrailingBlank)
+            }
+            () if ["$(cat /run/secrets/", "`cat /run/secrets/"]
+                .iter()
+                .any(|it| value.starts_with(it)) =>
+            {
                 Some(Self::Unexpanded)
             }
             () if ["$$apr1$$", "$$2a$$", "$$2b$$", "$$2y$$", "$$argon2"]
@@ -124,9 +158,12 @@ fn is_cut_hash(name: &str, value: &str) -> bool {
     const CRYPT_LENGTH: usize = 13;
     let name = name.to_ascii_lowercase();
     let is_hash = |hash: &str| hash.starts_with(['$', '{', '*']) || hash.len() == CRYPT_LENGTH;
-    let lists_users =
-        name.ends_with("htpasswd") || name.ends_with("basicauth.users") || name.ends_with("auth.basic");
-    let mut hashes = value.split(',').filter_map(|user| Some(user.split_once(':')?.1));
+    let lists_users = name.ends_with("htpasswd")
+        || name.ends_with("basicauth.users")
+        || name.ends_with("auth.basic");
+    let mut hashes = value
+        .split(',')
+        .filter_map(|user| Some(user.split_once(':')?.1));
     value.starts_with("=19=") || (lists_users && hashes.any(|hash| !is_hash(hash)))
 }
 
@@ -146,7 +183,11 @@ mod tests {
             ("HTPASSWD", "ann:***", None),
             ("HTPASSWD", "/etc/users", None),
             ("ADMIN_TOKEN", "=19=65540,t=3,p=4", Some(CutHash)),
-            ("traefik.http.middlewares.a.basicauth.users", "ann:$$2y$$05$$hash", Some(DoubledDollars)),
+            (
+                "traefik.http.middlewares.a.basicauth.users",
+                "ann:$$2y$$05$$hash",
+                Some(DoubledDollars),
+            ),
         ] {
             assert_eq!(ValueFlaw::of(name, value), flaw, "{name}={value}");
         }

@@ -107,7 +107,9 @@ impl std::str::FromStr for Address {
         let addr: IpAddr = addr.parse().map_err(|_| wrong())?;
         let prefix: u8 = prefix.parse().map_err(|_| wrong())?;
         let most = if addr.is_ipv4() { 32 } else { 128 };
-        (prefix <= most).then_some(Self { addr, prefix }).ok_or_else(wrong)
+        (prefix <= most)
+            .then_some(Self { addr, prefix })
+            .ok_or_else(wrong)
     }
 }
 
@@ -119,7 +121,12 @@ impl Address {
 
     /// Whether `addr` is in the network of this address and prefix.
     pub fn covers(&self, addr: IpAddr) -> bool {
-        self.network() == Self { addr, prefix: self.prefix }.network()
+        self.network()
+            == Self {
+                addr,
+                prefix: self.prefix,
+            }
+            .network()
     }
 
     /// The first address of its network.
@@ -179,14 +186,26 @@ pub struct Route {
 impl Route {
     /// The route that packets to an address take: the one with the longest prefix, then the lowest metric.
     pub fn to(addr: IpAddr, routes: &[Self]) -> Option<&Self> {
-        let covers = |route: &&Self| Address { addr: route.network, prefix: route.prefix }.covers(addr);
-        routes.iter().filter(covers).max_by_key(|route| (route.prefix, std::cmp::Reverse(route.metric)))
+        let covers = |route: &&Self| {
+            Address {
+                addr: route.network,
+                prefix: route.prefix,
+            }
+            .covers(addr)
+        };
+        routes
+            .iter()
+            .filter(covers)
+            .max_by_key(|route| (route.prefix, std::cmp::Reverse(route.metric)))
     }
 }
 
 /// The bytes of a MAC address such as `02:42:0a:00:00:03`.
 pub fn mac_bytes(mac: &str) -> Option<[u8; 6]> {
-    let bytes: Option<Vec<u8>> = mac.split(':').map(|byte| u8::from_str_radix(byte, 16).ok()).collect();
+    let bytes: Option<Vec<u8>> = mac
+        .split(':')
+        .map(|byte| u8::from_str_radix(byte, 16).ok())
+        .collect();
     bytes?.try_into().ok()
 }
 
@@ -237,7 +256,9 @@ impl PolicyRule {
 }
 
 /// The type of a route.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum RouteKind {
     /// Forwards packets.
@@ -323,9 +344,9 @@ pub struct Sysctls(pub BTreeMap<String, String>);
 impl Modules {
     /// Whether a module is loaded or built in.
     pub fn is_active(&self, name: &str) -> bool {
-        self.0
-            .get(name)
-            .is_some_and(|module| matches!(module.state, ModuleState::Loaded | ModuleState::BuiltIn))
+        self.0.get(name).is_some_and(|module| {
+            matches!(module.state, ModuleState::Loaded | ModuleState::BuiltIn)
+        })
     }
 }
 
@@ -486,7 +507,11 @@ mod tests {
     #[test]
     fn an_address_covers_its_network() {
         let covers = |addr: &str, prefix, other: &str| {
-            Address { addr: addr.parse().unwrap(), prefix }.covers(other.parse().unwrap())
+            Address {
+                addr: addr.parse().unwrap(),
+                prefix,
+            }
+            .covers(other.parse().unwrap())
         };
         assert!(covers("192.0.2.22", 24, "192.0.2.2"));
         assert!(!covers("192.0.2.22", 28, "192.0.2.2"));
@@ -501,7 +526,14 @@ mod tests {
         };
         assert!(overlap("10.0.0.0/24", "10.0.0.0/8") && overlap("10.0.0.7/24", "10.0.0.9/24"));
         assert!(!overlap("10.0.0.0/24", "10.0.1.0/24") && !overlap("10.0.0.0/24", "2001:db8::/64"));
-        for wrong in ["", "10.0.0.0", "10.0.0.0/33", "10.0.0/24", "2001:db8::/129", "10.0.0.0/-1"] {
+        for wrong in [
+            "",
+            "10.0.0.0",
+            "10.0.0.0/33",
+            "10.0.0/24",
+            "2001:db8::/129",
+            "10.0.0.0/-1",
+        ] {
             assert!(wrong.parse::<Address>().is_err(), "{wrong}");
         }
     }

@@ -69,7 +69,9 @@ pub fn since_start(log: &Log) -> &[Line] {
 /// The lines since gossip last started, after the last start of the engine. While gossip stops, it logs errors about nodes
 /// that it can no longer reach; these lines are left out.
 pub fn since_gossip_start(log: &Log) -> &[Line] {
-    after(since_start(log), |line| WORDS.gossip_start.matches(&line.message))
+    after(since_start(log), |line| {
+        WORDS.gossip_start.matches(&line.message)
+    })
 }
 
 fn after(lines: &[Line], is_start: impl Fn(&Line) -> bool) -> &[Line] {
@@ -81,28 +83,44 @@ impl<'a> JoinProgress<'a> {
     /// The latest attempt in the log; `None` where the log has none.
     pub fn of(log: &'a Log) -> Option<Self> {
         let lines = since_start(log);
-        let logged = |generation: &Generation| lines.iter().any(|line| generation.is_specific(line));
+        let logged =
+            |generation: &Generation| lines.iter().any(|line| generation.is_specific(line));
         let is_old = logged(&WORDS.since_1_12) && !logged(&WORDS.since_17_06);
-        let generation = if is_old { &WORDS.since_1_12 } else { &WORDS.since_17_06 };
-        let mut join = Self { reached: None, missing: None, error: None, response: None };
+        let generation = if is_old {
+            &WORDS.since_1_12
+        } else {
+            &WORDS.since_17_06
+        };
+        let mut join = Self {
+            reached: None,
+            missing: None,
+            error: None,
+            response: None,
+        };
         for line in lines {
             if let Some(step) = generation.step(line) {
                 // A failed session starts again, and engines up to 24 log the start of the agent repeatedly.
-                let repeated =
-                    join.reached.is_some_and(|(reached, _)| step <= reached && step != Step::Started);
+                let repeated = join
+                    .reached
+                    .is_some_and(|(reached, _)| step <= reached && step != Step::Started);
                 if !repeated {
                     join.reached = Some((step, line));
                 }
                 if step == Step::Started {
                     join.response = None;
                 }
-                let recovered =
-                    |error: &&Line| recovery(error).flatten().is_some_and(|recovery| step >= recovery);
+                let recovered = |error: &&Line| {
+                    recovery(error)
+                        .flatten()
+                        .is_some_and(|recovery| step >= recovery)
+                };
                 join.error = join.error.filter(|error| !recovered(error));
             } else if let Some(recovery) = recovery(line) {
                 if recovery == Some(Step::ManagerSelected) {
                     // The node has no certificate: later steps no longer count, although gossip logs while it stops.
-                    join.reached = join.reached.filter(|(step, _)| *step <= Step::CertificateRequested);
+                    join.reached = join
+                        .reached
+                        .filter(|(step, _)| *step <= Step::CertificateRequested);
                 }
                 join.error = Some(line);
             } else if is_response(line, lines) {
@@ -110,10 +128,16 @@ impl<'a> JoinProgress<'a> {
             }
         }
         // Older engines log the renewal of their certificate with the lines of a join; no step has to follow.
-        if is_old && !lines.iter().any(|line| generation.step(line) == Some(Step::Started)) {
+        if is_old
+            && !lines
+                .iter()
+                .any(|line| generation.step(line) == Some(Step::Started))
+        {
             join.reached = None;
         }
-        let (reached, _) = join.reached.or(join.error.map(|line| (Step::Started, line)))?;
+        let (reached, _) = join
+            .reached
+            .or(join.error.map(|line| (Step::Started, line)))?;
         let next = generation.0.iter().find(|row| row.kind > Some(reached));
         join.missing = next.and_then(|row| Some((row.kind?, row.words().next()?)));
         if join.missing.is_none() {
@@ -128,7 +152,9 @@ impl<'a> JoinProgress<'a> {
 fn shows_request(lines: &[Line]) -> bool {
     // A member shows no token.
     let shows_token = |line: &Line| line.message.contains("join token is necessary");
-    lines.iter().any(|line| WORDS.request.matches(&line.message) || shows_token(line))
+    lines
+        .iter()
+        .any(|line| WORDS.request.matches(&line.message) || shows_token(line))
 }
 
 impl JoinProgress<'_> {
@@ -148,10 +174,16 @@ impl JoinProgress<'_> {
         if !begins.is_engine_start() {
             return true;
         }
-        let serves = lines.iter().position(|line| line.message.starts_with("API listen on"));
-        let connects = |line: &Line| WORDS.since_17_06.step(line).is_some() || recovery(line).is_some();
+        let serves = lines
+            .iter()
+            .position(|line| line.message.starts_with("API listen on"));
+        let connects =
+            |line: &Line| WORDS.since_17_06.step(line).is_some() || recovery(line).is_some();
         let first = lines.iter().position(connects);
-        shows_request(lines) || serves.zip(first).is_some_and(|(serves, first)| first > serves)
+        shows_request(lines)
+            || serves
+                .zip(first)
+                .is_some_and(|(serves, first)| first > serves)
     }
 }
 
@@ -162,7 +194,8 @@ impl Generation {
 
     /// Whether only engines of this generation log this line.
     fn is_specific(&self, line: &Line) -> bool {
-        self.step(line).is_some_and(|step| step != Step::AgentStarted)
+        self.step(line)
+            .is_some_and(|step| step != Step::AgentStarted)
     }
 }
 
@@ -178,9 +211,18 @@ fn is_response(line: &Line, lines: &[Line]) -> bool {
         let (action, rest) = line.message.strip_prefix("{Action=")?.split_once(',')?;
         Some((action.to_owned(), rest.rsplit_once("PID=")?.1.to_owned()))
     };
-    let Some((action, pid)) = call(line) else { return false };
-    let is_id = action.len() == 25 && action.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-    is_id && lines.iter().filter_map(call).any(|(action, other)| action == "join" && other == pid)
+    let Some((action, pid)) = call(line) else {
+        return false;
+    };
+    let is_id = action.len() == 25
+        && action
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
+    is_id
+        && lines
+            .iter()
+            .filter_map(call)
+            .any(|(action, other)| action == "join" && other == pid)
 }
 
 #[cfg(test)]
@@ -190,7 +232,15 @@ mod tests {
 
     fn log(text: &str) -> Log {
         let written = "2026-11-22T22:00:00Z".parse().unwrap();
-        read("messages", text, &Reading { written, offset_seconds: 0, since: None })
+        read(
+            "messages",
+            text,
+            &Reading {
+                written,
+                offset_seconds: 0,
+                since: None,
+            },
+        )
     }
 
     /// The last step, the missing one and the error.
@@ -198,11 +248,16 @@ mod tests {
         let log = log(text);
         let join = JoinProgress::of(&log)?;
         let error = join.error.map(|line| line.message.clone());
-        Some((join.reached.map(|(step, _)| step), join.missing.map(|(step, _)| step), error))
+        Some((
+            join.reached.map(|(step, _)| step),
+            join.missing.map(|(step, _)| step),
+            error,
+        ))
     }
 
     fn lines(messages: &[&str]) -> String {
-        let line = |message: &&str| format!("time=\"2026-11-22T21:00:00Z\" level=info msg={message:?}\n");
+        let line =
+            |message: &&str| format!("time=\"2026-11-22T21:00:00Z\" level=info msg={message:?}\n");
         messages.iter().map(line).collect()
     }
 
@@ -212,17 +267,31 @@ mod tests {
     #[test]
     fn the_next_expected_step_is_missing() {
         let (reached, missing, error) = outcome(BAD).unwrap();
-        assert_eq!((reached, missing), (Some(Step::CertificateReceived), Some(Step::AgentStarted)));
+        assert_eq!(
+            (reached, missing),
+            (Some(Step::CertificateReceived), Some(Step::AgentStarted))
+        );
         assert_eq!(error, None);
         let log = log(BAD);
         let response = JoinProgress::of(&log).unwrap().response.unwrap();
-        assert!(response.message.starts_with("{Action=01oa7e502xhbsgo7681brbmxn"));
+        assert!(
+            response
+                .message
+                .starts_with("{Action=01oa7e502xhbsgo7681brbmxn")
+        );
         for (until, missing) in [
-            ("waiting 0s before registering session", Step::VxlanConfigured),
+            (
+                "waiting 0s before registering session",
+                Step::VxlanConfigured,
+            ),
             ("initialized VXLAN UDP port to 4789 ", Step::AgentStarted),
             ("Initializing Libnetwork Agent", Step::GossipStarted),
         ] {
-            let text = lines(&["Starting up", "waiting 0s before registering session", until]);
+            let text = lines(&[
+                "Starting up",
+                "waiting 0s before registering session",
+                until,
+            ]);
             assert_eq!(outcome(&text).unwrap().1, Some(missing), "{until}");
         }
     }
@@ -237,10 +306,17 @@ mod tests {
             ("28.5.2", include_str!("join_progress/28.5.2")),
         ];
         for (engine, text) in whole {
-            assert_eq!(outcome(text), Some((Some(Step::GossipStarted), None, None)), "{engine}");
+            assert_eq!(
+                outcome(text),
+                Some((Some(Step::GossipStarted), None, None)),
+                "{engine}"
+            );
         }
         // An earlier failed attempt does not count.
-        assert_eq!(outcome(&[BAD, GOOD].concat()), Some((Some(Step::GossipStarted), None, None)));
+        assert_eq!(
+            outcome(&[BAD, GOOD].concat()),
+            Some((Some(Step::GossipStarted), None, None))
+        );
     }
 
     #[test]
@@ -251,10 +327,20 @@ mod tests {
         assert_eq!(error.as_deref(), Some(refused));
         let recovered = lines(&[refused, "waiting 0s before registering session"]);
         assert_eq!(outcome(&recovered).unwrap().2, None);
-        let broken = lines(&["waiting 0s before registering session", "agent: session failed"]);
-        assert_eq!(outcome(&broken).unwrap().2.as_deref(), Some("agent: session failed"));
+        let broken = lines(&[
+            "waiting 0s before registering session",
+            "agent: session failed",
+        ]);
+        assert_eq!(
+            outcome(&broken).unwrap().2.as_deref(),
+            Some("agent: session failed")
+        );
         let failed = "Failed creating ingress network: network sandbox join failed";
-        let late = lines(&["New memberlist node - Node:a", failed, "NetworkDB stats a(b)"]);
+        let late = lines(&[
+            "New memberlist node - Node:a",
+            failed,
+            "NetworkDB stats a(b)",
+        ]);
         assert_eq!(outcome(&late).unwrap().2.as_deref(), Some(failed));
     }
 
@@ -265,49 +351,91 @@ mod tests {
         assert!(requested(&["Starting up", serves, fails]));
         assert!(!requested(&["Starting up", fails, serves, fails]));
         assert!(!requested(&[fails, fails]));
-        assert!(requested(&["shutting down certificate renewal routine", fails]));
+        assert!(requested(&[
+            "shutting down certificate renewal routine",
+            fails
+        ]));
         assert!(JoinProgress::is_requested(&log(BAD)));
-        assert!(requested(&["failed to retrieve remote root CA certificate"]));
+        assert!(requested(&[
+            "failed to retrieve remote root CA certificate"
+        ]));
     }
 
     #[test]
     fn a_node_that_left_or_never_joined_has_no_progress() {
         assert_eq!(
-            outcome(&lines(&["New memberlist node", "shutting down certificate renewal routine"])),
+            outcome(&lines(&[
+                "New memberlist node",
+                "shutting down certificate renewal routine"
+            ])),
             None
         );
-        assert_eq!(outcome(&lines(&["Starting up", "API listen on /run/docker.sock"])), None);
+        assert_eq!(
+            outcome(&lines(&["Starting up", "API listen on /run/docker.sock"])),
+            None
+        );
         assert_eq!(outcome(""), None);
-        let renewed = ["Waiting for TLS certificate to be issued...", "Downloaded new TLS credentials"];
+        let renewed = [
+            "Waiting for TLS certificate to be issued...",
+            "Downloaded new TLS credentials",
+        ];
         assert_eq!(outcome(&lines(&renewed)), None);
         // A session that failed long after the join.
-        let again =
-            ["agent: session failed", "waiting 0s before registering session", "NetworkDB stats a(b)"];
-        assert_eq!(outcome(&lines(&again)), Some((Some(Step::GossipStarted), None, None)));
+        let again = [
+            "agent: session failed",
+            "waiting 0s before registering session",
+            "NetworkDB stats a(b)",
+        ];
+        assert_eq!(
+            outcome(&lines(&again)),
+            Some((Some(Step::GossipStarted), None, None))
+        );
     }
 
     #[test]
     fn each_sample_means_what_its_row_says() {
         let logged = |samples: &[String]| {
-            let log = log(&lines(&samples.iter().map(String::as_str).collect::<Vec<_>>()));
+            let log = log(&lines(
+                &samples.iter().map(String::as_str).collect::<Vec<_>>(),
+            ));
             assert_eq!(log.lines.len(), samples.len());
             log.lines
         };
         for generation in [&WORDS.since_1_12, &WORDS.since_17_06] {
             for row in &generation.0 {
-                assert!(logged(&row.samples).iter().all(|line| generation.step(line) == row.kind), "{row:?}");
+                assert!(
+                    logged(&row.samples)
+                        .iter()
+                        .all(|line| generation.step(line) == row.kind),
+                    "{row:?}"
+                );
             }
         }
         for error in &WORDS.error {
-            assert!(logged(&error.samples).iter().all(|line| recovery(line) == Some(error.kind)));
+            assert!(
+                logged(&error.samples)
+                    .iter()
+                    .all(|line| recovery(line) == Some(error.kind))
+            );
         }
-        let alone = |line: Line| Log { lines: vec![line], ..Log::default() };
-        assert!(logged(&WORDS.reset.samples).into_iter().all(|line| since_start(&alone(line)).is_empty()));
+        let alone = |line: Line| Log {
+            lines: vec![line],
+            ..Log::default()
+        };
+        assert!(
+            logged(&WORDS.reset.samples)
+                .into_iter()
+                .all(|line| since_start(&alone(line)).is_empty())
+        );
         assert!(
             logged(&WORDS.gossip_start.samples)
                 .into_iter()
                 .all(|line| since_gossip_start(&alone(line)).is_empty())
         );
-        assert!(logged(&WORDS.request.samples).into_iter().all(|line| shows_request(&[line])));
+        assert!(
+            logged(&WORDS.request.samples)
+                .into_iter()
+                .all(|line| shows_request(&[line]))
+        );
     }
 }

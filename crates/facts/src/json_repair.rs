@@ -27,8 +27,12 @@ pub enum JsonRepairKind {
 impl fmt::Display for JsonRepair {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
-            JsonRepairKind::RemoveComma => write!(f, "remove the trailing comma in line {}", self.line),
-            JsonRepairKind::InsertComma => write!(f, "insert the missing comma after line {}", self.line),
+            JsonRepairKind::RemoveComma => {
+                write!(f, "remove the trailing comma in line {}", self.line)
+            }
+            JsonRepairKind::InsertComma => {
+                write!(f, "insert the missing comma after line {}", self.line)
+            }
         }
     }
 }
@@ -42,7 +46,10 @@ pub fn repair_json(text: &str) -> Option<(String, Vec<JsonRepair>)> {
         let (at, kind) = first_fault(repaired.strip_prefix('\u{feff}').unwrap_or(&repaired))?;
         let at = at + repaired.len() - repaired.strip_prefix('\u{feff}').unwrap_or(&repaired).len();
         let line = repaired.get(..at)?.matches('\n').count() + 1;
-        repairs.push(JsonRepair { line: u32::try_from(line).ok()?, kind });
+        repairs.push(JsonRepair {
+            line: u32::try_from(line).ok()?,
+            kind,
+        });
         match kind {
             JsonRepairKind::RemoveComma => drop(repaired.remove(at)),
             JsonRepairKind::InsertComma => repaired.insert(at, ','),
@@ -59,7 +66,11 @@ pub fn repair_json(text: &str) -> Option<(String, Vec<JsonRepair>)> {
 fn first_fault(text: &str) -> Option<(usize, JsonRepairKind)> {
     let error = serde_json::from_str::<Value>(text).err()?;
     // serde_json counts bytes within the line, from 1, and points at the byte that it did not expect.
-    let start: usize = text.split_inclusive('\n').take(error.line().checked_sub(1)?).map(str::len).sum();
+    let start: usize = text
+        .split_inclusive('\n')
+        .take(error.line().checked_sub(1)?)
+        .map(str::len)
+        .sum();
     let at = start + error.column().checked_sub(1)?;
     let (before, rest) = (text.get(..at)?, text.get(at..)?);
     let last = before.trim_end();
@@ -67,7 +78,8 @@ fn first_fault(text: &str) -> Option<(usize, JsonRepairKind)> {
         return Some((last.len() - 1, JsonRepairKind::RemoveComma));
     }
     // Two members without a comma: the text after a complete value is a key, because a colon follows it.
-    let complete = last.ends_with(['"', '}', ']', 'e', 'l']) || last.ends_with(|c: char| c.is_ascii_digit());
+    let complete =
+        last.ends_with(['"', '}', ']', 'e', 'l']) || last.ends_with(|c: char| c.is_ascii_digit());
     (rest.starts_with('"') && complete && starts_with_key(rest))
         .then_some((last.len(), JsonRepairKind::InsertComma))
 }
@@ -80,7 +92,11 @@ fn starts_with_key(text: &str) -> bool {
             '\n' => return false,
             _ if escaped => escaped = false,
             '\\' => escaped = true,
-            '"' => return text.get(at + 1..).is_some_and(|rest| rest.trim_start().starts_with(':')),
+            '"' => {
+                return text
+                    .get(at + 1..)
+                    .is_some_and(|rest| rest.trim_start().starts_with(':'));
+            }
             _ => {}
         }
     }
@@ -93,7 +109,13 @@ mod tests {
 
     fn kinds(text: &str) -> Option<(String, Vec<(u32, JsonRepairKind)>)> {
         let (text, repairs) = repair_json(text)?;
-        Some((text, repairs.into_iter().map(|repair| (repair.line, repair.kind)).collect()))
+        Some((
+            text,
+            repairs
+                .into_iter()
+                .map(|repair| (repair.line, repair.kind))
+                .collect(),
+        ))
     }
 
     #[test]
@@ -101,13 +123,21 @@ mod tests {
         let wrong = "{\n  \"debug\": true ,\n}\n";
         assert_eq!(
             kinds(wrong),
-            Some(("{\n  \"debug\": true \n}\n".into(), vec![(2, JsonRepairKind::RemoveComma)]))
+            Some((
+                "{\n  \"debug\": true \n}\n".into(),
+                vec![(2, JsonRepairKind::RemoveComma)]
+            ))
         );
         assert_eq!(
-            repair_json("{\"a\": [1, 2,], \"b\": {\"c\": 1,}}").unwrap().0,
+            repair_json("{\"a\": [1, 2,], \"b\": {\"c\": 1,}}")
+                .unwrap()
+                .0,
             "{\"a\": [1, 2], \"b\": {\"c\": 1}}"
         );
-        assert_eq!(repair_json("{\"a\": 1,, \"b\": 2}").unwrap().0, "{\"a\": 1, \"b\": 2}");
+        assert_eq!(
+            repair_json("{\"a\": 1,, \"b\": 2}").unwrap().0,
+            "{\"a\": 1, \"b\": 2}"
+        );
     }
 
     #[test]
@@ -115,12 +145,21 @@ mod tests {
         let wrong = "{\n  \"a\": \"x\"\n  \"b\": [1]\n  \"c\": 1\n}";
         let (text, repairs) = kinds(wrong).unwrap();
         assert_eq!(text, "{\n  \"a\": \"x\",\n  \"b\": [1],\n  \"c\": 1\n}");
-        assert_eq!(repairs, [(2, JsonRepairKind::InsertComma), (3, JsonRepairKind::InsertComma)]);
+        assert_eq!(
+            repairs,
+            [
+                (2, JsonRepairKind::InsertComma),
+                (3, JsonRepairKind::InsertComma)
+            ]
+        );
     }
 
     #[test]
     fn keeps_a_byte_order_mark() {
-        assert_eq!(repair_json("\u{feff}{\"a\": 1,}").unwrap().0, "\u{feff}{\"a\": 1}");
+        assert_eq!(
+            repair_json("\u{feff}{\"a\": 1,}").unwrap().0,
+            "\u{feff}{\"a\": 1}"
+        );
     }
 
     #[test]
@@ -156,7 +195,10 @@ mod tests {
             if let Some((repaired, _)) = repair_json(&text) {
                 // dockerd skips a byte order mark, and serde_json does not.
                 let body = repaired.strip_prefix('\u{feff}').unwrap_or(&repaired);
-                assert!(serde_json::from_str::<serde_json::Value>(body).is_ok(), "{text}\n---\n{repaired}");
+                assert!(
+                    serde_json::from_str::<serde_json::Value>(body).is_ok(),
+                    "{text}\n---\n{repaired}"
+                );
             }
             crate::Text(text.into_owned()).line_of_key("hosts");
         });

@@ -31,19 +31,32 @@ struct Open {
 /// The text as the editor wants it.
 pub fn edited(text: &str, editor: &mut impl Editor) -> String {
     let mut out = String::with_capacity(text.len());
-    let (mut path, mut open) = (Vec::new(), vec![Open { depth: 0, strings: Vec::new() }]);
+    let (mut path, mut open) = (
+        Vec::new(),
+        vec![Open {
+            depth: 0,
+            strings: Vec::new(),
+        }],
+    );
     let mut rest = text;
     while let Some(first) = rest.bytes().next() {
         let (token, after) = rest.split_at(length(rest));
         let replacement = match (first, open.last_mut()) {
             (b'{' | b'[', _) => {
-                open.push(Open { depth: path.len(), strings: Vec::new() });
+                open.push(Open {
+                    depth: path.len(),
+                    strings: Vec::new(),
+                });
                 None
             }
             (b'}' | b']', Some(inner)) => {
                 path.truncate(inner.depth);
                 open.truncate((open.len() - 1).max(1));
-                if first == b'}' { editor.end(&path).map(|more| more + token) } else { None }
+                if first == b'}' {
+                    editor.end(&path).map(|more| more + token)
+                } else {
+                    None
+                }
             }
             (b'"', Some(inner)) => match unquoted(token) {
                 Some(key) if after.trim_start().starts_with(':') => {
@@ -53,8 +66,12 @@ pub fn edited(text: &str, editor: &mut impl Editor) -> String {
                     new.map(quoted)
                 }
                 Some(string) => {
-                    let new = editor.string(&path, &inner.strings, &string).filter(|new| *new != string);
-                    inner.strings.drain(..(inner.strings.len() + 1).saturating_sub(REMEMBERED));
+                    let new = editor
+                        .string(&path, &inner.strings, &string)
+                        .filter(|new| *new != string);
+                    inner
+                        .strings
+                        .drain(..(inner.strings.len() + 1).saturating_sub(REMEMBERED));
                     inner.strings.push(string);
                     new.map(quoted)
                 }
@@ -84,7 +101,10 @@ fn length(text: &str) -> usize {
             end.map_or(text.len(), |at| at + 1)
         }
         first if is_mark(first) => 1,
-        _ => bytes.iter().position(|byte| is_mark(*byte)).unwrap_or(text.len()),
+        _ => bytes
+            .iter()
+            .position(|byte| is_mark(*byte))
+            .unwrap_or(text.len()),
     }
 }
 

@@ -24,7 +24,9 @@ pub struct Peer {
 impl Peer {
     /// The name in a report: its hostname, else its address.
     pub fn label(&self) -> String {
-        self.name.as_ref().map_or_else(|| self.addr.to_string(), ToString::to_string)
+        self.name
+            .as_ref()
+            .map_or_else(|| self.addr.to_string(), ToString::to_string)
     }
 }
 
@@ -76,9 +78,18 @@ impl Burst {
     /// The result for the round-trip times in microseconds, in the order sent; `None` for a lost echo.
     pub fn of(times: &[Option<u64>]) -> Self {
         let received: Vec<u64> = times.iter().flatten().copied().collect();
-        let mean = |values: &[u64]| values.iter().sum::<u64>().checked_div(values.len() as u64).unwrap_or(0);
-        let steps: Vec<u64> =
-            received.iter().zip(received.iter().skip(1)).map(|(one, next)| one.abs_diff(*next)).collect();
+        let mean = |values: &[u64]| {
+            values
+                .iter()
+                .sum::<u64>()
+                .checked_div(values.len() as u64)
+                .unwrap_or(0)
+        };
+        let steps: Vec<u64> = received
+            .iter()
+            .zip(received.iter().skip(1))
+            .map(|(one, next)| one.abs_diff(*next))
+            .collect();
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         Self {
             sent: count(times.len()),
@@ -118,16 +129,29 @@ impl Burst {
 impl fmt::Display for Burst {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let millis = |us: u64| format!("{}.{}", us / 1000, us % 1000 / 100);
-        write!(f, "{} of {} echoes lost ({} %)", self.lost(), self.sent, self.loss_percent())?;
+        write!(
+            f,
+            "{} of {} echoes lost ({} %)",
+            self.lost(),
+            self.sent,
+            self.loss_percent()
+        )?;
         if self.received > 0 {
-            write!(f, ", RTT {} ms, jitter {} ms", millis(self.rtt_us), millis(self.jitter_us))?;
+            write!(
+                f,
+                ", RTT {} ms, jitter {} ms",
+                millis(self.rtt_us),
+                millis(self.jitter_us)
+            )?;
         }
         Ok(())
     }
 }
 
 /// What was tried.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Attempt {
     /// An ICMP echo.
@@ -201,7 +225,15 @@ impl fmt::Display for Outcome {
 mod tests {
     #[test]
     fn a_slow_burst_gives_way_only_to_a_faster_one_without_more_loss() {
-        let [slow, fast, lost] = [Some(500_000), Some(200), None].map(|time| super::Burst::of(&[time; 10]));
-        assert_eq!([slow.or_faster(fast), fast.or_faster(slow), slow.or_faster(lost)], [fast, fast, slow]);
+        let [slow, fast, lost] =
+            [Some(500_000), Some(200), None].map(|time| super::Burst::of(&[time; 10]));
+        assert_eq!(
+            [
+                slow.or_faster(fast),
+                fast.or_faster(slow),
+                slow.or_faster(lost)
+            ],
+            [fast, fast, slow]
+        );
     }
 }

@@ -48,7 +48,11 @@ impl Log {
 
     /// The time of one of its lines, if that is certain enough to be printed.
     pub fn date_of(&self, line: &Line) -> Option<Timestamp> {
-        if self.extent == Extent::Whole { line.at } else { None }
+        if self.extent == Extent::Whole {
+            line.at
+        } else {
+            None
+        }
     }
 
     /// The time up to which the log is known: its end if it is a copy, else the time at which the facts were taken.
@@ -58,12 +62,15 @@ impl Log {
 
     /// The lines of so many seconds before a time.
     pub fn within(&self, now: Timestamp, seconds: i64) -> impl Iterator<Item = &Line> {
-        self.lines.iter().filter(move |line| (0..=seconds).contains(&line.age(now)))
+        self.lines
+            .iter()
+            .filter(move |line| (0..=seconds).contains(&line.age(now)))
     }
 
     /// Lines of the engine that may be missing at or after a time; at any time for `None`.
     pub fn lost_since(&self, since: Option<Timestamp>) -> Option<&LostLines> {
-        let concerns_engine = |lost: &&LostLines| matches!(lost.program, None | Some(Program::Engine));
+        let concerns_engine =
+            |lost: &&LostLines| matches!(lost.program, None | Some(Program::Engine));
         let recent = |lost: &&LostLines| since.zip(lost.at).is_none_or(|(since, at)| at >= since);
         self.lost.iter().filter(concerns_engine).find(recent)
     }
@@ -73,7 +80,10 @@ impl Log {
         match seen.lost_since(since) {
             Some(lost) => {
                 let what = format!("the engine log is incomplete: {}", lost.text);
-                Err(Gap { source: seen.source.clone(), why: GapReason::Undecidable { what } })
+                Err(Gap {
+                    source: seen.source.clone(),
+                    why: GapReason::Undecidable { what },
+                })
             }
             None => Ok(()),
         }
@@ -81,7 +91,12 @@ impl Log {
 
     /// A gap where lines of the last hour may be missing: then a check that found nothing in the log has not seen all of it.
     pub fn recent_gap(seen: &Sourced<Self>, taken: Timestamp) -> Result<(), Gap> {
-        Self::gap_since(seen, seen.now(taken).checked_sub(jiff::SignedDuration::from_hours(1)).ok())
+        Self::gap_since(
+            seen,
+            seen.now(taken)
+                .checked_sub(jiff::SignedDuration::from_hours(1))
+                .ok(),
+        )
     }
 }
 
@@ -122,12 +137,16 @@ pub fn split_at_part<'a>(text: &'a str, part: &str) -> Option<(&'a str, &'a str)
 impl Line {
     /// Its `error` field; empty where it has none.
     pub fn error(&self) -> &str {
-        self.fields.get("error").map(String::as_str).unwrap_or_default()
+        self.fields
+            .get("error")
+            .map(String::as_str)
+            .unwrap_or_default()
     }
 
     /// Its age in seconds at this time; the greatest number where it has no time of its own.
     pub fn age(&self, now: Timestamp) -> i64 {
-        self.at.map_or(i64::MAX, |at| now.as_second() - at.as_second())
+        self.at
+            .map_or(i64::MAX, |at| now.as_second() - at.as_second())
     }
 
     /// Its message with its error, as `message: error`.
@@ -140,7 +159,11 @@ impl Line {
 
     /// The address to which a connection failed, and the reason: `dial tcp 192.0.2.3:2377: connect: connection refused`.
     pub fn dialled(&self) -> Option<(SocketAddr, &str)> {
-        let text = if self.error().is_empty() { self.message.as_str() } else { self.error() };
+        let text = if self.error().is_empty() {
+            self.message.as_str()
+        } else {
+            self.error()
+        };
         let (addr, reason) = text.rsplit_once("dial tcp ")?.1.split_once(": ")?;
         Some((addr.parse().ok()?, reason))
     }
@@ -167,7 +190,9 @@ impl Line {
 }
 
 /// The program that wrote a line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Program {
     /// The Docker daemon, `dockerd`, `dockerd-current` or `docker`.
@@ -182,7 +207,18 @@ pub enum Program {
 
 /// The level of a line, in ascending order.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Level {

@@ -33,13 +33,21 @@ const WITH_MESSAGES: [FactGroup; 6] = [
 ];
 
 /// Changes the log and each message, in the artifacts whose text is affected.
-pub fn edit_all(bundle: &mut Bundle, is_affected: &dyn Fn(&str) -> bool, edit: &dyn Fn(&str) -> String) {
+pub fn edit_all(
+    bundle: &mut Bundle,
+    is_affected: &dyn Fn(&str) -> bool,
+    edit: &dyn Fn(&str) -> String,
+) {
     let keys = [&OF_ENGINE[..], &OF_PROGRAMS].concat();
     for entry in &bundle.manifest.entries {
-        let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else { continue };
+        let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else {
+            continue;
+        };
         if entry.need == FactGroup::EngineLog {
             edit_text(content, edit);
-        } else if WITH_MESSAGES.contains(&entry.need) && is_affected(&String::from_utf8_lossy(content)) {
+        } else if WITH_MESSAGES.contains(&entry.need)
+            && is_affected(&String::from_utf8_lossy(content))
+        {
             edit_under(&keys, content, edit);
         }
     }
@@ -57,6 +65,8 @@ struct UnderKeys<'a> {
 
 impl Editor for UnderKeys<'_> {
     fn string(&mut self, path: &[String], _: &[String], text: &str) -> Option<String> {
-        self.keys.contains(&path.last()?.as_str()).then(|| (self.edit)(text))
+        self.keys
+            .contains(&path.last()?.as_str())
+            .then(|| (self.edit)(text))
     }
 }

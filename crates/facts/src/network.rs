@@ -85,7 +85,8 @@ impl Network {
     /// Whether a network namespace of the engine is that of this overlay. Its name, such as `1-9mg6tgpzvs`, has the first
     /// characters of the id.
     pub fn has_namespace(&self, name: &str) -> bool {
-        name.split_once('-').is_some_and(|(_, id)| id.len() >= 8 && self.id.as_str().starts_with(id))
+        name.split_once('-')
+            .is_some_and(|(_, id)| id.len() >= 8 && self.id.as_str().starts_with(id))
     }
 }
 
@@ -125,13 +126,22 @@ pub struct EndpointRecord {
 impl EndpointRecord {
     /// Whether a name may resolve to it. A record has no aliases; in a stack the name without that of the stack is one.
     pub fn may_go_by(&self, name: &str) -> bool {
-        let is_alias = self.service.strip_suffix(name).is_some_and(|stack| stack.ends_with('_'));
-        is_alias || [&self.service, &self.name].iter().any(|own| own.eq_ignore_ascii_case(name))
+        let is_alias = self
+            .service
+            .strip_suffix(name)
+            .is_some_and(|stack| stack.ends_with('_'));
+        is_alias
+            || [&self.service, &self.name]
+                .iter()
+                .any(|own| own.eq_ignore_ascii_case(name))
     }
 
     /// The task, for an endpoint of a service.
     pub fn task(&self) -> Option<TaskId> {
-        let rest = self.name.strip_prefix(self.service.as_str())?.strip_prefix('.')?;
+        let rest = self
+            .name
+            .strip_prefix(self.service.as_str())?
+            .strip_prefix('.')?;
         let (_, task) = rest.rsplit_once('.')?;
         (!self.service.is_empty() && !task.is_empty()).then(|| task.into())
     }

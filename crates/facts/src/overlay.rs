@@ -114,7 +114,9 @@ pub struct VxlanDevice {
 impl VxlanDevice {
     /// Whether it is in the namespace of this overlay.
     pub fn belongs_to(&self, network: &Network) -> bool {
-        self.namespace.as_deref().is_some_and(|namespace| network.has_namespace(namespace))
+        self.namespace
+            .as_deref()
+            .is_some_and(|namespace| network.has_namespace(namespace))
     }
 }
 
@@ -241,8 +243,12 @@ impl Echo {
 impl Peer {
     /// The largest tried size that was answered, and the smallest that was not.
     pub fn size_limits(&self) -> (Option<u32>, Option<u32>) {
-        let sizes =
-            |answered| self.sizes.iter().filter(move |it| it.echo.answered() == answered).map(|it| it.size);
+        let sizes = |answered| {
+            self.sizes
+                .iter()
+                .filter(move |it| it.echo.answered() == answered)
+                .map(|it| it.size)
+        };
         (sizes(true).max(), sizes(false).min())
     }
 
@@ -252,9 +258,11 @@ impl Peer {
             return None;
         }
         match self.full {
-            Echo::TooBig { mtu } => {
-                Some(Limit { passes: (mtu > 0).then_some(mtu), stops: full, reported: true })
-            }
+            Echo::TooBig { mtu } => Some(Limit {
+                passes: (mtu > 0).then_some(mtu),
+                stops: full,
+                reported: true,
+            }),
             Echo::Lost => {
                 let (passes, stops) = self.size_limits();
                 // Loss that does not depend on the size has another cause.
@@ -263,7 +271,11 @@ impl Peer {
                     // The limit is below every size that was tried.
                     None => stops.is_some() && self.burst.is_some_and(|burst| burst.lost() == 0),
                 };
-                clear.then(|| Limit { passes, stops: stops.unwrap_or(full).min(full), reported: false })
+                clear.then(|| Limit {
+                    passes,
+                    stops: stops.unwrap_or(full).min(full),
+                    reported: false,
+                })
             }
             Echo::Answered { .. } | Echo::NotSent { .. } => None,
         }

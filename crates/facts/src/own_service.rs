@@ -8,8 +8,13 @@ pub const RUN_LABEL: &str = "swarm-doctor.run";
 /// Leaves that service and its tasks out. If one of them fails, its node is reported as not examined, and the service is gone
 /// before anyone could apply a remedy to it.
 pub(crate) fn leave_out(snapshot: &mut Snapshot) {
-    let Fact::Seen(services) = &mut snapshot.services else { return };
-    for own in services.value.extract_if(.., |service| service.labels.contains_key(RUN_LABEL)) {
+    let Fact::Seen(services) = &mut snapshot.services else {
+        return;
+    };
+    for own in services
+        .value
+        .extract_if(.., |service| service.labels.contains_key(RUN_LABEL))
+    {
         if let Fact::Seen(tasks) = &mut snapshot.tasks {
             tasks.value.retain(|task| task.service != own.id);
         }

@@ -23,14 +23,31 @@ const PANELS: [Panel; 4] = [
         data_folder: None,
         needs_socket: true,
     },
-    Panel { image: "caprover/caprover", servers: &[], data_folder: Some("/captain"), needs_socket: true },
-    Panel { image: "portainer/portainer-ce", servers: &[], data_folder: Some("/data"), needs_socket: false },
-    Panel { image: "portainer/portainer-ee", servers: &[], data_folder: Some("/data"), needs_socket: false },
+    Panel {
+        image: "caprover/caprover",
+        servers: &[],
+        data_folder: Some("/captain"),
+        needs_socket: true,
+    },
+    Panel {
+        image: "portainer/portainer-ce",
+        servers: &[],
+        data_folder: Some("/data"),
+        needs_socket: false,
+    },
+    Panel {
+        image: "portainer/portainer-ee",
+        servers: &[],
+        data_folder: Some("/data"),
+        needs_socket: false,
+    },
 ];
 
 impl Panel {
     /// The panel that an image runs.
     pub fn in_image(image: &str) -> Option<&'static Self> {
-        PANELS.iter().find(|panel| name_and_tag(image).0.ends_with(panel.image))
+        PANELS
+            .iter()
+            .find(|panel| name_and_tag(image).0.ends_with(panel.image))
     }
 }

@@ -60,12 +60,21 @@ pub struct Program {
 impl Program {
     /// The facts that a program may read, each with the kind of artifact it comes from.
     pub fn readable() -> impl Iterator<Item = (String, FactGroup)> {
-        let swarm = Snapshot::FACTS.iter().map(|(name, need)| ((*name).to_owned(), *need));
-        swarm.chain(Host::FACTS.iter().map(|(name, need)| (format!("{HOST}{name}"), *need)))
+        let swarm = Snapshot::FACTS
+            .iter()
+            .map(|(name, need)| ((*name).to_owned(), *need));
+        swarm.chain(
+            Host::FACTS
+                .iter()
+                .map(|(name, need)| (format!("{HOST}{name}"), *need)),
+        )
     }
 
     /// The kinds of artifacts that it reads.
     pub fn needs(&self) -> BTreeSet<FactGroup> {
-        Self::readable().filter(|(name, _)| self.facts.contains(name)).map(|(_, need)| need).collect()
+        Self::readable()
+            .filter(|(name, _)| self.facts.contains(name))
+            .map(|(_, need)| need)
+            .collect()
     }
 }

@@ -37,6 +37,10 @@ impl Frame {
     /// The bytes between the record and the next frame.
     pub fn padding(self) -> u64 {
         let [.., highest] = self.0;
-        if highest & 0x80 == 0 { 0 } else { u64::from(highest & 7) }
+        if highest & 0x80 == 0 {
+            0
+        } else {
+            u64::from(highest & 7)
+        }
     }
 }

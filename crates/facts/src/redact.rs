@@ -33,15 +33,26 @@ pub fn is_stack_file(artifact: &str) -> bool {
 fn nodes(text: &str) -> String {
     let clean = swarm_redaction::redact(text).into_owned();
     let parse = |text: &str| serde_json::from_str::<Vec<Value>>(text).ok();
-    let parsed = (clean != text).then(|| parse(text).zip(parse(&clean))).flatten();
-    let Some((whole, mut nodes)) = parsed else { return clean };
+    let parsed = (clean != text)
+        .then(|| parse(text).zip(parse(&clean)))
+        .flatten();
+    let Some((whole, mut nodes)) = parsed else {
+        return clean;
+    };
     for (whole, node) in whole.iter().zip(&mut nodes) {
         let labels = whole.pointer("/Spec/Labels").and_then(Value::as_object);
-        let kept = node.pointer_mut("/Spec/Labels").and_then(Value::as_object_mut);
-        let Some((labels, kept)) = labels.zip(kept) else { continue };
+        let kept = node
+            .pointer_mut("/Spec/Labels")
+            .and_then(Value::as_object_mut);
+        let Some((labels, kept)) = labels.zip(kept) else {
+            continue;
+        };
         for (name, value) in labels {
             let is_word = value.as_str().is_some_and(swarm_redaction::is_plain);
-            if is_word && kept.contains_key(name) && !swarm_redaction::is_secret(&name.replace("auth", "")) {
+            if is_word
+                && kept.contains_key(name)
+                && !swarm_redaction::is_secret(&name.replace("auth", ""))
+            {
                 kept.insert(name.clone(), value.clone());
             }
         }
@@ -52,10 +63,16 @@ fn nodes(text: &str) -> String {
 /// The service list, with a note in each service on the values that are now hidden.
 fn services(text: &str) -> String {
     let clean = swarm_redaction::redact(text).into_owned();
-    let parsed = (clean != text).then(|| serde_json::from_str::<Vec<Value>>(&clean).ok()).flatten();
-    let Some(mut services) = parsed else { return clean };
-    for (service, hidden) in
-        services.iter_mut().filter_map(Value::as_object_mut).zip(crate::parse::hidden(text))
+    let parsed = (clean != text)
+        .then(|| serde_json::from_str::<Vec<Value>>(&clean).ok())
+        .flatten();
+    let Some(mut services) = parsed else {
+        return clean;
+    };
+    for (service, hidden) in services
+        .iter_mut()
+        .filter_map(Value::as_object_mut)
+        .zip(crate::parse::hidden(text))
     {
         if hidden != Hidden::default() {
             service.insert(crate::hidden::KEY.into(), serde_json::json!(hidden));
@@ -69,11 +86,21 @@ fn services(text: &str) -> String {
 pub fn edit_text(content: &mut Vec<u8>, edit: impl FnOnce(&str) -> String) {
     let is_big_endian = content.starts_with(&[0xfe, 0xff]);
     if is_big_endian || content.starts_with(&[0xff, 0xfe]) {
-        let ordered = |unit: u16| if is_big_endian { unit.swap_bytes() } else { unit };
+        let ordered = |unit: u16| {
+            if is_big_endian {
+                unit.swap_bytes()
+            } else {
+                unit
+            }
+        };
         let (text, _) = crate::encoding::decode(content);
         let new = edit(&text);
         if new != text {
-            content.splice(2.., new.encode_utf16().flat_map(|unit| ordered(unit).to_le_bytes()));
+            content.splice(
+                2..,
+                new.encode_utf16()
+                    .flat_map(|unit| ordered(unit).to_le_bytes()),
+            );
         }
         return;
     }

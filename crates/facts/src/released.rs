@@ -6,7 +6,9 @@ use crate::{GapReason, Snapshot};
 
 fn action_named(word: &str) -> Option<EngineAction> {
     use EngineAction::{Reload, Restart, Start, Status, Stop};
-    [Start, Stop, Restart, Reload, Status].into_iter().find(|action| action.to_string() == word)
+    [Start, Stop, Restart, Reload, Status]
+        .into_iter()
+        .find(|action| action.to_string() == word)
 }
 
 /// `start`, `stop`, `restart` or `reload`. Any other word asks for the status.
@@ -21,7 +23,9 @@ impl EngineService {
     pub fn instead_of(&self, command: &str) -> String {
         let is_own = |unit: &&str| matches!(*unit, "docker" | "docker.socket");
         let action = match command.split(' ').collect::<Vec<_>>()[..] {
-            ["systemctl", word, ref units @ ..] if units.contains(&"docker") && units.iter().all(is_own) => {
+            ["systemctl", word, ref units @ ..]
+                if units.contains(&"docker") && units.iter().all(is_own) =>
+            {
                 action_named(word)
             }
             _ => None,

@@ -13,7 +13,9 @@ use std::net::IpAddr;
 /// Whether these options of a log driver turn off the copy that `docker logs` reads.
 pub fn disables_log_cache(options: &BTreeMap<String, String>) -> bool {
     // The engine accepts what Go does: 1, t and true.
-    options.get("cache-disabled").is_some_and(|value| value.starts_with(['1', 't', 'T']))
+    options
+        .get("cache-disabled")
+        .is_some_and(|value| value.starts_with(['1', 't', 'T']))
 }
 
 /// When swarm replaces a task that ended.
@@ -163,14 +165,19 @@ pub struct Service {
 impl Service {
     /// How far its last update has come. Without one, it is none of the known states.
     pub fn update_state(&self) -> UpdateState {
-        self.update.as_ref().map(|update| update.state.clone().into()).unwrap_or_default()
+        self.update
+            .as_ref()
+            .map(|update| update.state.clone().into())
+            .unwrap_or_default()
     }
 
     /// Whether it was changed within the last hour, other than by a rollback.
     pub fn was_just_updated(&self, now: Timestamp) -> bool {
         self.previous_image.is_some()
             && !self.update_state().is_rollback()
-            && self.updated.is_some_and(|at| now.duration_since(at).as_hours() < 1)
+            && self
+                .updated
+                .is_some_and(|at| now.duration_since(at).as_hours() < 1)
     }
 
     /// Whether its restart policy may leave a slot empty.
@@ -200,27 +207,35 @@ impl Service {
 
     /// Whether it has a name or alias on a network, which is given as in `networks`.
     pub fn goes_by(&self, name: &str, network: &str) -> bool {
-        let alias = |(on, alias): &(String, String)| on == network && alias.eq_ignore_ascii_case(name);
+        let alias =
+            |(on, alias): &(String, String)| on == network && alias.eq_ignore_ascii_case(name);
         self.networks.iter().any(|it| it == network)
             && (self.name.eq_ignore_ascii_case(name) || self.network_aliases.iter().any(alias))
     }
 
     /// Whether this is the hostname of its tasks, which resolves to those that run, and never to the VIP.
     pub fn has_hostname(&self, name: &str) -> bool {
-        self.hostname.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(name))
+        self.hostname
+            .as_ref()
+            .is_some_and(|own| own.eq_ignore_ascii_case(name))
     }
 
     /// Whether it mounts the socket of the engine.
     pub fn mounts_engine_socket(&self) -> bool {
-        self.mounts.iter().any(|mount| mount.source.ends_with("docker.sock"))
+        self.mounts
+            .iter()
+            .any(|mount| mount.source.ends_with("docker.sock"))
     }
 
     /// The only label with a port for Traefik, unless the port may be a placeholder.
     pub fn traefik_port(&self) -> Option<(&str, u16)> {
-        let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let mut ports = labels
-            .clone()
-            .filter(|(name, _)| *name == "traefik.port" || name.ends_with(".loadbalancer.server.port"));
+        let labels = self
+            .labels
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
+        let mut ports = labels.clone().filter(|(name, _)| {
+            *name == "traefik.port" || name.ends_with(".loadbalancer.server.port")
+        });
         let (label, port) = ports.next()?;
         // The swarm provider also requires a port where labels only define middlewares, or routes to other services.
         let is_foreign = |(name, value): (&str, &str)| {
@@ -229,21 +244,29 @@ impl Service {
         let is_used = labels.clone().any(|(name, _)| name.ends_with(".rule"))
             && !labels.clone().any(is_foreign)
             && base_name(&self.image) != "traefik"
-            && labels.clone().all(|(name, value)| name != "traefik.enable" || value != "false");
+            && labels
+                .clone()
+                .all(|(name, value)| name != "traefik.enable" || value != "false");
         (is_used && ports.next().is_none()).then_some((label, port.parse().ok()?))
     }
 
     /// The stack it was deployed with.
     pub fn stack(&self) -> Option<&str> {
-        self.labels.get("com.docker.stack.namespace").map(String::as_str)
+        self.labels
+            .get("com.docker.stack.namespace")
+            .map(String::as_str)
     }
 }
 
 /// Whether a name that the user typed may stand for a service: it is its name, with or without its stack, or that of the stack.
 pub fn is_meant(typed: &str, service: &str) -> bool {
     typed == service
-        || service.strip_suffix(typed).is_some_and(|stack| stack.ends_with('_'))
-        || service.strip_prefix(typed).is_some_and(|rest| rest.starts_with('_'))
+        || service
+            .strip_suffix(typed)
+            .is_some_and(|stack| stack.ends_with('_'))
+        || service
+            .strip_prefix(typed)
+            .is_some_and(|rest| rest.starts_with('_'))
 }
 
 /// A value that an update added, removed or changed.
@@ -509,7 +532,10 @@ pub struct Task {
 impl Task {
     /// Its addresses on a network.
     pub fn addresses_on(&self, network: &NetworkId) -> impl Iterator<Item = IpAddr> {
-        let on = self.attachments.iter().filter(move |attachment| attachment.network == *network);
+        let on = self
+            .attachments
+            .iter()
+            .filter(move |attachment| attachment.network == *network);
         on.flat_map(|attachment| attachment.addresses.iter().copied())
     }
 }
@@ -527,7 +553,14 @@ pub struct TaskAttachment {
 
 /// Whether this official image takes the content of the file in `NAME_FILE` for the variable `NAME`.
 pub fn reads_file_variables(image: &str, variable: &str) -> bool {
-    const IMAGES: &[&str] = &["mariadb", "mongo", "mysql", "nextcloud", "postgres", "wordpress"];
+    const IMAGES: &[&str] = &[
+        "mariadb",
+        "mongo",
+        "mysql",
+        "nextcloud",
+        "postgres",
+        "wordpress",
+    ];
     // These take a path, or any text.
     const OTHERS: &[&str] = &["_FILE", "RANDOM", "ALLOW_EMPTY"];
     IMAGES.contains(&image) && !OTHERS.iter().any(|part| variable.contains(part))
@@ -536,7 +569,9 @@ pub fn reads_file_variables(image: &str, variable: &str) -> bool {
 /// The name of an image and its tag, without its digest. The port of a registry is no tag.
 pub fn name_and_tag(image: &str) -> (&str, Option<&str>) {
     let reference = image.split('@').next().unwrap_or_default();
-    let tagged = reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
+    let tagged = reference
+        .rsplit_once(':')
+        .filter(|(_, tag)| !tag.contains('/'));
     tagged.map_or((reference, None), |(name, tag)| (name, Some(tag)))
 }
 

@@ -7,12 +7,14 @@ use crate::connection::request::{Request, SiteRequests};
 use crate::connection::{Client, PortProbe, StoppedContainer};
 use crate::container::{Container, HostsFile, ResolvConf, ServerAnswer};
 use crate::detail::Detail;
-use crate::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, ServiceManager, Version};
+use crate::engine::{
+    DaemonJson, EngineProcess, EngineService, Info, Ping, ServiceManager, Version,
+};
 use crate::events::Events;
 use crate::gossip_capture::GossipCapture;
 use crate::host::{
-    Clock, Disk, Interface, KernelStats, Listener, Memory, Modules, Neighbour, OsRelease, PolicyRule, Route,
-    Sysctls,
+    Clock, Disk, Interface, KernelStats, Listener, Memory, Modules, Neighbour, OsRelease,
+    PolicyRule, Route, Sysctls,
 };
 use crate::join::Join;
 use crate::link::{PeerClock, Probe};
@@ -311,7 +313,14 @@ impl Snapshot {
     pub fn from_bundle(bundle: &Bundle) -> Self {
         let taken = bundle.manifest.taken;
         let (host, mut snapshot) = parallel::both(
-            || Host::read(bundle, bundle.manifest.host.clone(), taken, Default::default()),
+            || {
+                Host::read(
+                    bundle,
+                    bundle.manifest.host.clone(),
+                    taken,
+                    Default::default(),
+                )
+            },
             || Self::read(bundle, taken, Vec::new()),
         );
         snapshot.hosts = vec![host];
@@ -320,7 +329,11 @@ impl Snapshot {
     }
 
     /// The facts in a manager's answers to `GET /nodes`, `/services` and `/tasks`. All others are gaps.
-    pub fn from_lists(host: NodeName, taken: Timestamp, [nodes, services, tasks]: [Vec<u8>; 3]) -> Self {
+    pub fn from_lists(
+        host: NodeName,
+        taken: Timestamp,
+        [nodes, services, tasks]: [Vec<u8>; 3],
+    ) -> Self {
         let mut bundle = Bundle::empty(host, taken);
         bundle.put_answer::<crate::artifact::Nodes>("GET /nodes", nodes);
         bundle.put_answer::<crate::artifact::Services>("GET /services", services);
@@ -339,7 +352,10 @@ impl Host {
     /// Whether the node's certificate is that of a manager; known also if the engine does not answer.
     pub fn certified_manager(&self) -> Result<bool, Gap> {
         let certificate = self.certificate.get()?;
-        Ok(certificate.value.as_ref().is_some_and(|certificate| certificate.unit == "swarm-manager"))
+        Ok(certificate
+            .value
+            .as_ref()
+            .is_some_and(|certificate| certificate.unit == "swarm-manager"))
     }
 
     /// Whether the node is a manager: by its engine's word while it is a member, for one that was just demoted or
@@ -355,11 +371,15 @@ impl Host {
     pub fn own_id(&self) -> Option<NodeId> {
         // Peers and remedies leave the node itself out by it, so it is not one of the facts that a check needs.
         let reported = match &self.info {
-            Fact::Seen(info) => Some(info.swarm.node_id.clone()).filter(|id| !id.as_str().is_empty()),
+            Fact::Seen(info) => {
+                Some(info.swarm.node_id.clone()).filter(|id| !id.as_str().is_empty())
+            }
             Fact::Unseen(_) => None,
         };
         let certified = || match &self.certificate {
-            Fact::Seen(certificate) => Some(NodeId(certificate.value.as_ref()?.common_name.clone())),
+            Fact::Seen(certificate) => {
+                Some(NodeId(certificate.value.as_ref()?.common_name.clone()))
+            }
             Fact::Unseen(_) => None,
         };
         reported.or_else(certified)
@@ -375,12 +395,21 @@ impl Host {
     }
 
     /// The options in its daemon.json, if it has one. A file that is not valid is a gap.
-    pub fn daemon_options(&self) -> Result<Option<&serde_json::Map<String, serde_json::Value>>, Gap> {
+    pub fn daemon_options(
+        &self,
+    ) -> Result<Option<&serde_json::Map<String, serde_json::Value>>, Gap> {
         let seen = self.daemon_json.get()?;
-        let parsed = seen.value.as_ref().map(|file| file.parsed.as_ref()).transpose();
+        let parsed = seen
+            .value
+            .as_ref()
+            .map(|file| file.parsed.as_ref())
+            .transpose();
         parsed.map_err(|fault| Gap {
             source: seen.source.clone(),
-            why: crate::GapReason::Malformed { line: fault.line, what: fault.what.clone() },
+            why: crate::GapReason::Malformed {
+                line: fault.line,
+                what: fault.what.clone(),
+            },
         })
     }
 
@@ -391,17 +420,30 @@ impl Host {
             Fact::Unseen(_) => None,
         };
         let snap = self.engine_service().manager == ServiceManager::Snap;
-        let default =
-            if snap { "/var/snap/docker/current/config/daemon.json" } else { "/etc/docker/daemon.json" };
+        let default = if snap {
+            "/var/snap/docker/current/config/daemon.json"
+        } else {
+            "/etc/docker/daemon.json"
+        };
         found.unwrap_or_else(|| default.to_owned())
     }
 
     /// The UDP port of the overlays' packets: the one the kernel has, else the one that was written down. A node
     /// writes it down only when it makes a swarm, and not when it joins one.
     pub fn data_path_port(&self) -> u16 {
-        let overlays = self.overlays.get().map(|overlays| overlays.value.as_slice()).unwrap_or_default();
-        let in_use = overlays.iter().find_map(|overlay| Some(overlay.data_plane.as_ref().ok()?.port));
-        let state = self.swarm_state.get().ok().and_then(|state| state.value.as_ref());
+        let overlays = self
+            .overlays
+            .get()
+            .map(|overlays| overlays.value.as_slice())
+            .unwrap_or_default();
+        let in_use = overlays
+            .iter()
+            .find_map(|overlay| Some(overlay.data_plane.as_ref().ok()?.port));
+        let state = self
+            .swarm_state
+            .get()
+            .ok()
+            .and_then(|state| state.value.as_ref());
         in_use
             .or(state.map(|state| state.data_path_port))
             .filter(|port| *port != 0)

@@ -21,8 +21,13 @@ pub const OVERRIDES: &str = "stack/overrides/";
 /// The origin of a file that was piped in.
 pub const STANDARD_INPUT: &str = "standard input";
 /// The files that are read in a mounted folder. Others there may hold keys.
-pub const IN_FOLDERS: [&str; 5] =
-    ["prometheus.yml", "prometheus.yaml", "haproxy.cfg", "nginx.conf", "default.conf"];
+pub const IN_FOLDERS: [&str; 5] = [
+    "prometheus.yml",
+    "prometheus.yaml",
+    "haproxy.cfg",
+    "nginx.conf",
+    "default.conf",
+];
 
 /// The stack, and what was collected for it.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,7 +49,11 @@ pub struct Stack {
 impl Stack {
     /// The file that has a line of [`Self::text`], and the number of the line in that file.
     pub fn locate(&self, line: u32) -> Option<(&Source, u32)> {
-        let part = self.parts.iter().rfind(|part| part.value < line).or(self.parts.first())?;
+        let part = self
+            .parts
+            .iter()
+            .rfind(|part| part.value < line)
+            .or(self.parts.first())?;
         Some((&part.source, line.saturating_sub(part.value)))
     }
 
@@ -63,7 +72,10 @@ pub fn resolved(directory: &str, source: &str) -> String {
     if source.starts_with(['/', '~']) {
         return source.to_owned();
     }
-    let mut parts: Vec<&str> = directory.split('/').filter(|part| !part.is_empty()).collect();
+    let mut parts: Vec<&str> = directory
+        .split('/')
+        .filter(|part| !part.is_empty())
+        .collect();
     for part in source.split('/') {
         match part {
             "" | "." => {}
@@ -80,7 +92,9 @@ pub fn is_image_reference(text: &str) -> bool {
     if text.contains("***") {
         return true;
     }
-    let (name, digest) = text.split_once('@').map_or((text, None), |(name, digest)| (name, Some(digest)));
+    let (name, digest) = text
+        .split_once('@')
+        .map_or((text, None), |(name, digest)| (name, Some(digest)));
     let (path, tag) = match name.rsplit_once(':') {
         Some((path, tag)) if !tag.contains('/') => (path, Some(tag)),
         _ => (name, None),
@@ -91,8 +105,9 @@ pub fn is_image_reference(text: &str) -> bool {
             && tag.len() <= 128
             && tag.chars().all(|char| is_word(char) || ".-".contains(char))
     };
-    let is_registry =
-        |first: &str| first.contains(['.', ':']) || first == "localhost" || first.to_lowercase() != first;
+    let is_registry = |first: &str| {
+        first.contains(['.', ':']) || first == "localhost" || first.to_lowercase() != first
+    };
     let repository = match path.split_once('/') {
         Some((first, rest)) if is_registry(first) => rest,
         _ => path,
@@ -101,7 +116,9 @@ pub fn is_image_reference(text: &str) -> bool {
     let is_part = |part: &str| {
         part.starts_with(is_end)
             && part.ends_with(is_end)
-            && part.chars().all(|char| is_end(char) || "._-".contains(char))
+            && part
+                .chars()
+                .all(|char| is_end(char) || "._-".contains(char))
     };
     repository.split('/').all(is_part)
         && tag.is_none_or(is_tag)
@@ -218,9 +235,13 @@ impl fmt::Display for Ignored {
         match self {
             Self::Key(key) => f.write_str(key),
             Self::SharedNetworkMode => f.write_str("the shared network_mode"),
-            Self::BareHost(entry) => write!(f, "the extra_hosts entry {entry}, which has no address,"),
+            Self::BareHost(entry) => {
+                write!(f, "the extra_hosts entry {entry}, which has no address,")
+            }
             Self::FixedAddress(address) => write!(f, "the address {address}"),
-            Self::HostAddress { address, port } => write!(f, "the host address {address} of port {port}"),
+            Self::HostAddress { address, port } => {
+                write!(f, "the host address {address} of port {port}")
+            }
             Self::Label => f.write_str("SELinux labels (:z, :Z)"),
             Self::Before { option, .. } => f.write_str(option),
         }
@@ -400,7 +421,9 @@ pub struct StackService {
 impl StackResource {
     /// Its name in the swarm; `None` where that depends on a stack name that is not given.
     pub fn name_in(&self, stack: Option<&str>) -> Option<String> {
-        self.name.clone().or_else(|| Some(format!("{}_{}", stack?, self.key.value)))
+        self.name
+            .clone()
+            .or_else(|| Some(format!("{}_{}", stack?, self.key.value)))
     }
 
     /// The server of an NFS or CIFS volume, with its line.
@@ -412,7 +435,10 @@ impl StackResource {
         }
         let options = self.driver_opts.get("o");
         let named = options.and_then(|options| {
-            let server = options.value.split(',').find_map(|option| option.trim().strip_prefix("addr="))?;
+            let server = options
+                .value
+                .split(',')
+                .find_map(|option| option.trim().strip_prefix("addr="))?;
             Some((server, options.line))
         });
         named.or_else(|| {
@@ -429,7 +455,11 @@ impl StackResource {
 impl StackService {
     /// Whether it may have more than one task.
     pub fn has_several_tasks(&self) -> bool {
-        if self.global { !self.is_pinned() } else { self.replicas.value > 1 }
+        if self.global {
+            !self.is_pinned()
+        } else {
+            self.replicas.value > 1
+        }
     }
 
     /// Whether a constraint names the one node on which it may run.
@@ -448,7 +478,10 @@ impl StackService {
 
     /// The networks that it names.
     pub fn networks(&self) -> impl Iterator<Item = &str> {
-        self.uses.iter().filter(|(kind, _)| *kind == Kind::Network).map(|(_, name)| name.value.as_str())
+        self.uses
+            .iter()
+            .filter(|(kind, _)| *kind == Kind::Network)
+            .map(|(_, name)| name.value.as_str())
     }
 }
 

@@ -108,6 +108,9 @@ impl UpdateState {
 
     /// Whether the service returns, or has returned, to its previous specification.
     pub fn is_rollback(&self) -> bool {
-        matches!(self, Self::RollingBack | Self::RollbackPaused | Self::RolledBack)
+        matches!(
+            self,
+            Self::RollingBack | Self::RollbackPaused | Self::RolledBack
+        )
     }
 }

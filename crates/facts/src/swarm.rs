@@ -261,20 +261,28 @@ pub struct SwarmState {
 
 /// The address of `10.0.0.1`, `10.0.0.1:2377` or `[::1]:2377`, as the engine saves them; an interface name has none.
 pub fn saved_ip(text: &str) -> Option<IpAddr> {
-    text.parse::<SocketAddr>().map(|addr| addr.ip()).or_else(|_| text.parse()).ok()
+    text.parse::<SocketAddr>()
+        .map(|addr| addr.ip())
+        .or_else(|_| text.parse())
+        .ok()
 }
 
 impl SwarmState {
     /// The port on which it would be a manager. The listen address is stored as given: an address or the name of an interface,
     /// with or without a port.
     pub fn manager_port(&self) -> u16 {
-        let port = self.listen_addr.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+        let port = self
+            .listen_addr
+            .rsplit_once(':')
+            .and_then(|(_, port)| port.parse().ok());
         port.filter(|port| *port != 0).unwrap_or(MANAGER_PORT)
     }
 }
 
 /// Where the raft log of a manager ends: of two, the greater one is the newer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 pub struct RaftLog {
     /// The term of its last entry.
     pub term: u64,

@@ -34,8 +34,10 @@ impl Text {
                             _ => {}
                         }
                     }
-                    let colon_follows =
-                        self.0.get(end + 1..).is_some_and(|t| t.trim_start().starts_with(':'));
+                    let colon_follows = self
+                        .0
+                        .get(end + 1..)
+                        .is_some_and(|t| t.trim_start().starts_with(':'));
                     if depth == 1 && colon_follows && self.0.get(start..end) == Some(key) {
                         return Some(line);
                     }

@@ -37,17 +37,29 @@ impl Upgrade {
         let (at, package, version) = match Vec::from_iter(line.splitn(7, ' '))[..] {
             [date, time, "upgrade", package, old, new] if old != new => {
                 let at: civil::DateTime = format!("{date}T{time}").parse().ok()?;
-                (local.to_timestamp(at).ok()?, package.split(':').next()?, new)
+                (
+                    local.to_timestamp(at).ok()?,
+                    package.split(':').next()?,
+                    new,
+                )
             }
             [time, _, "Upgrade:", name_version_release] => {
-                let (package, version) = name_version_release.rsplit_once('-')?.0.rsplit_once('-')?;
+                let (package, version) =
+                    name_version_release.rsplit_once('-')?.0.rsplit_once('-')?;
                 (time.parse().ok()?, package, version)
             }
             _ => return None,
         };
-        let version =
-            version.rsplit(':').next()?.split(|char: char| !char.is_ascii_digit() && char != '.').next()?;
+        let version = version
+            .rsplit(':')
+            .next()?
+            .split(|char: char| !char.is_ascii_digit() && char != '.')
+            .next()?;
         let is_wanted = PACKAGES.contains(&package) && (1..20).contains(&version.len());
-        is_wanted.then(|| Self { at, package: package.to_owned(), version: version.to_owned() })
+        is_wanted.then(|| Self {
+            at,
+            package: package.to_owned(),
+            version: version.to_owned(),
+        })
     }
 }

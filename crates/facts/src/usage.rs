@@ -71,7 +71,12 @@ impl Gauge {
 
     /// Whether it has done so since the task started.
     pub fn was_reached(&self) -> bool {
-        self.is_reached() || if self.resource == Resource::Cpu { self.used >= 75 } else { self.hits > 0 }
+        self.is_reached()
+            || if self.resource == Resource::Cpu {
+                self.used >= 75
+            } else {
+                self.hits > 0
+            }
     }
 }
 

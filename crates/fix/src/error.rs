@@ -88,12 +88,22 @@ impl FixError {
     /// Wraps an error of the system.
     pub fn io(action: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
-        move |source| Self::Io { action, path, source }
+        move |source| Self::Io {
+            action,
+            path,
+            source,
+        }
     }
 
     /// The HTTP status with which the engine refused a request.
     pub(super) fn refused_by_engine(&self) -> bool {
-        matches!(self, Self::Api { why: GapReason::Refused { .. }, .. })
+        matches!(
+            self,
+            Self::Api {
+                why: GapReason::Refused { .. },
+                ..
+            }
+        )
     }
 
     /// Whether a program ran and answered with this exit status.

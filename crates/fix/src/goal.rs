@@ -64,7 +64,15 @@ impl Goal {
     /// For an interrupted fix, of which no earlier examination is left.
     pub(crate) fn without_vitals(problem: Problem) -> Self {
         let (restores, services, held, others, resolved) = Default::default();
-        Self { problem, restores, services, held, others, resolved, cycles_engine: false }
+        Self {
+            problem,
+            restores,
+            services,
+            held,
+            others,
+            resolved,
+            cycles_engine: false,
+        }
     }
 
     /// For a root cause of `before`, and a fix that changes these services.
@@ -77,15 +85,23 @@ impl Goal {
         for vital in before.vitals.iter() {
             match vital.state() {
                 State::Holds => drop(goal.held.insert(vital.part.clone())),
-                State::Broken if explains(cause, vital) => drop(goal.restores.insert(vital.part.clone())),
+                State::Broken if explains(cause, vital) => {
+                    drop(goal.restores.insert(vital.part.clone()))
+                }
                 _ => {}
             }
         }
-        goal.services.extend(changed.into_iter().map(Subject::workload));
+        goal.services
+            .extend(changed.into_iter().map(Subject::workload));
         if let Subject::Service(_) = cause.finding.subject {
             goal.services.insert(cause.finding.subject.clone());
         }
-        goal.others.extend(before.findings.iter().map(|other| Problem::of(&other.finding)));
+        goal.others.extend(
+            before
+                .findings
+                .iter()
+                .map(|other| Problem::of(&other.finding)),
+        );
         goal.others.remove(&goal.problem);
         goal
     }
@@ -107,7 +123,10 @@ impl Goal {
         let not_enough = |vital: &Vital| {
             Verification::NotEnough(format!("its cause is gone, but {}", vital.part.failure()))
         };
-        if let Some(vital) = own.iter().find(|vital| self.held.contains(&vital.part) && !self.cycles_engine) {
+        if let Some(vital) = own
+            .iter()
+            .find(|vital| self.held.contains(&vital.part) && !self.cycles_engine)
+        {
             return (
                 Verification::Failed(format!("since the fix, {}", vital.part.failure())),
                 Some(RECOVERY_GRACE),
@@ -116,7 +135,10 @@ impl Goal {
         if let Some(vital) = own.first() {
             return (not_enough(vital), Some(RECOVERY_GRACE));
         }
-        if let Some(vital) = foreign.iter().find(|vital| self.restores.contains(&vital.part)) {
+        if let Some(vital) = foreign
+            .iter()
+            .find(|vital| self.restores.contains(&vital.part))
+        {
             return (not_enough(vital), None);
         }
 
@@ -124,10 +146,17 @@ impl Goal {
             .clone()
             .filter(|vital| vital.gap().is_some() || self.aims_at(vital) && vital.is_awaited());
         if let Some(vital) = awaited.max_by_key(|vital| grace_for(vital)) {
-            return (Verification::Unknown(vital.evidence.clone()), Some(grace_for(vital)));
+            return (
+                Verification::Unknown(vital.evidence.clone()),
+                Some(grace_for(vital)),
+            );
         }
         if let Some(why) = self.problem.why_unseen(after) {
-            let grace = if after.is_starting() { STARTING_GRACE } else { Duration::ZERO };
+            let grace = if after.is_starting() {
+                STARTING_GRACE
+            } else {
+                Duration::ZERO
+            };
             return (Verification::Unknown(why), Some(grace));
         }
         match concerned
@@ -135,8 +164,15 @@ impl Goal {
             .find(|vital| self.is_unproven(vital) && !self.is_closed_otherwise(vital, after))
         {
             Some(vital) => {
-                let why = format!("nothing shows yet that {}: {}", vital.part.success(), vital.evidence);
-                (Verification::Unknown(why), vital.failed_hops().next().map(|_| Duration::ZERO))
+                let why = format!(
+                    "nothing shows yet that {}: {}",
+                    vital.part.success(),
+                    vital.evidence
+                );
+                (
+                    Verification::Unknown(why),
+                    vital.failed_hops().next().map(|_| Duration::ZERO),
+                )
             }
             None => (Verification::Fixed, None),
         }
@@ -144,38 +180,57 @@ impl Goal {
 
     /// What was broken and is seen to work now, as a clause. The last kind of vital is the nearest to the users.
     pub(crate) fn proof(&self, after: &Diagnosis) -> Option<String> {
-        let restored = self.restores.iter().filter_map(|part| after.vitals.get(part));
-        restored.rev().find(|vital| vital.health == Health::Holds).map(|vital| vital.part.success())
+        let restored = self
+            .restores
+            .iter()
+            .filter_map(|part| after.vitals.get(part));
+        restored
+            .rev()
+            .find(|vital| vital.health == Health::Holds)
+            .map(|vital| vital.part.success())
     }
 
     /// Whether it is a member of the same program as one that the fix is about. One member alone is no cluster.
     fn is_peer(&self, vital: &Vital, after: &Diagnosis) -> bool {
-        let Part::Member { program: own, .. } = vital.part else { return false };
+        let Part::Member { program: own, .. } = vital.part else {
+            return false;
+        };
         after.vitals.iter().any(|other| {
-            matches!(other.part, Part::Member { program, .. } if program == own) && self.aims_at(other)
+            matches!(other.part, Part::Member { program, .. } if program == own)
+                && self.aims_at(other)
         })
     }
 
     /// Whether it is the port of a bystander that a firewall closes on purpose, so that no probe can show it to work.
     fn is_closed_otherwise(&self, vital: &Vital, after: &Diagnosis) -> bool {
-        let Part::Port { port, .. } = vital.part else { return false };
+        let Part::Port { port, .. } = vital.part else {
+            return false;
+        };
         !self.services.contains(&vital.part.subject())
-            && after
-                .all_findings()
-                .any(|finding| finding.severity == Severity::Warning && finding.flows.contains(&port))
+            && after.all_findings().any(|finding| {
+                finding.severity == Severity::Warning && finding.flows.contains(&port)
+            })
     }
 
     /// Whether only a request to a site can show the effect.
     pub(crate) fn needs_requests(&self) -> bool {
-        self.restores.iter().any(|part| matches!(part, Part::Site(_)))
+        self.restores
+            .iter()
+            .any(|part| matches!(part, Part::Site(_)))
             || self.problem.check == swarm_checks::service::REQUEST_FAILED.id
     }
 
     fn failure(&self, after: &Diagnosis) -> Option<String> {
         if let Some(finding) = self.problem.find(after) {
-            return Some(format!("{} still finds: {}", finding.check, finding.summary));
+            return Some(format!(
+                "{} still finds: {}",
+                finding.check, finding.summary
+            ));
         }
-        let returned = self.resolved.iter().find(|earlier| earlier.find(after).is_some())?;
+        let returned = self
+            .resolved
+            .iter()
+            .find(|earlier| earlier.find(after).is_some())?;
         Some(format!("it brings back {returned}"))
     }
 
@@ -184,10 +239,9 @@ impl Goal {
     }
 
     fn has_other_cause(&self, vital: &Vital, after: &Diagnosis) -> bool {
-        after
-            .findings
-            .iter()
-            .any(|cause| self.others.contains(&Problem::of(&cause.finding)) && explains(cause, vital))
+        after.findings.iter().any(|cause| {
+            self.others.contains(&Problem::of(&cause.finding)) && explains(cause, vital)
+        })
     }
 
     /// Whether the fix is about a vital that was neither seen to work nor counts as broken.
@@ -195,13 +249,16 @@ impl Goal {
         let is_essential = self.restores.contains(&vital.part)
             || self.aims_at(vital) && matches!(vital.part, Part::Service(_) | Part::Member { .. });
         // A worker cannot ask whether it is Ready, so it goes by its own engine.
-        let is_seen_from_inside = matches!(vital.part, Part::Node(_)) && vital.failed_hops().next().is_none();
+        let is_seen_from_inside =
+            matches!(vital.part, Part::Node(_)) && vital.failed_hops().next().is_none();
         is_essential && vital.state() == State::Unknown && !is_seen_from_inside
     }
 }
 
 fn explains(cause: &Cause, vital: &Vital) -> bool {
-    cause.findings().any(|finding| vital.is_explained_by(finding))
+    cause
+        .findings()
+        .any(|finding| vital.is_explained_by(finding))
 }
 
 fn grace_for(vital: &Vital) -> Duration {
@@ -217,8 +274,13 @@ mod tests {
     use super::*;
 
     fn broken_nifi() -> Diagnosis {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/nifi-not-certified.tar.zst");
-        swarm_diagnosis::offline(&[path.into()], &Default::default()).unwrap().1
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../fixtures/nifi-not-certified.tar.zst"
+        );
+        swarm_diagnosis::offline(&[path.into()], &Default::default())
+            .unwrap()
+            .1
     }
 
     #[test]
@@ -227,13 +289,18 @@ mod tests {
         let goal = Goal::new(&diagnosis.findings[0], [], &diagnosis);
         assert!(matches!(goal.judge(&diagnosis).0, Verification::Failed(_)));
         diagnosis.findings.clear();
-        assert!(matches!(goal.judge(&diagnosis).0, Verification::NotEnough(_)));
+        assert!(matches!(
+            goal.judge(&diagnosis).0,
+            Verification::NotEnough(_)
+        ));
     }
 
     #[test]
     fn a_finding_about_another_object_of_the_same_name_is_another_problem() {
         let mut diagnosis = broken_nifi();
-        let goal = Goal::without_vitals(Problem::of(diagnosis.findings[0].finding.of_object("first")));
+        let goal = Goal::without_vitals(Problem::of(
+            diagnosis.findings[0].finding.of_object("first"),
+        ));
         diagnosis.findings[0].finding.of_object("second");
         assert_eq!(goal.judge(&diagnosis).0, Verification::Fixed);
     }

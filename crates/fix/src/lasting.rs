@@ -53,19 +53,26 @@ impl Owner {
                 items(&spec["TaskTemplate"]["Networks"]).any(|own| own["Target"] == network["Id"])
             })
         };
-        let mut images = items(services)
-            .map(|other| base_name(text(&other["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"])));
+        let mut images = items(services).map(|other| {
+            base_name(text(
+                &other["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"],
+            ))
+        });
         match spec["Labels"]["com.docker.stack.namespace"].as_str() {
             _ if is_on("dokploy-network") => Self::Dokploy,
             Some(name) => Self::Stack {
                 name: name.to_owned(),
                 has_portainer: images.any(|image| image.starts_with("portainer")),
             },
-            None if is_on("captain-overlay-network") || spec["Labels"]["com.caprover.managed"] == "true" => {
+            None if is_on("captain-overlay-network")
+                || spec["Labels"]["com.caprover.managed"] == "true" =>
+            {
                 Self::CapRover
             }
             // An application that has lost the network is still Dokploy's.
-            None if items(services).any(|other| other["Spec"]["Name"] == "dokploy") => Self::Dokploy,
+            None if items(services).any(|other| other["Spec"]["Name"] == "dokploy") => {
+                Self::Dokploy
+            }
             None => Self::Nobody,
         }
     }
@@ -73,7 +80,11 @@ impl Owner {
 
 impl Expiry {
     pub(crate) fn at_reboot(advice: impl Into<String>, lines: Vec<String>) -> Self {
-        Self { until: Until::Reboot, advice: advice.into(), lines }
+        Self {
+            until: Until::Reboot,
+            advice: advice.into(),
+            lines,
+        }
     }
 
     /// `None` if no deployment would undo these changes.
@@ -83,21 +94,45 @@ impl Expiry {
         let (place, lines) = match &diff.owner {
             Owner::Nobody => return None,
             Owner::Dokploy if is_variable => ("Dokploy, under Environment".to_owned(), Vec::new()),
-            Owner::Dokploy => ("Dokploy, under Advanced or in its compose file".to_owned(), Vec::new()),
-            Owner::CapRover if is_variable => ("CapRover, under App Configs".to_owned(), Vec::new()),
-            Owner::CapRover => {
-                ("CapRover, under App Configs or in its Service Update Override".to_owned(), Vec::new())
+            Owner::Dokploy => (
+                "Dokploy, under Advanced or in its compose file".to_owned(),
+                Vec::new(),
+            ),
+            Owner::CapRover if is_variable => {
+                ("CapRover, under App Configs".to_owned(), Vec::new())
             }
-            Owner::Stack { name, has_portainer } => {
-                let panel = if *has_portainer { " (in Portainer: its stack editor, or Git)" } else { "" };
-                (format!("the file of the stack {name}{panel}"), stack_file::snippet(diff, name))
+            Owner::CapRover => (
+                "CapRover, under App Configs or in its Service Update Override".to_owned(),
+                Vec::new(),
+            ),
+            Owner::Stack {
+                name,
+                has_portainer,
+            } => {
+                let panel = if *has_portainer {
+                    " (in Portainer: its stack editor, or Git)"
+                } else {
+                    ""
+                };
+                (
+                    format!("the file of the stack {name}{panel}"),
+                    stack_file::snippet(diff, name),
+                )
             }
         };
         let mut advice = format!("make the same change to {service} in {place}");
-        if diff.settings.iter().any(|setting| setting.form == Form::Secret) {
+        if diff
+            .settings
+            .iter()
+            .any(|setting| setting.form == Form::Secret)
+        {
             advice += ", with the real value in place of the asterisks";
         }
-        Some(Self { until: Until::Deploy, advice, lines })
+        Some(Self {
+            until: Until::Deploy,
+            advice,
+            lines,
+        })
     }
 
     /// What is left for the user on this node.
@@ -108,7 +143,9 @@ impl Expiry {
 
 /// Such as "until the next deploy". `None` for a fix that lasts.
 pub(crate) fn limit(expiries: &[Expiry]) -> Option<&'static str> {
-    match [Until::Deploy, Until::Reboot].map(|event| expiries.iter().any(|expiry| expiry.until == event)) {
+    match [Until::Deploy, Until::Reboot]
+        .map(|event| expiries.iter().any(|expiry| expiry.until == event))
+    {
         [false, false] => None,
         [true, false] => Some("until the next deploy"),
         [false, true] => Some("until the next reboot"),

@@ -122,7 +122,10 @@ impl<'a> FixContext<'a> {
     /// The object at this path; `None` if the engine has none.
     async fn find(&self, path: &str) -> Result<Option<Value>> {
         match self.get(path).await {
-            Err(FixError::Api { why: GapReason::Refused { status: 404, .. }, .. }) => Ok(None),
+            Err(FixError::Api {
+                why: GapReason::Refused { status: 404, .. },
+                ..
+            }) => Ok(None),
             answer => answer.map(Some),
         }
     }
@@ -135,7 +138,9 @@ impl<'a> FixContext<'a> {
     async fn ensure_not_interrupted(&self) -> Result<()> {
         // The signals are received while this task waits.
         tokio::task::yield_now().await;
-        self.interrupts.caught().map_or(Ok(()), |signal| Err(FixError::Interrupted(signal)))
+        self.interrupts
+            .caught()
+            .map_or(Ok(()), |signal| Err(FixError::Interrupted(signal)))
     }
 
     /// Refuses where the engine is not the one that was examined.
@@ -212,7 +217,10 @@ pub fn fix<'a>(
         let plans_only = fixing.dry_run || fixing.emit_script.is_some();
         let work = async {
             // The move of the only manager is made on that node, and its workers follow.
-            if run.fleet.all_nodes && allowed == Some(Level::Destructive) && fixing.advertise_addr.is_none() {
+            if run.fleet.all_nodes
+                && allowed == Some(Level::Destructive)
+                && fixing.advertise_addr.is_none()
+            {
                 let why = "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive";
                 return Err(ExpectedError::usage(why));
             }
@@ -228,7 +236,11 @@ pub fn fix<'a>(
                     "--fix=safe --yes applies what is safe, --fix=disruptive --yes also what restarts tasks or dockerd, and --dry-run shows it",
                 )?;
             }
-            let permission = Permission { yes: fixing.yes, level: allowed, confirm: &fixing.confirm };
+            let permission = Permission {
+                yes: fixing.yes,
+                level: allowed,
+                confirm: &fixing.confirm,
+            };
             let session = Session {
                 run: run.clone(),
                 may_offer_ssh: !run.fleet.all_nodes && only.is_none(),
@@ -243,26 +255,45 @@ pub fn fix<'a>(
             };
             Box::pin(session.run(plans_only)).await
         };
-        interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+        interrupts
+            .during(work)
+            .await
+            .map_err(|error| ExpectedError::usage(error.to_string()))?
     })
 }
 
 /// Reads the file of `--stack`. Refuses one that could not be edited, before anything is changed.
 fn real_stack_file(run: &Run) -> std::result::Result<Option<StackFile>, ExpectedError> {
-    let Some(given) = &run.stack_file else { return Ok(None) };
-    let path = given.canonicalize().map_err(|error| ExpectedError::file("read", given, &error))?;
-    let refused =
-        |why: &dyn std::fmt::Display| ExpectedError::usage(format!("cannot edit {}: {why}", given.display()));
-    let content =
-        RealSystem::of_files().config(&path).map_err(|error| ExpectedError::usage(error.to_string()))?;
-    let text = String::from_utf8(content.unwrap_or_default()).map_err(|_| refused(&"it is not UTF-8"))?;
+    let Some(given) = &run.stack_file else {
+        return Ok(None);
+    };
+    let path = given
+        .canonicalize()
+        .map_err(|error| ExpectedError::file("read", given, &error))?;
+    let refused = |why: &dyn std::fmt::Display| {
+        ExpectedError::usage(format!("cannot edit {}: {why}", given.display()))
+    };
+    let content = RealSystem::of_files()
+        .config(&path)
+        .map_err(|error| ExpectedError::usage(error.to_string()))?;
+    let text =
+        String::from_utf8(content.unwrap_or_default()).map_err(|_| refused(&"it is not UTF-8"))?;
     stack_file::validate(&text).map_err(|obstacle| refused(&obstacle))?;
-    Ok(Some(StackFile { path, text, origin: OnceCell::new(), confirmed: OnceCell::new() }))
+    Ok(Some(StackFile {
+        path,
+        text,
+        origin: OnceCell::new(),
+        confirmed: OnceCell::new(),
+    }))
 }
 
 /// Refuses where changes of this process would not reach the host of the engine.
 fn ensure_here(bundle: bool, system: &RealSystem) -> std::result::Result<(), ExpectedError> {
-    let why = if bundle { Some("the facts come from a bundle".to_owned()) } else { system.foreign() };
+    let why = if bundle {
+        Some("the facts come from a bundle".to_owned())
+    } else {
+        system.foreign()
+    };
     match why {
         None => Ok(()),
         Some(why) => Err(ExpectedError::usage(format!(
@@ -277,8 +308,9 @@ fn ensure_answerable(yes: bool, hint: &str) -> std::result::Result<(), ExpectedE
     if yes || std::io::stdin().is_terminal() {
         return Ok(());
     }
-    let why =
-        format!("standard input is not a terminal, so nothing can be confirmed. Nothing was changed; {hint}");
+    let why = format!(
+        "standard input is not a terminal, so nothing can be confirmed. Nothing was changed; {hint}"
+    );
     Err(ExpectedError::refused(why))
 }
 
@@ -298,9 +330,15 @@ pub fn undo<'a>(
         let last = if may_offer { last_fix(kept)? } else { None };
         let Some(id) = receipt.or(last.as_deref()) else {
             let (lines, _) = history(kept)?;
-            console.say(MessageKind::Plain, "Name the receipt to undo: swarm-doctor undo RECEIPT");
+            console.say(
+                MessageKind::Plain,
+                "Name the receipt to undo: swarm-doctor undo RECEIPT",
+            );
             console.lines(&lines);
-            return Ok(Ended { exit: Some(ExitCode::Usage), ..Ended::default() });
+            return Ok(Ended {
+                exit: Some(ExitCode::Usage),
+                ..Ended::default()
+            });
         };
         let interrupts = Interrupts::default();
         let work = async {
@@ -310,7 +348,10 @@ pub fn undo<'a>(
             let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
             undo_receipt(id, &state.receipts, confirmation, &context, console).await
         };
-        interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+        interrupts
+            .during(work)
+            .await
+            .map_err(|error| ExpectedError::usage(error.to_string()))?
     })
 }
 
@@ -318,8 +359,8 @@ pub fn undo<'a>(
 fn last_fix(kept: &Receipts) -> Result<Option<String>> {
     let records = journal::records(&kept.state_dir.join("receipts"), &RealSystem::of_files())?;
     let readable = records.into_iter().filter_map(|(_, record)| record.ok());
-    let in_place =
-        readable.filter(|record| record.outcome != Some(Outcome::RolledBack) && !record.needs_no_undo());
+    let in_place = readable
+        .filter(|record| record.outcome != Some(Outcome::RolledBack) && !record.needs_no_undo());
     Ok(in_place.map(|record| record.id).max())
 }
 
@@ -334,27 +375,59 @@ pub async fn undo_receipt(
     context: &FixContext<'_>,
     console: &Console,
 ) -> std::result::Result<Ended, ExpectedError> {
-    let ended = |summary: String, exit| Ended { summary, exit: Some(exit), ..Ended::default() };
+    let ended = |summary: String, exit| Ended {
+        summary,
+        exit: Some(exit),
+        ..Ended::default()
+    };
     let (record, level, lines, notes) = match undo::plan(receipts, id, context).await? {
         undo::Decision::Nothing(why) => return Ok(ended(why, ExitCode::Healthy)),
-        undo::Decision::Ready { record, level, lines, notes } => (record, level, lines, notes),
+        undo::Decision::Ready {
+            record,
+            level,
+            lines,
+            notes,
+        } => (record, level, lines, notes),
     };
     let begun = &record.begun;
-    console.say(MessageKind::Plain, &format!("{id}: {} on {}: {}", begun.check, begun.subject, begun.title));
-    console.say(MessageKind::Plain, &format!("Undoing it is {}:", level.as_str()));
+    console.say(
+        MessageKind::Plain,
+        &format!(
+            "{id}: {} on {}: {}",
+            begun.check, begun.subject, begun.title
+        ),
+    );
+    console.say(
+        MessageKind::Plain,
+        &format!("Undoing it is {}:", level.as_str()),
+    );
     console.lines(&lines);
-    notes.iter().for_each(|note| console.say(MessageKind::Plain, note));
-    let permission =
-        Permission { yes: confirmation.yes, level: confirmation.level, confirm: &confirmation.confirm };
+    notes
+        .iter()
+        .for_each(|note| console.say(MessageKind::Plain, note));
+    let permission = Permission {
+        yes: confirmation.yes,
+        level: confirmation.level,
+        confirm: &confirmation.confirm,
+    };
     match undo::consent(&record, level, permission, context) {
         Consent::Given => {}
         Consent::Withheld(why) => return Err(ExpectedError::refused(format!("not undone: {why}"))),
         // A script that names the receipt has confirmed a safe undo.
         Consent::Asked { .. } if level == Level::Safe && !std::io::stdin().is_terminal() => {}
         Consent::Asked { name } => {
-            ensure_answerable(false, &format!("--yes --level {} confirms it", level.as_str()))?;
-            if !consent::confirmed(console, &context.interrupts, "Undo this", &context.here, name.as_deref())
-                .await?
+            ensure_answerable(
+                false,
+                &format!("--yes --level {} confirms it", level.as_str()),
+            )?;
+            if !consent::confirmed(
+                console,
+                &context.interrupts,
+                "Undo this",
+                &context.here,
+                name.as_deref(),
+            )
+            .await?
             {
                 return Ok(ended("Nothing was changed.".into(), ExitCode::Refused));
             }
@@ -362,10 +435,16 @@ pub async fn undo_receipt(
     }
     let outcome = undo::apply(receipts, &record, context, console).await?;
     if outcome != Outcome::RolledBack {
-        return Ok(ended(format!("{id} is only partly undone."), ExitCode::Refused));
+        return Ok(ended(
+            format!("{id} is only partly undone."),
+            ExitCode::Refused,
+        ));
     }
     let restored = lines.len();
-    Ok(ended(format!("Undone: {restored} of {restored} operations of {id}."), ExitCode::Healthy))
+    Ok(ended(
+        format!("Undone: {restored} of {restored} operations of {id}."),
+        ExitCode::Healthy,
+    ))
 }
 
 /// One line for each receipt, and whether all could be read.
@@ -377,14 +456,22 @@ pub fn history(kept: &Receipts) -> std::result::Result<(Vec<String>, bool), Expe
     let directory = kept.state_dir.join("receipts");
     let records = journal::records(&directory, &system)?;
     if records.is_empty() {
-        return Ok((vec![format!("No fixes are recorded in {}.", kept.state_dir.display())], true));
+        return Ok((
+            vec![format!(
+                "No fixes are recorded in {}.",
+                kept.state_dir.display()
+            )],
+            true,
+        ));
     }
     let readable = records.iter().all(|(_, record)| record.is_ok());
     let line = |(id, record): &(String, Result<journal::Record>)| match record {
         Ok(record) => {
             let outcome = record.outcome.map_or("interrupted", Outcome::as_str);
             let undo = match record.outcome {
-                Some(Outcome::Fixed | Outcome::DoneHere | Outcome::Unverified | Outcome::NotFixed) => {
+                Some(
+                    Outcome::Fixed | Outcome::DoneHere | Outcome::Unverified | Outcome::NotFixed,
+                ) => {
                     if record.may_be_irreversible() {
                         ", cannot be undone"
                     } else if record.needs_no_undo() {
@@ -398,8 +485,15 @@ pub fn history(kept: &Receipts) -> std::result::Result<(Vec<String>, bool), Expe
             let begun = &record.begun;
             let mut shown = begun.shown.changes.clone();
             shown.extend(lasting::limit(&begun.shown.expiries).map(str::to_owned));
-            let shown = if shown.is_empty() { String::new() } else { format!(" ({})", shown.join("; ")) };
-            format!("{id}  {outcome}{undo}  {} on {}: {}{shown}", begun.check, begun.subject, begun.title)
+            let shown = if shown.is_empty() {
+                String::new()
+            } else {
+                format!(" ({})", shown.join("; "))
+            };
+            format!(
+                "{id}  {outcome}{undo}  {} on {}: {}{shown}",
+                begun.check, begun.subject, begun.title
+            )
         }
         Err(error) => format!("{id}  damaged  {error}"),
     };

@@ -32,12 +32,20 @@ impl State {
             ))
         };
         let user = nix::unistd::geteuid();
-        let nearest = directory.ancestors().find_map(|path| fs::metadata(path).ok());
-        if !user.is_root() && nearest.is_some_and(|folder| folder.uid() == 0 && folder.mode() & 0o022 == 0) {
+        let nearest = directory
+            .ancestors()
+            .find_map(|path| fs::metadata(path).ok());
+        if !user.is_root()
+            && nearest.is_some_and(|folder| folder.uid() == 0 && folder.mode() & 0o022 == 0)
+        {
             return Err(failed(&"only root may; run this with sudo"));
         }
         let create = |path: &Path| {
-            DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(|error| failed(&error))
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(path)
+                .map_err(|error| failed(&error))
         };
         create(directory)?;
         let metadata = fs::symlink_metadata(directory).map_err(|error| failed(&error))?;
@@ -50,10 +58,17 @@ impl State {
         let receipts = directory.join("receipts");
         create(&receipts)?;
         for synced in [directory, &directory.join("..")] {
-            File::open(synced).and_then(|synced| synced.sync_all()).map_err(|error| failed(&error))?;
+            File::open(synced)
+                .and_then(|synced| synced.sync_all())
+                .map_err(|error| failed(&error))?;
         }
         let mut open = OpenOptions::new();
-        let open = open.read(true).write(true).create(true).truncate(false).mode(0o600);
+        let open = open
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .mode(0o600);
         let file = open
             .custom_flags(libc::O_NOFOLLOW)
             .open(directory.join("lock"))
@@ -70,22 +85,34 @@ impl State {
                 Err((mut file, Errno::EWOULDBLOCK)) => {
                     let mut pid = String::new();
                     drop(file.read_to_string(&mut pid));
-                    let why = format!("another swarm-doctor (pid {}) is changing this node", pid.trim());
+                    let why = format!(
+                        "another swarm-doctor (pid {}) is changing this node",
+                        pid.trim()
+                    );
                     return Err(FixError::Refused(why));
                 }
                 Err((_, error)) => return Err(failed(&error)),
             }
         };
         let noted = lock.set_len(0).and_then(|()| lock.rewind());
-        noted.and_then(|()| write!(lock, "{}", std::process::id())).map_err(|error| failed(&error))?;
-        Ok(Self { receipts, _lock: lock })
+        noted
+            .and_then(|()| write!(lock, "{}", std::process::id()))
+            .map_err(|error| failed(&error))?;
+        Ok(Self {
+            receipts,
+            _lock: lock,
+        })
     }
 }
 
 /// Lets a fix that starts wait while receipts are read. `None` if one runs, or if none ever has.
 pub(super) fn for_reading(directory: &Path) -> Option<Flock<File>> {
     let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
-    let file = OpenOptions::new().read(true).custom_flags(flags).open(directory.join("lock")).ok()?;
+    let file = OpenOptions::new()
+        .read(true)
+        .custom_flags(flags)
+        .open(directory.join("lock"))
+        .ok()?;
     Flock::lock(file, FlockArg::LockSharedNonblock).ok()
 }
 
@@ -104,7 +131,10 @@ mod tests {
             fs::set_permissions(directory, Permissions::from_mode(mode)).unwrap();
         }
         symlink(&private, &link).unwrap();
-        for (directory, why) in [(&open, "other users can write to it"), (&link, "it is a symbolic link")] {
+        for (directory, why) in [
+            (&open, "other users can write to it"),
+            (&link, "it is a symbolic link"),
+        ] {
             let error = State::lock(directory).unwrap_err().to_string();
             assert!(error.contains(why), "{error}");
             assert_eq!(fs::read_dir(directory).unwrap().count(), 0);

@@ -23,19 +23,32 @@ pub(crate) async fn ensure_possible(
     source: &Source,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    if context.system.engine_pid().is_none() || check.is_some_and(|check| NEXT_START.contains(&check)) {
+    if context.system.engine_pid().is_none()
+        || check.is_some_and(|check| NEXT_START.contains(&check))
+    {
         return Ok(());
     }
     let catalogue = Policy::default().catalogue;
-    let selection =
-        Selection::of(&NEXT_START.map(str::to_owned), "the fix", &catalogue).map_err(FixError::Failed)?;
-    let (run, policy) =
-        (Run { source: source.clone(), ..Run::default() }, Policy::of_checks(catalogue, selection));
-    let examined = context.interrupts.unless_caught(examine(&run, &policy, ExtraFacts::default())).await?;
+    let selection = Selection::of(&NEXT_START.map(str::to_owned), "the fix", &catalogue)
+        .map_err(FixError::Failed)?;
+    let (run, policy) = (
+        Run {
+            source: source.clone(),
+            ..Run::default()
+        },
+        Policy::of_checks(catalogue, selection),
+    );
+    let examined = context
+        .interrupts
+        .unless_caught(examine(&run, &policy, ExtraFacts::default()))
+        .await?;
     let (_, diagnosis) = examined.map_err(|error| FixError::Failed(error.to_string()))?;
-    let is_obstacle =
-        |finding: &&Finding| finding.severity == Severity::Error && NEXT_START.contains(&&*finding.check);
-    let Some(obstacle) = diagnosis.all_findings().find(is_obstacle) else { return Ok(()) };
+    let is_obstacle = |finding: &&Finding| {
+        finding.severity == Severity::Error && NEXT_START.contains(&&*finding.check)
+    };
+    let Some(obstacle) = diagnosis.all_findings().find(is_obstacle) else {
+        return Ok(());
+    };
     Err(FixError::Refused(format!(
         "dockerd would not start again; first run `swarm-doctor fix {}`",
         obstacle.check

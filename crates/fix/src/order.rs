@@ -41,7 +41,11 @@ pub(crate) enum Order {
         heading: Heading,
     },
     /// Closes that receipt, or rolls it back. The answer is the [`Outcome`]. 1.0.0 sends only `is_fixed`.
-    Close { receipt: String, is_fixed: bool, outcome: Option<Outcome> },
+    Close {
+        receipt: String,
+        is_fixed: bool,
+        outcome: Option<Outcome>,
+    },
     /// The answer is what the newest receipt has shown. Only 1.0.0 asks for it.
     Recall,
 }
@@ -71,14 +75,24 @@ impl Order {
     async fn carry_out(self, worker: &Worker<'_>, run: &Run) -> Result<Value> {
         match self {
             Self::Preview(work) => Ok(json!(Preview::of(&plan(work, worker, run).await?))),
-            Self::Apply { work, digest, heading } => {
+            Self::Apply {
+                work,
+                digest,
+                heading,
+            } => {
                 let planned = plan(work, worker, run).await?;
                 if Preview::of(&planned).digest != digest {
-                    return Err(FixError::Changed { what: "the object of this fix".into() });
+                    return Err(FixError::Changed {
+                        what: "the object of this fix".into(),
+                    });
                 }
                 Ok(worker.apply(planned, heading).await?.into())
             }
-            Self::Close { receipt, is_fixed, outcome } => {
+            Self::Close {
+                receipt,
+                is_fixed,
+                outcome,
+            } => {
                 let outcome = outcome.or(is_fixed.then_some(Outcome::Fixed));
                 Ok(json!(
                     worker
@@ -90,7 +104,9 @@ impl Order {
             Self::Recall => {
                 let newest = journal::records(worker.receipts, worker.context.system)?.pop();
                 let newest = newest.map(|(_, record)| record).transpose()?;
-                Ok(json!(newest.map(|record| record.begun.shown).unwrap_or_default()))
+                Ok(json!(
+                    newest.map(|record| record.begun.shown).unwrap_or_default()
+                ))
             }
         }
     }
@@ -106,16 +122,24 @@ impl Order {
             if let Self::Preview(work) | Self::Apply { work, .. } = &self
                 && let Some(rejoin) = &work.rejoin
             {
-                (context.token, context.manager) =
-                    (Some(Secret(rejoin.token.clone())), Some(rejoin.manager.clone()));
+                (context.token, context.manager) = (
+                    Some(Secret(rejoin.token.clone())),
+                    Some(rejoin.manager.clone()),
+                );
             }
             let console = &Console::new(Terminal::PLAIN, Stream::Discard);
-            let worker =
-                Worker { context: &context, source: &run.source, receipts: &state.receipts, console };
+            let worker = Worker {
+                context: &context,
+                source: &run.source,
+                receipts: &state.receipts,
+                console,
+            };
             Box::pin(self.carry_out(&worker, run)).await
         };
-        let answer =
-            interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?;
+        let answer = interrupts
+            .during(work)
+            .await
+            .map_err(|error| ExpectedError::usage(error.to_string()))?;
         Ok(json!(answer.map_err(|error| error.to_string())).to_string())
     }
 }
@@ -134,9 +158,17 @@ async fn plan(mut work: Work, worker: &Worker<'_>, run: &Run) -> Result<Planned>
 /// Examines this node, and takes the steps from its own remedy.
 async fn own_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
     let policy = Policy::of(&run.gate, &[]).map_err(failed)?.for_one();
-    let (_, diagnosis) = swarm_examine::examine(run, &policy, ExtraFacts::default()).await.map_err(failed)?;
-    let (here, level) =
-        (&diagnosis.header.host, if asked.may_disrupt { Level::Disruptive } else { Level::Safe });
+    let (_, diagnosis) = swarm_examine::examine(run, &policy, ExtraFacts::default())
+        .await
+        .map_err(failed)?;
+    let (here, level) = (
+        &diagnosis.header.host,
+        if asked.may_disrupt {
+            Level::Disruptive
+        } else {
+            Level::Safe
+        },
+    );
     let found = diagnosis.all_findings().filter(|finding| {
         finding.check == asked.check && (asked.object.is_none() || finding.object == asked.object)
     });
@@ -159,7 +191,8 @@ pub fn serve_order<'a>(
             FROM_INPUT => serde_json::from_reader(std::io::stdin().lock().take(MAX_BYTES)),
             _ => serde_json::from_str(order),
         };
-        let order: Order = parsed.map_err(|error| ExpectedError::usage(format!("--order: {error}")))?;
+        let order: Order =
+            parsed.map_err(|error| ExpectedError::usage(format!("--order: {error}")))?;
         order.serve(&fix.clone().into()).await
     })
 }
@@ -174,7 +207,17 @@ pub fn serve_preview<'a>(
 ) -> LocalBoxFuture<'a, std::result::Result<String, ExpectedError>> {
     Box::pin(async move {
         let may_disrupt = run.fix.flatten() > Some(Level::Safe);
-        let host = HostSteps { check: check.to_owned(), object: None, may_disrupt, steps: Vec::new() };
-        Order::Preview(Work { host: Some(host), ..Work::default() }).serve(run).await
+        let host = HostSteps {
+            check: check.to_owned(),
+            object: None,
+            may_disrupt,
+            steps: Vec::new(),
+        };
+        Order::Preview(Work {
+            host: Some(host),
+            ..Work::default()
+        })
+        .serve(run)
+        .await
     })
 }

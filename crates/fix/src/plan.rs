@@ -40,7 +40,11 @@ pub(super) fn note_open_steps(applied: &[Plan], diagnosis: &mut Diagnosis) -> us
 impl Plan {
     /// What to do about each root cause, the first one first.
     pub fn all(diagnosis: &Diagnosis, here: &NodeName) -> Vec<Self> {
-        diagnosis.findings.iter().map(|cause| Self::of(&cause.finding, here)).collect()
+        diagnosis
+            .findings
+            .iter()
+            .map(|cause| Self::of(&cause.finding, here))
+            .collect()
     }
 
     pub(super) fn of(finding: &Finding, here: &NodeName) -> Self {
@@ -49,7 +53,12 @@ impl Plan {
             && !plan.here.is_empty()
             && let Some(why) = plan.weakness()
         {
-            return Self { here: Vec::new(), rest: plan.steps().to_vec(), too_weak: Some(why), ..plan };
+            return Self {
+                here: Vec::new(),
+                rest: plan.steps().to_vec(),
+                too_weak: Some(why),
+                ..plan
+            };
         }
         // The remedy is named after the better steps before the last resort.
         if plan.lost_managers().is_some()
@@ -63,7 +72,10 @@ impl Plan {
 
     /// All steps of its remedy, in their order.
     pub(super) fn steps(&self) -> &[Step] {
-        self.finding.remedy.as_ref().map_or(&[], |remedy| &remedy.steps)
+        self.finding
+            .remedy
+            .as_ref()
+            .map_or(&[], |remedy| &remedy.steps)
     }
 
     /// The managers that it gives up, if it forces a new cluster.
@@ -76,16 +88,28 @@ impl Plan {
 
     fn weakness(&self) -> Option<&'static str> {
         if self.lost_managers().is_some() && self.finding.confidence < Confidence::High {
-            return Some("the engine has not confirmed yet that there is no leader; try again in a minute");
+            return Some(
+                "the engine has not confirmed yet that there is no leader; try again in a minute",
+            );
         }
         too_weak(&self.finding)
     }
 
     fn split(finding: &Finding, here: &NodeName) -> Self {
-        let mut steps = finding.remedy.iter().flat_map(|remedy| remedy.steps.clone()).collect::<Vec<_>>();
-        let plan = |here, rest| Self { finding: finding.clone(), here, rest, too_weak: None };
+        let mut steps = finding
+            .remedy
+            .iter()
+            .flat_map(|remedy| remedy.steps.clone())
+            .collect::<Vec<_>>();
+        let plan = |here, rest| Self {
+            finding: finding.clone(),
+            here,
+            rest,
+            too_weak: None,
+        };
         // The last resort comes after better steps and is not part of them.
-        let last_resort = |step: &Step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here));
+        let last_resort =
+            |step: &Step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here));
         if let Some(at) = steps.iter().position(last_resort) {
             let step = steps.remove(at);
             // The fix prints the later steps when it is done.
@@ -96,7 +120,10 @@ impl Plan {
         let count = steps.iter().take_while(automatic).count();
         let rest = steps.split_off(count);
         // Half of what belongs together on one node would leave it between two states.
-        if rest.iter().any(|step| step.target().is(here) && !step.is_alternative()) {
+        if rest
+            .iter()
+            .any(|step| step.target().is(here) && !step.is_alternative())
+        {
             plan(Vec::new(), [steps, rest].concat())
         } else {
             plan(steps, rest)
@@ -105,15 +132,26 @@ impl Plan {
 
     /// The check and the subject of its finding.
     pub fn key(&self) -> (String, String) {
-        (self.finding.check.to_string(), self.finding.subject.to_string())
+        (
+            self.finding.check.to_string(),
+            self.finding.subject.to_string(),
+        )
     }
 
     /// Why `--fix` on this node has not resolved it.
     pub(super) fn why_left(&self, here: &NodeName, is_unattended: bool) -> String {
-        let manual = self.rest.iter().find(|step| step.is_manual() && !step.is_alternative());
-        let elsewhere = self.rest.first().filter(|step| !step.is_manual() && !step.target().is(here));
+        let manual = self
+            .rest
+            .iter()
+            .find(|step| step.is_manual() && !step.is_alternative());
+        let elsewhere = self
+            .rest
+            .first()
+            .filter(|step| !step.is_manual() && !step.target().is(here));
         match (&self.too_weak, elsewhere, manual) {
-            _ if !self.here.is_empty() => "its fix was declined, refused or not enough; see above".to_owned(),
+            _ if !self.here.is_empty() => {
+                "its fix was declined, refused or not enough; see above".to_owned()
+            }
             (Some(why), ..) => why.to_string(),
             (_, Some(step), _) => format!("run the fix on {}, or add --all-nodes", step.target()),
             (.., Some(step)) if !step.repairs().is_empty() && is_unattended => {
@@ -123,7 +161,9 @@ impl Plan {
             (.., Some(step)) if step.effect() == swarm_model::Effect::GrantsAccess => {
                 "the remedy widens access, so it is your decision".to_owned()
             }
-            (.., Some(step)) if step.commands().is_empty() || step.effect() == swarm_model::Effect::Reads => {
+            (.., Some(step))
+                if step.commands().is_empty() || step.effect() == swarm_model::Effect::Reads =>
+            {
                 "it needs a value or a decision from you".to_owned()
             }
             (.., Some(_)) => "its commands need your review, and have no automatic undo".to_owned(),
@@ -133,23 +173,34 @@ impl Plan {
 
     /// Whether it cannot be rolled back.
     pub fn is_final(&self) -> bool {
-        self.here.iter().any(|step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. }))
+        self.here
+            .iter()
+            .any(|step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. }))
     }
 
     /// Whether other nodes have a necessary part in it.
     pub fn is_shared(&self) -> bool {
-        self.rest.iter().any(|step| matches!(step, Step::Leave { .. } | Step::Join { .. }))
+        self.rest
+            .iter()
+            .any(|step| matches!(step, Step::Leave { .. } | Step::Join { .. }))
     }
 
     /// How much it may affect.
     pub fn level(&self) -> Level {
-        self.here.iter().map(Level::of).fold(self.least(), Level::max)
+        self.here
+            .iter()
+            .map(Level::of)
+            .fold(self.least(), Level::max)
     }
 
     /// The part of it within a level: what is above, and what follows it, is left to others. Where nothing remains, the plan
     /// stays as it is.
     pub fn within(mut self, level: Level) -> Self {
-        let count = self.here.iter().take_while(|step| Level::of(step) <= level).count();
+        let count = self
+            .here
+            .iter()
+            .take_while(|step| Level::of(step) <= level)
+            .count();
         if count > 0 && self.least() <= level {
             let left = self.here.split_off(count);
             self.rest = [left, self.rest].concat();
@@ -208,15 +259,22 @@ mod tests {
         let mut diagnosis = swarm_diagnosis::demo::diagnosis().unwrap();
         let node = NodeName::from("node1");
         let mut plan = Plan::all(&diagnosis, &node).remove(0);
-        let by_hand = |effect, command: &str| Step::manual(&node, effect, "go on", [command.to_owned()]);
-        plan.rest = vec![by_hand(Effect::Reads, "uptime"), by_hand(Effect::Configures, "ip route replace")];
+        let by_hand =
+            |effect, command: &str| Step::manual(&node, effect, "go on", [command.to_owned()]);
+        plan.rest = vec![
+            by_hand(Effect::Reads, "uptime"),
+            by_hand(Effect::Configures, "ip route replace"),
+        ];
         diagnosis.findings.clear();
         assert_eq!(note_open_steps(&[plan], &mut diagnosis), 1);
         let mut shown = Vec::new();
-        Human { page: Page::PLAIN }.render(&diagnosis, &mut shown).unwrap();
+        Human { page: Page::PLAIN }
+            .render(&diagnosis, &mut shown)
+            .unwrap();
         let shown = String::from_utf8(shown).unwrap();
         assert!(
-            shown.contains("Not finished: 1 step left for you") && shown.contains("ip route replace"),
+            shown.contains("Not finished: 1 step left for you")
+                && shown.contains("ip route replace"),
             "{shown}"
         );
         assert!(!shown.contains("Healthy"), "{shown}");

@@ -31,16 +31,24 @@ impl Problem {
     }
 
     pub(crate) fn find<'d>(&self, diagnosis: &'d Diagnosis) -> Option<&'d Finding> {
-        diagnosis.all_findings().find(|finding| Self::of(finding) == *self)
+        diagnosis
+            .all_findings()
+            .find(|finding| Self::of(finding) == *self)
     }
 
     /// Why its check could not look for it, if that is so.
     pub(crate) fn why_unseen(&self, diagnosis: &Diagnosis) -> Option<String> {
         let check = &self.check;
-        let Some(verdict) = diagnosis.verdicts.iter().find(|verdict| verdict.check == *check) else {
+        let Some(verdict) = diagnosis
+            .verdicts
+            .iter()
+            .find(|verdict| verdict.check == *check)
+        else {
             return Some(format!("{check} did not run"));
         };
-        let (_, gap) = verdict.open().find(|(subject, _)| subject.overlaps(&self.subject))?;
+        let (_, gap) = verdict
+            .open()
+            .find(|(subject, _)| subject.overlaps(&self.subject))?;
         Some(format!("{check} could not decide afterwards: {}", gap.why))
     }
 }
@@ -57,7 +65,10 @@ fn parsed(text: &str) -> Subject {
         return Subject::Cluster;
     }
     if let Some((from, to)) = text.split_once(" -> ") {
-        return Subject::Link { from: from.into(), to: to.into() };
+        return Subject::Link {
+            from: from.into(),
+            to: to.into(),
+        };
     }
     match text.split_once(' ') {
         Some(("service", name)) => Subject::Service(name.to_owned()),
@@ -75,7 +86,10 @@ mod tests {
         for subject in [
             Subject::Cluster,
             Subject::Node("node1".into()),
-            Subject::Link { from: "a".into(), to: "b".into() },
+            Subject::Link {
+                from: "a".into(),
+                to: "b".into(),
+            },
             Subject::Service("web".into()),
             Subject::Network("ingress".into()),
         ] {

@@ -20,11 +20,15 @@ pub(super) async fn apply_all(
     for (index, operation) in operations.iter_mut().enumerate() {
         context.ensure_not_interrupted().await?;
         operation.save(receipt, context)?;
-        receipt.note(&Event::Applying { operation: Box::new(operation.clone()) })?;
+        receipt.note(&Event::Applying {
+            operation: Box::new(operation.clone()),
+        })?;
         console.say(MessageKind::Plain, &format!("... {}", operation.describe()));
         if let Err(error) = operation.apply(&receipt.directory, context).await {
             // The first error is the one that counts.
-            drop(receipt.note(&Event::Failed { why: error.to_string() }));
+            drop(receipt.note(&Event::Failed {
+                why: error.to_string(),
+            }));
             // An operation that was refused changed nothing, so there is nothing of it to roll back.
             if matches!(error, FixError::Refused(_) | FixError::Changed { .. }) {
                 drop(receipt.note(&Event::Reverted { index }));
@@ -46,7 +50,12 @@ pub(super) async fn roll_back(
     let record = receipt.record()?;
     let mut outcome = Outcome::RolledBack;
     let mut journal = Ok(());
-    let steps = record.steps.iter().enumerate().rev().filter(|(_, step)| step.state != StepState::Reverted);
+    let steps = record
+        .steps
+        .iter()
+        .enumerate()
+        .rev()
+        .filter(|(_, step)| step.state != StepState::Reverted);
     let (last, first): (Vec<_>, Vec<_>) =
         steps.partition(|(_, step)| step.operation.reversal() == Reversal::RevertLast);
     let mut engine_started = false;
@@ -74,7 +83,10 @@ pub(super) async fn roll_back(
         }
     }
     if let Err(error) = journal.and(receipt.close(outcome).await) {
-        console.say(MessageKind::Bad, &format!("The journal of {} is incomplete: {error}", receipt.id));
+        console.say(
+            MessageKind::Bad,
+            &format!("The journal of {} is incomplete: {error}", receipt.id),
+        );
     }
     report_outage(&record, context, console).await;
     Ok(outcome)
@@ -82,8 +94,13 @@ pub(super) async fn roll_back(
 
 /// Says what is still down: a rollback restores files and settings, and not the tasks that were stopped.
 async fn report_outage(record: &Record, context: &FixContext<'_>, console: &Console) {
-    let begun =
-        || record.steps.iter().filter(|step| step.state != StepState::Reverted).map(|step| &step.operation);
+    let begun = || {
+        record
+            .steps
+            .iter()
+            .filter(|step| step.state != StepState::Reverted)
+            .map(|step| &step.operation)
+    };
     let outage = if begun().any(Operation::cycles_engine) {
         console.say(MessageKind::Plain, "... wait for the tasks");
         workload::wait(context).await
@@ -104,8 +121,15 @@ async fn took_effect(step: &RecordedStep, context: &FixContext<'_>) -> bool {
 
 impl Record {
     /// The operation that cannot be reverted and took effect, with the reason.
-    pub(super) async fn irreversible(&self, context: &FixContext<'_>) -> Option<(&Operation, &'static str)> {
-        for step in self.steps.iter().filter(|step| step.state != StepState::Reverted) {
+    pub(super) async fn irreversible(
+        &self,
+        context: &FixContext<'_>,
+    ) -> Option<(&Operation, &'static str)> {
+        for step in self
+            .steps
+            .iter()
+            .filter(|step| step.state != StepState::Reverted)
+        {
             if let Reversal::Impossible(why) = step.operation.reversal()
                 && took_effect(step, context).await
             {
@@ -117,19 +141,30 @@ impl Record {
 
     /// Whether an operation was begun that cannot be reverted once it took effect.
     pub(super) fn may_be_irreversible(&self) -> bool {
-        let impossible = |step: &RecordedStep| matches!(step.operation.reversal(), Reversal::Impossible(_));
-        self.steps.iter().any(|step| step.state != StepState::Reverted && impossible(step))
+        let impossible =
+            |step: &RecordedStep| matches!(step.operation.reversal(), Reversal::Impossible(_));
+        self.steps
+            .iter()
+            .any(|step| step.state != StepState::Reverted && impossible(step))
     }
 
     /// Whether nothing has to be rolled back.
     pub(super) fn needs_no_undo(&self) -> bool {
-        let leaves_nothing = |reversal| matches!(reversal, Reversal::Unneeded | Reversal::RevertLast);
-        self.steps.iter().all(|step| leaves_nothing(step.operation.reversal()))
+        let leaves_nothing =
+            |reversal| matches!(reversal, Reversal::Unneeded | Reversal::RevertLast);
+        self.steps
+            .iter()
+            .all(|step| leaves_nothing(step.operation.reversal()))
     }
 
     /// Whether all planned operations took effect, although the fix was interrupted.
     pub async fn is_complete(&self, context: &FixContext<'_>) -> bool {
-        if self.is_undo || self.begun.operations.is_none_or(|planned| self.steps.len() < planned) {
+        if self.is_undo
+            || self
+                .begun
+                .operations
+                .is_none_or(|planned| self.steps.len() < planned)
+        {
             return false;
         }
         for step in &self.steps {
@@ -166,8 +201,11 @@ pub(super) async fn recover(
         step.state == StepState::Begun && matches!(step.operation, Operation::NewCluster(_))
     };
     let was_forcing = record.steps.iter().any(is_forcing);
-    let stopped =
-        was_forcing || record.steps.iter().any(|step| step.operation.reversal() == Reversal::RevertLast);
+    let stopped = was_forcing
+        || record
+            .steps
+            .iter()
+            .any(|step| step.operation.reversal() == Reversal::RevertLast);
     if stopped && record.may_be_irreversible() {
         // Only the engine knows whether it took effect. If it does not start, the operation counts as applied.
         drop(start_engine(context).await);
@@ -182,7 +220,9 @@ pub(super) async fn recover(
         return Ok(Interrupted::ToVerify);
     }
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
-    Ok(Interrupted::RolledBack(roll_back(&mut receipt, context, console).await?))
+    Ok(Interrupted::RolledBack(
+        roll_back(&mut receipt, context, console).await?,
+    ))
 }
 
 /// Closes a receipt.
@@ -192,27 +232,47 @@ pub(super) async fn close(
     outcome: Outcome,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    Receipt::resume(receipts, &record.id, context.system)?.close(outcome).await
+    Receipt::resume(receipts, &record.id, context.system)?
+        .close(outcome)
+        .await
 }
 
 /// Refuses to go on with a fix of another host.
 pub(super) async fn ensure_same_host(record: &Record, context: &FixContext<'_>) -> Result<()> {
     let now = context.system.identity().await;
-    if record.identity.as_ref().is_none_or(|then| then.machine_id == now.machine_id) {
+    if record
+        .identity
+        .as_ref()
+        .is_none_or(|then| then.machine_id == now.machine_id)
+    {
         return Ok(());
     }
-    Err(FixError::Refused(format!("the receipt {} was made on another host", record.id)))
+    Err(FixError::Refused(format!(
+        "the receipt {} was made on another host",
+        record.id
+    )))
 }
 
 /// Refuses to revert on another host or engine, or where the node belongs to another swarm since.
 pub(super) async fn ensure_same_engine(record: &Record, context: &FixContext<'_>) -> Result<()> {
-    let Some(then) = &record.identity else { return Ok(()) };
+    let Some(then) = &record.identity else {
+        return Ok(());
+    };
     let now = context.system.identity().await;
-    let refused = |what: &str| Err(FixError::Refused(format!("{} cannot be undone: {what}", record.id)));
+    let refused = |what: &str| {
+        Err(FixError::Refused(format!(
+            "{} cannot be undone: {what}",
+            record.id
+        )))
+    };
     if now.machine_id != then.machine_id {
         return refused("it was made on another host");
     }
-    if !record.steps.iter().any(|step| step.operation.needs_engine()) {
+    if !record
+        .steps
+        .iter()
+        .any(|step| step.operation.needs_engine())
+    {
         return Ok(());
     }
     match (&now.node_id, &then.node_id) {

@@ -38,8 +38,17 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
             }
         }
         for target in targets {
-            let there: Vec<&Step> = steps.iter().filter(|step| step.target() == target).copied().collect();
-            nodes.entry(target.clone()).or_default().extend(lines(plan, &there, allowed, &mut functions));
+            let there: Vec<&Step> = steps
+                .iter()
+                .filter(|step| step.target() == target)
+                .copied()
+                .collect();
+            nodes.entry(target.clone()).or_default().extend(lines(
+                plan,
+                &there,
+                allowed,
+                &mut functions,
+            ));
         }
     }
     let mut text = format!(
@@ -57,13 +66,19 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
             // Quoted even where it need not be: a host may be called `esac`.
             let quote = if name == node.as_str() { "'" } else { "" };
             text.push_str(&format!("{quote}{name}{quote})\n"));
-            lines.iter().for_each(|line| text.push_str(&format!("    {line}\n")));
+            lines
+                .iter()
+                .for_each(|line| text.push_str(&format!("    {line}\n")));
             text.push_str("    ;;\n");
         } else {
             // Which hosts these are is not known here, so that nothing runs.
             elsewhere.push_str(&format!("\n# On {}:\n", one_line(&target.to_string())));
             for line in lines {
-                let line = if line.starts_with('#') { line } else { comment(&line) };
+                let line = if line.starts_with('#') {
+                    line
+                } else {
+                    comment(&line)
+                };
                 elsewhere.push_str(&format!("{line}\n"));
             }
         }
@@ -76,18 +91,27 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
 /// The lines of a plan for one target.
 fn lines(plan: &Plan, steps: &[&Step], allowed: Level, functions: &mut Functions) -> Vec<String> {
     let (check, subject) = plan.key();
-    let mut lines =
-        vec![format!("# {}", one_line(&format!("{check} on {subject}: {}", plan.finding.summary)))];
+    let mut lines = vec![format!(
+        "# {}",
+        one_line(&format!("{check} on {subject}: {}", plan.finding.summary))
+    )];
     let level = steps
         .iter()
         .filter(|step| !step.is_manual())
         .map(|step| Level::of(step))
         .fold(plan.least(), Level::max);
-    let first_manual = steps.iter().position(|step| is_manual(step)).unwrap_or(steps.len());
+    let first_manual = steps
+        .iter()
+        .position(|step| is_manual(step))
+        .unwrap_or(steps.len());
     // What follows an instruction for a person waits for it; a sequence with a gap must not run up to the gap.
     let has_gap = first_manual < steps.len() || steps.iter().any(|step| has_placeholder(step));
     let reason = if level > allowed {
-        Some(format!("{} and therefore not run; allow it with --fix={}", level.as_str(), level.as_str()))
+        Some(format!(
+            "{} and therefore not run; allow it with --fix={}",
+            level.as_str(),
+            level.as_str()
+        ))
     } else if plan.too_weak.is_some() {
         plan.too_weak.map(str::to_owned)
     } else if level == Level::Destructive && has_gap {
@@ -115,7 +139,11 @@ fn lines(plan: &Plan, steps: &[&Step], allowed: Level, functions: &mut Functions
 }
 
 fn is_manual(step: &Step) -> bool {
-    step.is_manual() || matches!(step, Step::ForceNewCluster { .. } | Step::RenewCertificate { .. })
+    step.is_manual()
+        || matches!(
+            step,
+            Step::ForceNewCluster { .. } | Step::RenewCertificate { .. }
+        )
 }
 
 /// Whether plain sh cannot do it, so that swarm-doctor applies the whole remedy: it edits no JSON, and cannot write a line break at
@@ -123,9 +151,10 @@ fn is_manual(step: &Step) -> bool {
 fn needs_doctor(step: &Step) -> bool {
     match step {
         Step::EditJson { .. } | Step::RepairJson { .. } => true,
-        Step::UpdateService { changes, .. } => {
-            changes.iter().filter_map(ServiceChange::text).any(|text| text.ends_with('\n'))
-        }
+        Step::UpdateService { changes, .. } => changes
+            .iter()
+            .filter_map(ServiceChange::text)
+            .any(|text| text.ends_with('\n')),
         _ => false,
     }
 }
@@ -148,7 +177,13 @@ fn runnable(step: &Step, functions: &mut Functions) -> Vec<String> {
         Step::ReloadEngine { .. } => EngineAction::Reload,
         Step::StartEngine { .. } => EngineAction::Start,
         Step::RestartEngine { .. } => EngineAction::Restart,
-        _ => return step.commands().iter().map(|command| one_line(command)).collect(),
+        _ => {
+            return step
+                .commands()
+                .iter()
+                .map(|command| one_line(command))
+                .collect();
+        }
     };
     functions.insert(ENGINE);
     vec![format!("engine {action}")]

@@ -67,7 +67,13 @@ pub async fn prepare(steps: &[Step], backups: &Path, context: &FixContext<'_>) -
 impl<'a> Sequence<'a> {
     /// The caller has to hold the lock on the folder of the receipts.
     pub fn new(context: &'a FixContext<'a>, receipts: &'a Path, console: &'a Console) -> Self {
-        Self { context, receipts, console, engine_cycled: None, cut_off: Vec::new() }
+        Self {
+            context,
+            receipts,
+            console,
+            engine_cycled: None,
+            cut_off: Vec::new(),
+        }
     }
 
     /// Applies the operations, and returns the id of a receipt that stays open for the verification. If one fails, all are rolled back.
@@ -79,8 +85,16 @@ impl<'a> Sequence<'a> {
         heading: Heading,
         planned: &mut Planned,
     ) -> Result<ControlFlow<Attempt, String>> {
-        let Self { context, console, .. } = *self;
-        let Heading { check, subject, title, is_shared, shown } = heading;
+        let Self {
+            context, console, ..
+        } = *self;
+        let Heading {
+            check,
+            subject,
+            title,
+            is_shared,
+            shown,
+        } = heading;
         let identity = context.ensure_same_engine().await?;
         let header = ReceiptHeader::new(
             &check,
@@ -91,8 +105,14 @@ impl<'a> Sequence<'a> {
             identity,
             context,
         );
-        let mut receipt = Receipt::begin(self.receipts, ReceiptHeader { shown, ..header }, context.system)?;
-        if let Err(error) = run::apply_all(&mut planned.operations, &mut receipt, context, console).await {
+        let mut receipt = Receipt::begin(
+            self.receipts,
+            ReceiptHeader { shown, ..header },
+            context.system,
+        )?;
+        if let Err(error) =
+            run::apply_all(&mut planned.operations, &mut receipt, context, console).await
+        {
             return self.fail(receipt, error).await.map(ControlFlow::Break);
         }
         if planned.operations.iter().any(Operation::cycles_engine) {
@@ -124,12 +144,21 @@ impl<'a> Sequence<'a> {
         if record.irreversible(self.context).await.is_some() {
             show_aftermath(&record, self.receipts, self.context, self.console).await;
             if matches!(error, FixError::Interrupted(_)) {
-                return Ok(Attempt { outcome: None, id: record.id, error });
+                return Ok(Attempt {
+                    outcome: None,
+                    id: record.id,
+                    error,
+                });
             }
         }
-        self.console.say(MessageKind::Bad, &format!("Rolling back: {error}"));
+        self.console
+            .say(MessageKind::Bad, &format!("Rolling back: {error}"));
         let outcome = run::roll_back(&mut receipt, self.context, self.console).await?;
-        Ok(Attempt { outcome: Some(outcome), id: record.id, error })
+        Ok(Attempt {
+            outcome: Some(outcome),
+            id: record.id,
+            error,
+        })
     }
 
     /// Finishes or rolls back each fix that an earlier process left open, and returns their outcomes.
@@ -149,7 +178,10 @@ impl<'a> Sequence<'a> {
         }
         let mut outcomes = Vec::new();
         for record in &open {
-            self.console.say(MessageKind::Bad, &format!("An earlier fix was interrupted: {}", record.id));
+            self.console.say(
+                MessageKind::Bad,
+                &format!("An earlier fix was interrupted: {}", record.id),
+            );
             let outcome = self.resume_one(record, &verify).await?;
             self.announce(record, outcome);
             if !matches!(outcome, Outcome::RolledBack | Outcome::PartlyRolledBack) {
@@ -165,10 +197,20 @@ impl<'a> Sequence<'a> {
         record: &Record,
         verify: impl AsyncFn(&Record) -> Result<Verification>,
     ) -> Result<Outcome> {
-        let Self { context, receipts, console, .. } = *self;
+        let Self {
+            context,
+            receipts,
+            console,
+            ..
+        } = *self;
         run::ensure_same_host(record, context).await?;
-        let cycles_engine = record.steps.iter().any(|step| step.operation.cycles_engine());
-        if let Interrupted::RolledBack(outcome) = run::recover(receipts, record, context, console).await? {
+        let cycles_engine = record
+            .steps
+            .iter()
+            .any(|step| step.operation.cycles_engine());
+        if let Interrupted::RolledBack(outcome) =
+            run::recover(receipts, record, context, console).await?
+        {
             if cycles_engine {
                 self.engine_cycled = Some(context.system.uptime());
             }
@@ -193,8 +235,10 @@ impl<'a> Sequence<'a> {
         let lost = &record.begun.shown.expiries_if_cut_off;
         if !lost.is_empty() {
             Receipt::resume(receipts, &record.id, context.system)?.note(&Event::CutOff)?;
-            console
-                .say(MessageKind::Bad, "Its stack file may lack the change, so the next deploy may undo it.");
+            console.say(
+                MessageKind::Bad,
+                "Its stack file may lack the change, so the next deploy may undo it.",
+            );
             show::to_make_it_last(console, lost);
             self.cut_off.extend_from_slice(lost);
         }
@@ -203,14 +247,19 @@ impl<'a> Sequence<'a> {
     }
 
     async fn wait_for_tasks(&mut self) {
-        self.console.say(MessageKind::Plain, "Waiting for the tasks...");
+        self.console
+            .say(MessageKind::Plain, "Waiting for the tasks...");
         if let Some(outage) = workload::wait(self.context).await {
-            self.console.say(MessageKind::Bad, &format!("So far, {outage}."));
+            self.console
+                .say(MessageKind::Bad, &format!("So far, {outage}."));
         }
         self.engine_cycled = Some(self.context.system.uptime());
     }
 
     fn announce(&self, record: &Record, outcome: Outcome) {
-        self.console.say(MessageKind::Plain, &format!("{}: {}", record.id, outcome.as_str()));
+        self.console.say(
+            MessageKind::Plain,
+            &format!("{}: {}", record.id, outcome.as_str()),
+        );
     }
 }

@@ -95,14 +95,20 @@ impl Session<'_> {
             ))
             .await?;
             if plans_only {
-                return Ok(Ended { diagnosis: Some(swarm.diagnosis), ..Ended::default() });
+                return Ok(Ended {
+                    diagnosis: Some(swarm.diagnosis),
+                    ..Ended::default()
+                });
             }
             context.renew(&swarm.diagnosis).await;
             return Box::pin(self.finish_move(check, &context)).await;
         }
         if plans_only {
             self.show(&swarm.diagnosis, &context).await?;
-            return Ok(Ended { diagnosis: Some(swarm.diagnosis), ..Ended::default() });
+            return Ok(Ended {
+                diagnosis: Some(swarm.diagnosis),
+                ..Ended::default()
+            });
         }
 
         let mut tally = Tally::default();
@@ -110,17 +116,31 @@ impl Session<'_> {
             swarm = self.examine().await?;
         }
         let has_work = |cause: &Cause| {
-            self.wanted(&cause.finding) && !swarm.plan(&cause.finding, Level::Destructive).here.is_empty()
+            self.wanted(&cause.finding)
+                && !swarm
+                    .plan(&cause.finding, Level::Destructive)
+                    .here
+                    .is_empty()
         };
         if !swarm.diagnosis.is_settled() && !swarm.diagnosis.findings.iter().any(has_work) {
-            self.console
-                .say(MessageKind::Plain, "The swarm is still starting. Waiting to see what stays broken...");
+            self.console.say(
+                MessageKind::Plain,
+                "The swarm is still starting. Waiting to see what stays broken...",
+            );
             swarm = self.after_start(&context).await?;
         }
-        tally.earlier = swarm.diagnosis.findings.iter().map(|cause| cause.finding.clone()).collect();
+        tally.earlier = swarm
+            .diagnosis
+            .findings
+            .iter()
+            .map(|cause| cause.finding.clone())
+            .collect();
         let out_of_sight = self.fix_each(&mut swarm, &mut context, &mut tally).await?;
         if self.fixing.agreed.is_some() && tally.applied.is_empty() && tally.failed() == 0 {
-            return Err(FixError::Changed { what: "the object of this fix".into() }.into());
+            return Err(FixError::Changed {
+                what: "the object of this fix".into(),
+            }
+            .into());
         }
         Ok(self.ended(swarm, &out_of_sight, tally))
     }
@@ -149,12 +169,20 @@ impl Session<'_> {
             let plan = swarm.plan(&cause.finding, self.permission.limit());
             let is_local = plan.here.iter().all(|step| step.target().is(&context.here));
             if is_local
-                && !matches!(self.consent(plan.level(), &plan.finding.check, context), Consent::Withheld(_))
+                && !matches!(
+                    self.consent(plan.level(), &plan.finding.check, context),
+                    Consent::Withheld(_)
+                )
             {
                 self.secrets(&plan, context).await;
             }
             tally.tried.insert(Problem::of(&cause.finding));
-            let conversation = Conversation { session: self, context, swarm, cause };
+            let conversation = Conversation {
+                session: self,
+                context,
+                swarm,
+                cause,
+            };
             match Box::pin(conversation.hold(plan, tally)).await? {
                 Turn::Left => {}
                 Turn::Quit => break,
@@ -174,30 +202,48 @@ impl Session<'_> {
                         lost.has_outage() && tally.engine_cycled.is_some()
                     };
                     if swarm.uses_ssh() && has_gone_wrong {
-                        self.console.say(MessageKind::Bad, "No further node is changed after that.");
+                        self.console
+                            .say(MessageKind::Bad, "No further node is changed after that.");
                         return Ok(lost);
                     }
                 }
             }
         }
         let is_blind = tally.engine_cycled.is_some() && !swarm.uses_ssh();
-        Ok(if is_blind { OutOfSight::now(context).await } else { OutOfSight::default() })
+        Ok(if is_blind {
+            OutOfSight::now(context).await
+        } else {
+            OutOfSight::default()
+        })
     }
 
     /// Goes on with all nodes, if ssh reaches any other.
     async fn reach_out(&mut self, swarm: &mut Swarm) {
-        (self.may_offer_ssh, self.run.fleet.all_nodes, self.run.fleet.via) = (false, true, Via::Ssh);
+        (
+            self.may_offer_ssh,
+            self.run.fleet.all_nodes,
+            self.run.fleet.via,
+        ) = (false, true, Via::Ssh);
         let why = match self.examine().await {
             Ok(all) if all.uses_ssh() => return *swarm = all,
             Ok(_) => "`swarm-doctor run --all-nodes` says why".to_owned(),
             Err(error) => error.to_string(),
         };
-        self.console.say(MessageKind::Bad, &format!("ssh reaches no other node: {why}."));
+        self.console.say(
+            MessageKind::Bad,
+            &format!("ssh reaches no other node: {why}."),
+        );
         self.run.fleet.all_nodes = false;
     }
 
     pub(crate) fn consent(&self, level: Level, check: &str, context: &FixContext<'_>) -> Consent {
-        self.permission.consent(level, check, &context.here, context.cluster.as_deref(), "--fix=")
+        self.permission.consent(
+            level,
+            check,
+            &context.here,
+            context.cluster.as_deref(),
+            "--fix=",
+        )
     }
 
     /// What changes this host. The first call takes the lock.
@@ -209,7 +255,12 @@ impl Session<'_> {
                 self.state.get_or_init(|| locked)
             }
         };
-        Ok(Worker { context, source: &self.run.source, receipts: &state.receipts, console: self.console })
+        Ok(Worker {
+            context,
+            source: &self.run.source,
+            receipts: &state.receipts,
+            console: self.console,
+        })
     }
 
     /// The move of the swarm that `--advertise-addr` asks for, with the check that offers it.
@@ -235,9 +286,21 @@ impl Session<'_> {
         tally.judge_again(&swarm.diagnosis);
         let mut lines = tally.verdicts(&swarm.diagnosis);
         let has_verdict = !lines.is_empty();
-        let problems = swarm.diagnosis.findings.iter().filter(|cause| cause.severity() > Severity::Info);
-        let mut left = Vec::from_iter(tally.cut_off.iter().map(|expiry| format!("Left: {}.", expiry.advice)));
-        for finding in problems.map(|cause| &cause.finding).filter(|finding| self.wanted(finding)) {
+        let problems = swarm
+            .diagnosis
+            .findings
+            .iter()
+            .filter(|cause| cause.severity() > Severity::Info);
+        let mut left = Vec::from_iter(
+            tally
+                .cut_off
+                .iter()
+                .map(|expiry| format!("Left: {}.", expiry.advice)),
+        );
+        for finding in problems
+            .map(|cause| &cause.finding)
+            .filter(|finding| self.wanted(finding))
+        {
             let why = if tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding) {
                 "it is a former manager; see above".to_owned()
             } else {
@@ -245,7 +308,10 @@ impl Session<'_> {
                     .plan(finding, Level::Destructive)
                     .why_left(&swarm.diagnosis.header.host, self.permission.yes)
             };
-            left.push(format!("Left: {} ({}): {why}.", finding.subject, finding.check));
+            left.push(format!(
+                "Left: {} ({}): {why}.",
+                finding.subject, finding.check
+            ));
         }
         left.extend(out_of_sight.note(&tally.earlier, &mut swarm.diagnosis));
         let plans = Vec::from_iter(tally.applied.iter().map(|fix| fix.plan.clone()));
@@ -253,7 +319,12 @@ impl Session<'_> {
         lines.extend(left.into_iter().chain([count]));
         // A fix that failed must not look like a finding that was left alone.
         let exit = (tally.failed() > 0).then_some(ExitCode::Refused);
-        Ended { diagnosis: Some(swarm.diagnosis), summary: lines.join("\n"), exit, has_verdict }
+        Ended {
+            diagnosis: Some(swarm.diagnosis),
+            summary: lines.join("\n"),
+            exit,
+            has_verdict,
+        }
     }
 
     /// Prints all plans, or writes them as a script. Nothing else is touched.
@@ -265,11 +336,13 @@ impl Session<'_> {
         if let Some(path) = &self.fixing.emit_script {
             let allowed = self.permission.level.unwrap_or(Level::Safe);
             let text = script(&plans, allowed, &diagnosis.header.taken.to_string());
-            return std::fs::write(path, text).map_err(|error| ExpectedError::file("write", path, &error));
+            return std::fs::write(path, text)
+                .map_err(|error| ExpectedError::file("write", path, &error));
         }
         for (number, plan) in plans.iter().enumerate() {
             // Only file changes are prepared: the others ask programs, and a dry run starts none.
-            let of_files = |step: &&Step| matches!(step, Step::EditJson { .. } | Step::RepairJson { .. });
+            let of_files =
+                |step: &&Step| matches!(step, Step::EditJson { .. } | Step::RepairJson { .. });
             let steps: Vec<Step> = plan.here.iter().filter(of_files).cloned().collect();
             let (diff, why) = match Planned::new(&steps, context).await {
                 Ok(planned) => (planned.diff(2), None),
@@ -277,11 +350,15 @@ impl Session<'_> {
             };
             show::plan(self.console, plan, number + 1, &diff);
             why.iter().for_each(|why| {
-                self.console.say(MessageKind::Bad, &format!("This fix would be refused: {why}"))
+                self.console.say(
+                    MessageKind::Bad,
+                    &format!("This fix would be refused: {why}"),
+                )
             });
         }
         if plans.is_empty() {
-            self.console.say(MessageKind::Good, "There is nothing to fix.");
+            self.console
+                .say(MessageKind::Good, "There is nothing to fix.");
         } else {
             self.console.say(MessageKind::Plain, "Nothing was changed.");
         }
@@ -294,18 +371,25 @@ impl Session<'_> {
 
     /// The next root cause that has not been answered yet. The user is not asked to restore a manager that they have just given up.
     fn next<'s>(&self, swarm: &'s Swarm, tally: &Tally) -> Option<&'s Cause> {
-        swarm.diagnosis.findings.iter().find(|Cause { finding, .. }| {
-            let is_given_up = tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding);
-            self.wanted(finding) && !is_given_up && !tally.tried.contains(&Problem::of(finding))
-        })
+        swarm
+            .diagnosis
+            .findings
+            .iter()
+            .find(|Cause { finding, .. }| {
+                let is_given_up =
+                    tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding);
+                self.wanted(finding) && !is_given_up && !tally.tried.contains(&Problem::of(finding))
+            })
     }
 
     /// Closes what earlier fixes left open, and returns whether there was anything.
     async fn recover(&self, context: &FixContext<'_>, tally: &mut Tally) -> Expected<bool> {
         let verify = async |record: &Record| {
             // The check of that fix runs, whichever checks are selected now.
-            let (goal, policy) =
-                (Goal::without_vitals(Problem::of_receipt(record)), self.policy.clone().for_one());
+            let (goal, policy) = (
+                Goal::without_vitals(Problem::of_receipt(record)),
+                self.policy.clone().for_one(),
+            );
             self.verify(&goal, &policy, SETTLE_TIMEOUT, context).await
         };
         let worker = self.worker(context)?;

@@ -14,7 +14,8 @@ use swarm_terminal::{Console, MessageKind, risk_line, steps};
 pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]) {
     problem(console, &plan.finding, number);
     let Some(remedy) = &plan.finding.remedy else {
-        return console.write(|writer| writer.flow(Indent(2, 2), &[Span::plain("No remedy is known.")]));
+        return console
+            .write(|writer| writer.flow(Indent(2, 2), &[Span::plain("No remedy is known.")]));
     };
     title(console, plan, remedy);
     console.write(|writer| {
@@ -25,9 +26,15 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]
                 Level::Disruptive => Style::Yellow,
                 Level::Destructive => Style::Red,
             };
-            let undo = if plan.is_final() { " It cannot be undone." } else { "" };
+            let undo = if plan.is_final() {
+                " It cannot be undone."
+            } else {
+                ""
+            };
             let scope = match remedy.risk() {
-                Risk::Disruptive if level == Level::Safe => " for the steps here, disruptive with the rest",
+                Risk::Disruptive if level == Level::Safe => {
+                    " for the steps here, disruptive with the rest"
+                }
                 _ => "",
             };
             let risk = [
@@ -61,10 +68,19 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]
 pub(crate) fn title(console: &Console, plan: &Plan, remedy: &Remedy) {
     console.write(|writer| {
         if plan.lost_managers().is_some() && !plan.rest.is_empty() {
-            writer.flow(Indent(2, 4), &[Span::plain("First try to bring the other managers back:")])?;
+            writer.flow(
+                Indent(2, 4),
+                &[Span::plain("First try to bring the other managers back:")],
+            )?;
             steps(writer, 0, &plan.rest)?;
         }
-        writer.flow(Indent(2, 4), &[Span::new(Style::Bold, "Remedy: "), Span::plain(remedy.title.as_ref())])
+        writer.flow(
+            Indent(2, 4),
+            &[
+                Span::new(Style::Bold, "Remedy: "),
+                Span::plain(remedy.title.as_ref()),
+            ],
+        )
     });
 }
 
@@ -76,7 +92,9 @@ pub(crate) fn evidence(console: &Console, finding: &Finding) {
 /// One piece of evidence, with where it can be seen.
 fn shown(evidence: &Evidence) -> String {
     match evidence {
-        Evidence::Line { source, line, text, .. } => format!("{}:{line}: {text}", source.origin),
+        Evidence::Line {
+            source, line, text, ..
+        } => format!("{}:{line}: {text}", source.origin),
         Evidence::Value { source, shown } => format!("{}: {shown}", source.origin),
         Evidence::Absent { source, what } => format!("{}: absent: {what}", source.origin),
     }
@@ -86,7 +104,10 @@ pub(crate) fn problem(console: &Console, finding: &Finding, number: usize) {
     console.write(|writer| {
         writer.blank()?;
         let head = [
-            Span::solid(Style::of(finding.severity), format!("{number} {}", finding.check)),
+            Span::solid(
+                Style::of(finding.severity),
+                format!("{number} {}", finding.check),
+            ),
             Span::plain(format!(" on {}", finding.subject)),
         ];
         writer.flow(Indent(0, 2), &head)?;
@@ -94,7 +115,12 @@ pub(crate) fn problem(console: &Console, finding: &Finding, number: usize) {
     });
 }
 
-pub(crate) fn changes(console: &Console, node: &NodeName, changes: &[String], difference: &[String]) {
+pub(crate) fn changes(
+    console: &Console,
+    node: &NodeName,
+    changes: &[String],
+    difference: &[String],
+) {
     console.write(|writer| {
         writer.flow(Indent(2, 4), &[Span::plain(format!("On {node}:"))])?;
         for change in changes {
@@ -118,9 +144,15 @@ fn shortened(difference: &[String]) -> Vec<String> {
     };
     let mut lines = difference.to_vec();
     for (at, pair) in difference.windows(2).enumerate() {
-        let Some((old, new)) = pair[0].strip_prefix('-').zip(pair[1].strip_prefix('+')) else { continue };
+        let Some((old, new)) = pair[0].strip_prefix('-').zip(pair[1].strip_prefix('+')) else {
+            continue;
+        };
         let [old, new] = [old, new].map(|line| Vec::from_iter(line.chars()));
-        let start = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
+        let start = old
+            .iter()
+            .zip(&new)
+            .take_while(|(old, new)| old == new)
+            .count();
         let end = old[start..]
             .iter()
             .rev()
@@ -130,7 +162,12 @@ fn shortened(difference: &[String]) -> Vec<String> {
         if start > 0 && old.len().max(new.len()) >= WIDTH {
             let short = |sign: char, line: &[char]| {
                 let (own, after) = line[start..].split_at(line.len() - start - end);
-                format!("{sign}{}{}{}", cut(&line[..start]), String::from_iter(own), cut(after))
+                format!(
+                    "{sign}{}{}{}",
+                    cut(&line[..start]),
+                    String::from_iter(own),
+                    cut(after)
+                )
             };
             (lines[at], lines[at + 1]) = (short('-', &old), short('+', &new));
         }
@@ -163,7 +200,10 @@ pub(crate) fn to_make_it_last(console: &Console, expiries: &[Expiry]) {
     for Expiry { advice, lines, .. } in expiries {
         console.say(
             MessageKind::Plain,
-            &format!("To make it last, {advice}{}", if lines.is_empty() { '.' } else { ':' }),
+            &format!(
+                "To make it last, {advice}{}",
+                if lines.is_empty() { '.' } else { ':' }
+            ),
         );
         console.lines(lines);
     }

@@ -68,7 +68,10 @@ impl Interrupts {
     }
 
     /// Runs work that changes nothing, until it ends or a signal comes.
-    pub(super) async fn unless_caught<T>(&self, work: impl Future<Output = T>) -> Result<T, Signal> {
+    pub(super) async fn unless_caught<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> Result<T, Signal> {
         tokio::select! {
             result = work => Ok(result),
             signal = self.wait() => Err(signal),

@@ -164,7 +164,12 @@ pub trait System {
     fn foreign(&self) -> Option<String>;
 
     /// A request to the engine; null where the answer has no body.
-    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Pending<'a, Result<Value>>;
+    fn api<'a>(
+        &'a self,
+        method: Method,
+        path: &'a str,
+        body: &'a Value,
+    ) -> Pending<'a, Result<Value>>;
 
     /// Whether the engine answers.
     fn ping(&self) -> Pending<'_, Result<()>>;
@@ -227,8 +232,16 @@ impl ServiceManager {
     /// The program and its arguments for a verb such as `restart`.
     pub(super) fn argv(&self, verb: &str) -> Vec<String> {
         match self {
-            Self::Systemd { unit, has_socket: true } if verb == "stop" => {
-                vec!["systemctl".into(), verb.into(), "docker.socket".into(), unit.clone()]
+            Self::Systemd {
+                unit,
+                has_socket: true,
+            } if verb == "stop" => {
+                vec![
+                    "systemctl".into(),
+                    verb.into(),
+                    "docker.socket".into(),
+                    unit.clone(),
+                ]
             }
             Self::Systemd { unit, .. } => vec!["systemctl".into(), verb.into(), unit.clone()],
             Self::InitScript(path) => vec![path.to_string_lossy().into_owned(), verb.into()],

@@ -14,7 +14,12 @@ pub(super) enum Decision {
     /// There is nothing to do, and why.
     Nothing(String),
     /// It may go on after this consent; what it would do, the last operation first, and its side effects.
-    Ready { record: Box<Record>, level: Level, lines: Vec<String>, notes: Vec<String> },
+    Ready {
+        record: Box<Record>,
+        level: Level,
+        lines: Vec<String>,
+        notes: Vec<String>,
+    },
 }
 
 /// What undoing a receipt would do here.
@@ -27,14 +32,21 @@ pub(super) async fn plan(receipts: &Path, id: &str, context: &FixContext<'_>) ->
         return Ok(Decision::Nothing(format!("{id} is rolled back already.")));
     }
     if let Some((operation, why)) = record.irreversible(context).await {
-        return Err(FixError::Refused(format!("{id} cannot be undone: {}: {why}", operation.describe())));
+        return Err(FixError::Refused(format!(
+            "{id} cannot be undone: {}: {why}",
+            operation.describe()
+        )));
     }
     if record.needs_no_undo() && record.outcome.is_some() {
         return Ok(Decision::Nothing(format!("{id} has nothing to undo.")));
     }
     run::ensure_same_engine(&record, context).await?;
-    let pending: Vec<_> =
-        record.steps.iter().rev().filter(|step| step.state != StepState::Reverted).collect();
+    let pending: Vec<_> = record
+        .steps
+        .iter()
+        .rev()
+        .filter(|step| step.state != StepState::Reverted)
+        .collect();
     let reverted = |reversal| matches!(reversal, Reversal::Revert | Reversal::RevertLast);
     let operations: Vec<_> = pending
         .iter()
@@ -43,21 +55,39 @@ pub(super) async fn plan(receipts: &Path, id: &str, context: &FixContext<'_>) ->
         .collect();
     // Of a change that is half done, as much as possible is rolled back.
     if !matches!(record.outcome, None | Some(Outcome::PartlyRolledBack)) {
-        let refused = |why| FixError::Refused(format!("{id} cannot be undone: {why}. Nothing was changed"));
+        let refused =
+            |why| FixError::Refused(format!("{id} cannot be undone: {why}. Nothing was changed"));
         check_undo(&operations, context).await.map_err(refused)?;
     }
     let notes = undo_notes(&operations);
-    let level = operations.iter().map(|operation| operation.level()).max().unwrap_or(Level::Safe);
-    let lines = operations.iter().map(|operation| operation.describe_revert()).collect();
-    Ok(Decision::Ready { record: Box::new(record), level, lines, notes })
+    let level = operations
+        .iter()
+        .map(|operation| operation.level())
+        .max()
+        .unwrap_or(Level::Safe);
+    let lines = operations
+        .iter()
+        .map(|operation| operation.describe_revert())
+        .collect();
+    Ok(Decision::Ready {
+        record: Box::new(record),
+        level,
+        lines,
+        notes,
+    })
 }
 
 /// The receipt with this id.
 fn find(receipts: &Path, id: &str, context: &FixContext<'_>) -> Result<Record> {
     let all = journal::records(receipts, context.system)?;
-    let found = all.into_iter().find(|(name, _)| name == id).map(|(_, record)| record);
+    let found = all
+        .into_iter()
+        .find(|(name, _)| name == id)
+        .map(|(_, record)| record);
     found.unwrap_or_else(|| {
-        Err(FixError::Refused(format!("there is no receipt {id:?}; list them with: swarm-doctor history")))
+        Err(FixError::Refused(format!(
+            "there is no receipt {id:?}; list them with: swarm-doctor history"
+        )))
     })
 }
 
@@ -68,7 +98,13 @@ pub(super) fn consent(
     permission: Permission<'_>,
     context: &FixContext<'_>,
 ) -> Consent {
-    permission.consent(level, &record.id, &context.here, context.cluster.as_deref(), "--level ")
+    permission.consent(
+        level,
+        &record.id,
+        &context.here,
+        context.cluster.as_deref(),
+        "--level ",
+    )
 }
 
 /// Undoes it.

@@ -20,9 +20,14 @@ pub(crate) struct OutOfSight {
 
 /// The problems of an earlier diagnosis that this one does not have.
 pub(crate) fn vanished<'a>(earlier: &'a [Finding], now: &Diagnosis) -> Vec<&'a Finding> {
-    let is_found =
-        |old: &Finding| now.all_findings().any(|new| new.check == old.check && new.subject == old.subject);
-    earlier.iter().filter(|old| old.severity > Severity::Info && !is_found(old)).collect()
+    let is_found = |old: &Finding| {
+        now.all_findings()
+            .any(|new| new.check == old.check && new.subject == old.subject)
+    };
+    earlier
+        .iter()
+        .filter(|old| old.severity > Severity::Info && !is_found(old))
+        .collect()
 }
 
 impl OutOfSight {
@@ -37,7 +42,10 @@ impl OutOfSight {
         };
         let (known, mut down) = (short(before), short(after));
         down.retain(|name| !known.contains(name));
-        Self { outage: (!down.is_empty()).then_some(Outage::Services(down)), departed: Vec::new() }
+        Self {
+            outage: (!down.is_empty()).then_some(Outage::Services(down)),
+            departed: Vec::new(),
+        }
     }
 
     pub(crate) fn has_outage(&self) -> bool {
@@ -46,16 +54,25 @@ impl OutOfSight {
 
     pub(crate) async fn now(context: &FixContext<'_>) -> Self {
         let local = workload::local_services(context).await.unwrap_or_default();
-        let departed =
-            context.ran_here.iter().flat_map(|before| before.difference(&local)).cloned().collect();
-        Self { outage: workload::outage(context).await, departed }
+        let departed = context
+            .ran_here
+            .iter()
+            .flat_map(|before| before.difference(&local))
+            .cloned()
+            .collect();
+        Self {
+            outage: workload::outage(context).await,
+            departed,
+        }
     }
 
     /// Marks the diagnosis as incomplete where it proves nothing yet. Returns a line for each open point.
     pub(crate) fn note(&self, earlier: &[Finding], diagnosis: &mut Diagnosis) -> Vec<String> {
         let mut lines = Vec::new();
         for finding in vanished(earlier, diagnosis) {
-            let Some(why) = self.hides(finding, diagnosis) else { continue };
+            let Some(why) = self.hides(finding, diagnosis) else {
+                continue;
+            };
             lines.push(format!(
                 "Still open: {} ({}). It could not be checked again: {why}.",
                 finding.summary, finding.check
@@ -80,8 +97,14 @@ impl OutOfSight {
 
     /// Why the check of a finding cannot see its subject.
     fn hides(&self, finding: &Finding, diagnosis: &Diagnosis) -> Option<String> {
-        let verdict = diagnosis.verdicts.iter().find(|verdict| verdict.check == finding.check)?;
-        if let Some((_, gap)) = verdict.open().find(|(subject, _)| subject.overlaps(&finding.subject)) {
+        let verdict = diagnosis
+            .verdicts
+            .iter()
+            .find(|verdict| verdict.check == finding.check)?;
+        if let Some((_, gap)) = verdict
+            .open()
+            .find(|(subject, _)| subject.overlaps(&finding.subject))
+        {
             return Some(gap.why.to_string());
         }
         match (&finding.subject, &self.outage) {
@@ -95,16 +118,27 @@ impl OutOfSight {
 }
 
 fn leave_open(finding: &Finding, what: String, diagnosis: &mut Diagnosis) {
-    let verdict = diagnosis.verdicts.iter_mut().find(|verdict| verdict.check == finding.check);
-    let Some(verdict) = verdict.filter(|verdict| !verdict.is_open()) else { return };
+    let verdict = diagnosis
+        .verdicts
+        .iter_mut()
+        .find(|verdict| verdict.check == finding.check);
+    let Some(verdict) = verdict.filter(|verdict| !verdict.is_open()) else {
+        return;
+    };
     verdict.unknown.push((finding.subject.clone(), gap(what)));
     verdict.status = verdict.status.max(Status::Unknown);
 }
 
 fn gap(what: String) -> Gap {
-    let source =
-        Source { need: FactGroup::Tasks, artifact: String::new(), origin: "the tasks after the fix".into() };
-    Gap { source, why: GapReason::Undecidable { what } }
+    let source = Source {
+        need: FactGroup::Tasks,
+        artifact: String::new(),
+        origin: "the tasks after the fix".into(),
+    };
+    Gap {
+        source,
+        why: GapReason::Undecidable { what },
+    }
 }
 
 #[cfg(test)]
@@ -118,15 +152,27 @@ mod tests {
             let mut diagnosis = swarm_diagnosis::demo::diagnosis().unwrap();
             let mut earlier = std::mem::take(&mut diagnosis.findings).remove(0).finding;
             earlier.subject = Subject::Service("web".into());
-            diagnosis.verdicts.iter_mut().for_each(|verdict| verdict.unknown.clear());
+            diagnosis
+                .verdicts
+                .iter_mut()
+                .for_each(|verdict| verdict.unknown.clear());
             let lines = out_of_sight.note(&[earlier], &mut diagnosis);
             (lines.len(), diagnosis.exit_code(FailOn::Error, false))
         };
         let web = || vec!["web".to_owned()];
         assert_eq!(outcome(OutOfSight::default()), (0, ExitCode::Healthy));
-        assert_eq!(outcome(OutOfSight { outage: None, departed: web() }), (1, ExitCode::Unknown));
         assert_eq!(
-            outcome(OutOfSight { outage: Some(Outage::Services(web())), departed: web() }),
+            outcome(OutOfSight {
+                outage: None,
+                departed: web()
+            }),
+            (1, ExitCode::Unknown)
+        );
+        assert_eq!(
+            outcome(OutOfSight {
+                outage: Some(Outage::Services(web())),
+                departed: web()
+            }),
             (2, ExitCode::Unknown)
         );
     }

@@ -92,7 +92,10 @@ impl Preview {
             is_disruptive: operations().any(|operation| operation.level() > Level::Safe),
             cycles_engine: operations().any(Operation::cycles_engine),
             undo: undo.max().unwrap_or(Undo::Unneeded),
-            settles_within: operations().map(Operation::settles_within).max().unwrap_or_default(),
+            settles_within: operations()
+                .map(Operation::settles_within)
+                .max()
+                .unwrap_or_default(),
             digest: swarm_os::sha256::of(json!(planned.operations).to_string()),
         }
     }
@@ -123,12 +126,21 @@ impl Worker<'_> {
         if let Some(HostSteps { check, steps, .. }) = &work.host {
             planned = prepare(steps, self.receipts, context).await?;
             // A fix that edits the engine's configuration has dockerd validate it.
-            if planned.operations.iter().any(Operation::cycles_engine) && planned.files().next().is_none() {
-                Box::pin(next_start::ensure_possible(Some(check), self.source, context)).await?;
+            if planned.operations.iter().any(Operation::cycles_engine)
+                && planned.files().next().is_none()
+            {
+                Box::pin(next_start::ensure_possible(
+                    Some(check),
+                    self.source,
+                    context,
+                ))
+                .await?;
             }
         }
         if let Some(rejoin) = &work.rejoin {
-            planned.rejoin(&rejoin.id, &rejoin.availability, context).await?;
+            planned
+                .rejoin(&rejoin.id, &rejoin.availability, context)
+                .await?;
         }
         if work.repairs.contains(&Repair::RestartEngine) {
             Box::pin(next_start::ensure_possible(None, self.source, context)).await?;
@@ -149,9 +161,11 @@ impl Worker<'_> {
     pub(crate) async fn apply(&self, mut planned: Planned, heading: Heading) -> Result<String> {
         match self.sequence().begin(heading, &mut planned).await? {
             ControlFlow::Continue(id) => Ok(id),
-            ControlFlow::Break(failed) => {
-                Err(FixError::Failed(format!("{}. {}", failed.error, fate(&failed.id, failed.outcome))))
-            }
+            ControlFlow::Break(failed) => Err(FixError::Failed(format!(
+                "{}. {}",
+                failed.error,
+                fate(&failed.id, failed.outcome)
+            ))),
         }
     }
 
@@ -164,6 +178,8 @@ impl Worker<'_> {
 pub(crate) fn fate(id: &str, outcome: Option<Outcome>) -> String {
     match outcome {
         Some(outcome) => format!("{id} is {}", outcome.as_str()),
-        None => format!("{id} was applied and cannot be rolled back; run swarm-doctor run --fix to check it"),
+        None => format!(
+            "{id} was applied and cannot be rolled back; run swarm-doctor run --fix to check it"
+        ),
     }
 }

@@ -47,10 +47,12 @@ impl fmt::Display for Outage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unknown(error) => write!(f, "the tasks of this node may be down ({error})"),
-            Self::Connecting => f.write_str("this node starts no task until it has connected to a manager"),
-            Self::SwarmStopped => {
-                f.write_str("this node starts no task because it is locked or its swarm component has failed")
+            Self::Connecting => {
+                f.write_str("this node starts no task until it has connected to a manager")
             }
+            Self::SwarmStopped => f.write_str(
+                "this node starts no task because it is locked or its swarm component has failed",
+            ),
             Self::Services(names) => write!(f, "tasks of {} are not running", join_names(names)),
             Self::NotBackOnWorker(names) => write!(
                 f,
@@ -63,7 +65,11 @@ impl fmt::Display for Outage {
 
 /// The services that have a running container on this node; `None` if the engine does not list them.
 pub(crate) async fn local_services(context: &FixContext<'_>) -> Option<BTreeSet<String>> {
-    context.get(RUNNING_CONTAINERS).await.ok().map(|containers| services_of(&containers))
+    context
+        .get(RUNNING_CONTAINERS)
+        .await
+        .ok()
+        .map(|containers| services_of(&containers))
 }
 
 fn services_of(containers: &Value) -> BTreeSet<String> {
@@ -77,7 +83,9 @@ pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
     let began = context.system.uptime();
     loop {
         let outage = outage(context).await?;
-        if context.system.uptime() >= began + outage.patience() || context.interrupts.caught().is_some() {
+        if context.system.uptime() >= began + outage.patience()
+            || context.interrupts.caught().is_some()
+        {
             return Some(outage);
         }
         context.system.sleep(POLL_INTERVAL).await;
@@ -86,7 +94,9 @@ pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
 
 /// What is down now.
 pub(crate) async fn outage(context: &FixContext<'_>) -> Option<Outage> {
-    ask_engine(context).await.unwrap_or_else(|error| Some(Outage::Unknown(error)))
+    ask_engine(context)
+        .await
+        .unwrap_or_else(|error| Some(Outage::Unknown(error)))
 }
 
 async fn ask_engine(context: &FixContext<'_>) -> Result<Option<Outage>> {
@@ -108,22 +118,34 @@ async fn on_worker(context: &FixContext<'_>) -> Result<Option<Outage>> {
     let missing: Vec<String> = match &context.ran_here {
         Some(before) => before.difference(&running).cloned().collect(),
         // The engine was down, so only its stopped containers show that it had tasks.
-        None if running.is_empty() => {
-            services_of(&context.get("/containers/json?all=1").await?).into_iter().collect()
-        }
+        None if running.is_empty() => services_of(&context.get("/containers/json?all=1").await?)
+            .into_iter()
+            .collect(),
         None => Vec::new(),
     };
     Ok((!missing.is_empty()).then_some(Outage::NotBackOnWorker(missing)))
 }
 
 async fn on_manager(id: NodeId, context: &FixContext<'_>) -> Result<Option<Outage>> {
-    let lists = [context.get("/nodes").await?, context.get("/services").await?, context.get("/tasks").await?];
+    let lists = [
+        context.get("/nodes").await?,
+        context.get("/services").await?,
+        context.get("/tasks").await?,
+    ];
     let lists = lists.map(|list| list.to_string().into_bytes());
     let snapshot = Snapshot::from_lists(context.here.clone(), context.system.now(), lists);
     let containers = context.get(RUNNING_CONTAINERS).await?;
-    let containers = items(&containers).map(|container| text(&container["Id"])).collect();
-    let manager = RestartedManager { id, containers, ran_here: context.ran_here.as_ref() };
-    manager.outage(&CheckContext::new(&snapshot)).map_err(|gap| FixError::Failed(gap.why.to_string()))
+    let containers = items(&containers)
+        .map(|container| text(&container["Id"]))
+        .collect();
+    let manager = RestartedManager {
+        id,
+        containers,
+        ran_here: context.ran_here.as_ref(),
+    };
+    manager
+        .outage(&CheckContext::new(&snapshot))
+        .map_err(|gap| FixError::Failed(gap.why.to_string()))
 }
 
 /// What this manager knows better than swarm's lists, which lag behind a restart.
@@ -152,27 +174,37 @@ impl RestartedManager<'_> {
     }
 
     fn waits_for<'a>(&self, service: &'a Service, ctx: &CheckContext<'a>) -> bool {
-        let is_lost =
-            |node: &Node| node.state == NodeState::Down || node.wants_manager && node.manager.is_none();
+        let is_lost = |node: &Node| {
+            node.state == NodeState::Down || node.wants_manager && node.manager.is_none()
+        };
         let nodes = ctx.snapshot.nodes.items().iter();
-        if nodes.filter(|node| satisfies(&service.placement.constraints, node)).all(is_lost) {
+        if nodes
+            .filter(|node| satisfies(&service.placement.constraints, node))
+            .all(is_lost)
+        {
             return false;
         }
         let state = ctx.state_of(service);
-        let ran_here = self.ran_here.is_some_and(|names| names.contains(&service.name));
+        let ran_here = self
+            .ran_here
+            .is_some_and(|names| names.contains(&service.name));
         // A restart policy can keep swarm from replacing a task that ended with the engine.
         let has_ended = ran_here && state.wanted > 0 && state.running.is_empty();
-        let has_stale_task =
-            state.running.iter().filter_map(|id| ctx.task(id)).any(|task| self.is_stale(task, ctx));
+        let has_stale_task = state
+            .running
+            .iter()
+            .filter_map(|id| ctx.task(id))
+            .any(|task| self.is_stale(task, ctx));
         has_ended || has_stale_task || state.awaits_tasks()
     }
 
     /// Just after a restart, the managers still list the tasks that it ended as running.
     fn is_stale(&self, task: &Task, ctx: &CheckContext<'_>) -> bool {
         match &task.node {
-            Some(node) if *node == self.id => {
-                task.container.as_ref().is_none_or(|id| !self.containers.contains(id.as_str()))
-            }
+            Some(node) if *node == self.id => task
+                .container
+                .as_ref()
+                .is_none_or(|id| !self.containers.contains(id.as_str())),
             Some(node) => !is_ready(node, ctx),
             None => true,
         }
@@ -200,9 +232,15 @@ mod tests {
             let lists = lists.map(|list| list.to_string().into_bytes());
             let snapshot = Snapshot::from_lists("own".into(), Default::default(), lists);
             let ran_here = ["web".to_owned()].into();
-            let manager =
-                RestartedManager { id: "own".into(), containers: ["new"].into(), ran_here: Some(&ran_here) };
-            manager.outage(&CheckContext::new(&snapshot)).unwrap().is_some()
+            let manager = RestartedManager {
+                id: "own".into(),
+                containers: ["new"].into(),
+                ran_here: Some(&ran_here),
+            };
+            manager
+                .outage(&CheckContext::new(&snapshot))
+                .unwrap()
+                .is_some()
         };
         assert!(!is_down(task("own", "running", "new"), 1));
         assert!(is_down(task("own", "running", "old"), 1));

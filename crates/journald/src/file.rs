@@ -65,20 +65,35 @@ impl JournalFile {
         let buckets = number(&header, 112) / 16;
         let newest = number(&header, 192);
         let near = RefCell::new((u64::MAX, Vec::new()));
-        Ok(Self { file, size, id, newest, flags, hash_table: number(&header, 104), buckets, near })
+        Ok(Self {
+            file,
+            size,
+            id,
+            newest,
+            flags,
+            hash_table: number(&header, 104),
+            buckets,
+            near,
+        })
     }
 
     /// Adds the entries that have the value, given as `FIELD=value`, from the oldest to the newest. They are added
     /// as far as they can be found.
     pub fn entries_with(&self, value: &str, entries: &mut Vec<u64>) -> io::Result<()> {
-        let Some(data) = self.find(value.as_bytes())? else { return Ok(()) };
+        let Some(data) = self.find(value.as_bytes())? else {
+            return Ok(());
+        };
         // The first entry has its place in the object itself.
         entries.push(number(&data, 40));
         let mut at = number(&data, 48);
         while at != 0 {
             let array = self.object(at, ENTRY_ARRAY)?;
             let width = if self.is(COMPACT) { 4 } else { 8 };
-            let items = array.get(24..).unwrap_or_default().chunks_exact(width).map(|item| number(item, 0));
+            let items = array
+                .get(24..)
+                .unwrap_or_default()
+                .chunks_exact(width)
+                .map(|item| number(item, 0));
             entries.extend(items.take_while(|entry| *entry != 0));
             // An entry has 64 bytes at least.
             if entries.len() as u64 > self.size / 64 {
@@ -91,10 +106,17 @@ impl JournalFile {
 
     /// The object that holds the value, where there is one.
     fn find(&self, value: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let hash = if self.is(KEYED_HASH) { hash::keyed(self.id, value) } else { hash::unkeyed(value) };
-        let Some(bucket) = hash.checked_rem(self.buckets) else { return Ok(None) };
+        let hash = if self.is(KEYED_HASH) {
+            hash::keyed(self.id, value)
+        } else {
+            hash::unkeyed(value)
+        };
+        let Some(bucket) = hash.checked_rem(self.buckets) else {
+            return Ok(None);
+        };
         let mut head = [0; 8];
-        self.file.read_exact_at(&mut head, self.hash_table.saturating_add(bucket * 16))?;
+        self.file
+            .read_exact_at(&mut head, self.hash_table.saturating_add(bucket * 16))?;
         let mut at = u64::from_le_bytes(head);
         while at != 0 {
             let data = self.object(at, DATA)?;
@@ -136,7 +158,10 @@ impl JournalFile {
 
     fn value<'a>(&self, data: &'a [u8]) -> io::Result<std::borrow::Cow<'a, [u8]>> {
         let start = if self.is(COMPACT) { 72 } else { 64 };
-        unpacked(data.get(1).copied().unwrap_or_default(), data.get(start..).unwrap_or_default())
+        unpacked(
+            data.get(1).copied().unwrap_or_default(),
+            data.get(start..).unwrap_or_default(),
+        )
     }
 
     /// Reads a whole object, which has to be of this type.
@@ -147,7 +172,8 @@ impl JournalFile {
         if !at.is_multiple_of(8) || object[0] != kind || read < 16 {
             return Err(flaw("there is no such object", at));
         }
-        if !(16..=MAX_OBJECT_BYTES).contains(&size) || at.checked_add(size).is_none_or(|end| end > self.size)
+        if !(16..=MAX_OBJECT_BYTES).contains(&size)
+            || at.checked_add(size).is_none_or(|end| end > self.size)
         {
             return Err(flaw("an object has an impossible size", at));
         }
@@ -170,7 +196,10 @@ impl JournalFile {
             block.truncate(read);
             *number = at / BLOCK;
         }
-        match block.get((at % BLOCK) as usize..).and_then(|rest| rest.get(..into.len())) {
+        match block
+            .get((at % BLOCK) as usize..)
+            .and_then(|rest| rest.get(..into.len()))
+        {
             Some(bytes) => into.copy_from_slice(bytes),
             None => return self.file.read_at(into, at),
         }
@@ -193,7 +222,11 @@ fn onward(from: u64, to: u64) -> io::Result<u64> {
 /// A number of eight bytes, or of fewer where no more are left.
 pub(super) fn number(bytes: &[u8], at: usize) -> u64 {
     let bytes = bytes.get(at..).unwrap_or_default();
-    bytes.iter().take(8).rev().fold(0, |number, byte| number << 8 | u64::from(*byte))
+    bytes
+        .iter()
+        .take(8)
+        .rev()
+        .fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
 
 fn flaw(what: &str, at: u64) -> io::Error {

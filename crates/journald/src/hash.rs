@@ -7,7 +7,10 @@ pub(super) fn keyed(key: [u8; 16], value: &[u8]) -> u64 {
 }
 
 /// SipHash-2-4.
-#[expect(deprecated, reason = "what replaced it in std may change its algorithm, and a file format cannot")]
+#[expect(
+    deprecated,
+    reason = "what replaced it in std may change its algorithm, and a file format cannot"
+)]
 fn sip(first: u64, second: u64, value: &[u8]) -> u64 {
     use std::hash::{Hasher, SipHasher};
     let mut hasher = SipHasher::new_with_keys(first, second);
@@ -63,8 +66,14 @@ mod tests {
     #[test]
     fn hashes_as_the_inventors_of_both_do() {
         // The last line of `driver5` in lookup3.c, and the vector in the appendix of the SipHash paper.
-        assert_eq!(unkeyed(b"Four score and seven years ago"), 0x1777_0551_ce72_26e6);
+        assert_eq!(
+            unkeyed(b"Four score and seven years ago"),
+            0x1777_0551_ce72_26e6
+        );
         let key: [u8; 16] = std::array::from_fn(|at| at as u8);
-        assert_eq!(keyed(key, &std::array::from_fn::<u8, 15, _>(|at| at as u8)), 0xa129_ca61_49be_45e5);
+        assert_eq!(
+            keyed(key, &std::array::from_fn::<u8, 15, _>(|at| at as u8)),
+            0xa129_ca61_49be_45e5
+        );
     }
 }

@@ -16,20 +16,28 @@ pub(super) fn unpacked(flags: u8, packed: &[u8]) -> io::Result<Cow<'_, [u8]>> {
     let flaw = |what| io::Error::new(io::ErrorKind::InvalidData, what);
     match flags & (XZ | LZ4 | ZSTD) {
         0 => Ok(packed.into()),
-        LZ4 => lz4(packed).map(Cow::from).ok_or_else(|| flaw("a value cannot be unpacked")),
+        LZ4 => lz4(packed)
+            .map(Cow::from)
+            .ok_or_else(|| flaw("a value cannot be unpacked")),
         ZSTD => {
             let mut value = Vec::new();
-            zstd::Decoder::with_buffer(packed)?.take(MAX_VALUE_BYTES as u64).read_to_end(&mut value)?;
+            zstd::Decoder::with_buffer(packed)?
+                .take(MAX_VALUE_BYTES as u64)
+                .read_to_end(&mut value)?;
             Ok(value.into())
         }
-        _ => Err(flaw("a value is packed with xz, which this program does not read")),
+        _ => Err(flaw(
+            "a value is packed with xz, which this program does not read",
+        )),
     }
 }
 
 /// The size of the value, then one block of LZ4.
 fn lz4(packed: &[u8]) -> Option<Vec<u8>> {
     let (size, mut packed) = packed.split_first_chunk()?;
-    let size = usize::try_from(u64::from_le_bytes(*size)).ok().filter(|size| *size <= MAX_VALUE_BYTES)?;
+    let size = usize::try_from(u64::from_le_bytes(*size))
+        .ok()
+        .filter(|size| *size <= MAX_VALUE_BYTES)?;
     let mut value = Vec::with_capacity(size);
     loop {
         let token = *packed.split_off_first()?;
@@ -73,7 +81,10 @@ mod tests {
         let packed = |size: u64, block: &[u8]| [&size.to_le_bytes(), block].concat();
         // Two literals, four and six more of them from two back, and one literal.
         let block = [0x26, b'a', b'b', 2, 0, 0x10, b'c'];
-        assert_eq!(unpacked(LZ4, &packed(13, &block)).unwrap(), &b"ababababababc"[..]);
+        assert_eq!(
+            unpacked(LZ4, &packed(13, &block)).unwrap(),
+            &b"ababababababc"[..]
+        );
         let long = [[0x1f, b'a', 1, 0, 255, 255, 0].as_slice(), &[0]].concat();
         assert_eq!(unpacked(LZ4, &packed(530, &long)).unwrap().len(), 530);
         for (size, block) in [
@@ -86,7 +97,10 @@ mod tests {
             (13, &[0xff]),
             (1, &[]),
         ] {
-            assert!(unpacked(LZ4, &packed(size, block)).is_err(), "{size} {block:?}");
+            assert!(
+                unpacked(LZ4, &packed(size, block)).is_err(),
+                "{size} {block:?}"
+            );
         }
         assert!(unpacked(LZ4, b"short").is_err());
         assert!(unpacked(ZSTD, b"not zstd").is_err());

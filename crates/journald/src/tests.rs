@@ -30,22 +30,41 @@ fn read(journal: &JournalFile) -> Vec<(u64, usize)> {
     let _cut = journal.entries_with(IDENTIFIER, &mut entries);
     let fields = |entry: u64| {
         let fields = journal.fields(entry).unwrap_or_default();
-        fields.into_iter().filter(|at| journal.field(*at).is_ok()).count()
+        fields
+            .into_iter()
+            .filter(|at| journal.field(*at).is_ok())
+            .count()
     };
-    entries.into_iter().filter_map(|entry| Some((journal.time(entry).ok()?, fields(entry)))).collect()
+    entries
+        .into_iter()
+        .filter_map(|entry| Some((journal.time(entry).ok()?, fields(entry))))
+        .collect()
 }
 
 #[test]
 fn finds_the_entries_that_journalctl_finds() {
     let text = std::fs::read_to_string(format!("{FIXTURES}/journalctl.json")).unwrap();
-    let records = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let records = text
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap());
     let of_engine = records.filter(|record| record["SYSLOG_IDENTIFIER"] == "dockerd");
-    let times: Vec<u64> =
-        of_engine.map(|record| record["__REALTIME_TIMESTAMP"].as_str().unwrap().parse().unwrap()).collect();
+    let times: Vec<u64> = of_engine
+        .map(|record| {
+            record["__REALTIME_TIMESTAMP"]
+                .as_str()
+                .unwrap()
+                .parse()
+                .unwrap()
+        })
+        .collect();
     for kind in ["compact-zstd", "keyed-zstd", "plain-lz4", "plain-xz"] {
         let journal = open(&bytes(kind)).unwrap();
         let read = read(&journal);
-        assert_eq!(read.iter().map(|(time, _)| *time).collect::<Vec<_>>(), times, "{kind}");
+        assert_eq!(
+            read.iter().map(|(time, _)| *time).collect::<Vec<_>>(),
+            times,
+            "{kind}"
+        );
         assert!(read.iter().all(|(_, fields)| *fields > 2), "{kind}");
     }
 }
@@ -55,25 +74,39 @@ fn finds_the_entries_that_journalctl_finds() {
 fn fuzz_journald() {
     let journals = ["compact-zstd", "plain-lz4"].map(|kind| {
         let whole = bytes(kind);
-        let places: Vec<_> = whole.iter().enumerate().filter(|(_, b)| **b != 0).map(|(at, _)| at).collect();
+        let places: Vec<_> = whole
+            .iter()
+            .enumerate()
+            .filter(|(_, b)| **b != 0)
+            .map(|(at, _)| at)
+            .collect();
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(&whole).unwrap();
         (whole, places, file)
     });
     let mut dice = Mutator::new(42);
-    let seeds: Vec<Vec<u8>> = (0..50).map(|_| (0..60).map(|_| dice.below(256) as u8).collect()).collect();
+    let seeds: Vec<Vec<u8>> = (0..50)
+        .map(|_| (0..60).map(|_| dice.below(256) as u8).collect())
+        .collect();
     fuzz("journald", 500, &seeds, |input| {
         let (whole, places, file) = &journals[input.len() % 2];
         let changes = input.as_chunks::<4>().0.iter().take(100);
         let changes: Vec<_> = changes
             .map(|[a, b, c, value]| {
-                (places[usize::from_le_bytes([*a, *b, *c, 0, 0, 0, 0, 0]) % places.len()], *value)
+                (
+                    places[usize::from_le_bytes([*a, *b, *c, 0, 0, 0, 0, 0]) % places.len()],
+                    *value,
+                )
             })
             .collect();
-        changes.iter().for_each(|(at, value)| file.write_all_at(&[*value], *at as u64).unwrap());
+        changes
+            .iter()
+            .for_each(|(at, value)| file.write_all_at(&[*value], *at as u64).unwrap());
         if let Ok(journal) = JournalFile::open(file.try_clone().unwrap()) {
             assert!(read(&journal).len() < 100_000);
         }
-        changes.iter().for_each(|(at, _)| file.write_all_at(&whole[*at..=*at], *at as u64).unwrap());
+        changes
+            .iter()
+            .for_each(|(at, _)| file.write_all_at(&whole[*at..=*at], *at as u64).unwrap());
     });
 }

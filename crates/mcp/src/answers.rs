@@ -16,7 +16,10 @@ use swarm_terminal::Terminal;
 use swarm_terminal::error::ExpectedError;
 
 /// Lines are not wrapped for a program.
-const WIDE: Terminal = Terminal { width: 1000, ..Terminal::PLAIN };
+const WIDE: Terminal = Terminal {
+    width: 1000,
+    ..Terminal::PLAIN
+};
 
 pub(super) struct Answers {
     scope: Scope,
@@ -28,13 +31,22 @@ pub(super) struct Answers {
 impl Answers {
     pub(super) async fn new(scope: &Scope) -> Result<Self, ExpectedError> {
         let policy = Policy::of(
-            &Gate { config: std::env::var_os("SWARM_DOCTOR_CONFIG").map(Into::into), ..Gate::default() },
+            &Gate {
+                config: std::env::var_os("SWARM_DOCTOR_CONFIG").map(Into::into),
+                ..Gate::default()
+            },
             &[],
         )?;
-        let mut scope =
-            Scope { source: swarm_examine::masking_listed(&scope.source, &policy), ..scope.clone() };
+        let mut scope = Scope {
+            source: swarm_examine::masking_listed(&scope.source, &policy),
+            ..scope.clone()
+        };
         scope.source.swarm_only = true;
-        let mut answers = Self { scope, policy, recorded: None };
+        let mut answers = Self {
+            scope,
+            policy,
+            recorded: None,
+        };
         if !answers.scope.bundle.is_empty() {
             answers.recorded = Some(answers.examine(None).await?);
         }
@@ -42,21 +54,41 @@ impl Answers {
     }
 
     async fn examine(&self, question: Option<Question>) -> Result<Arc<Examination>, ExpectedError> {
-        let adds_subject = matches!(question, Some(Question::Url(_) | Question::Connection { .. }));
+        let adds_subject = matches!(
+            question,
+            Some(Question::Url(_) | Question::Connection { .. })
+        );
         if let Some(recorded) = &self.recorded
             && !adds_subject
         {
             return Ok(Arc::clone(recorded));
         }
-        let policy =
-            self.policy.clone().for_question(question.as_ref().map(Question::interest).unwrap_or_default());
-        let scope = question.map_or_else(|| self.scope.clone(), |question| asking(&self.scope, question));
-        swarm_examine::examination_by(&scope, None, &policy).await.map(Arc::new)
+        let policy = self.policy.clone().for_question(
+            question
+                .as_ref()
+                .map(Question::interest)
+                .unwrap_or_default(),
+        );
+        let scope = question.map_or_else(
+            || self.scope.clone(),
+            |question| asking(&self.scope, question),
+        );
+        swarm_examine::examination_by(&scope, None, &policy)
+            .await
+            .map(Arc::new)
     }
 
     pub(super) async fn answer(&self, call: Call) -> Result<String, ExpectedError> {
         let mut text = Vec::new();
-        let (out, human) = (&mut text, Human { page: Page { terminal: WIDE, ..Page::PLAIN } });
+        let (out, human) = (
+            &mut text,
+            Human {
+                page: Page {
+                    terminal: WIDE,
+                    ..Page::PLAIN
+                },
+            },
+        );
         let with_names = |error, seen: &Examination| {
             ExpectedError::usage(format!("{error} ({})", show::valid_names(seen)))
         };
@@ -68,11 +100,16 @@ impl Answers {
                     .and(swarm_report::show_markdown(&show::show(None, &seen)?, out))
             }
             Call::Why { what, target } => {
-                let question = Question::of(&what, target.as_deref()).map_err(ExpectedError::usage)?;
+                let question =
+                    Question::of(&what, target.as_deref()).map_err(ExpectedError::usage)?;
                 self.stays_inside(&question).await?;
                 let seen = self.examine(Some(question)).await?;
                 let answer = explain(&what, target.as_deref(), &seen.snapshot, &seen.diagnosis);
-                swarm_report::why(&answer.map_err(|error| with_names(error, &seen))?, WIDE, out)
+                swarm_report::why(
+                    &answer.map_err(|error| with_names(error, &seen))?,
+                    WIDE,
+                    out,
+                )
             }
             Call::Show { name } => {
                 let seen = self.examine(name.clone().map(Question::Name)).await?;
@@ -80,15 +117,24 @@ impl Answers {
             }
             Call::Logs { name, containing } => {
                 let seen = self.examine(Some(Question::Name(name.clone()))).await?;
-                swarm_report::show_markdown(&show::logs(&name, &containing.unwrap_or_default(), &seen)?, out)
+                swarm_report::show_markdown(
+                    &show::logs(&name, &containing.unwrap_or_default(), &seen)?,
+                    out,
+                )
             }
             Call::Timeline { since, until } => {
                 let moment = |text: Option<String>| {
-                    text.map(|text| text.parse::<Moment>().map_err(ExpectedError::usage)).transpose()
+                    text.map(|text| text.parse::<Moment>().map_err(ExpectedError::usage))
+                        .transpose()
                 };
-                let (since, until, seen) = (moment(since)?, moment(until)?, self.examine(None).await?);
-                let window =
-                    swarm_diagnosis::timeline::window(since, until, seen.snapshot.taken, &TimeZone::UTC)?;
+                let (since, until, seen) =
+                    (moment(since)?, moment(until)?, self.examine(None).await?);
+                let window = swarm_diagnosis::timeline::window(
+                    since,
+                    until,
+                    seen.snapshot.taken,
+                    &TimeZone::UTC,
+                )?;
                 swarm_report::timeline(
                     &Timeline::of(&Vec::from_iter(seen.nodes()), window),
                     &TimeZone::UTC,
@@ -97,14 +143,16 @@ impl Answers {
                     out,
                 )
             }
-            Call::Explain { text } => match swarm_checks::built_in().find(|check| check.meta.id == text) {
-                Some(check) => swarm_report::explain(&check.meta, WIDE, out),
-                None => swarm_report::paste(
-                    &swarm_diagnosis::explain::explain(text.as_bytes(), KnownErrors::BUILT_IN)?,
-                    WIDE,
-                    out,
-                ),
-            },
+            Call::Explain { text } => {
+                match swarm_checks::built_in().find(|check| check.meta.id == text) {
+                    Some(check) => swarm_report::explain(&check.meta, WIDE, out),
+                    None => swarm_report::paste(
+                        &swarm_diagnosis::explain::explain(text.as_bytes(), KnownErrors::BUILT_IN)?,
+                        WIDE,
+                        out,
+                    ),
+                }
+            }
             Call::Preflight { change, target } => {
                 let of = |kind| (change == kind).then(|| target.clone());
                 let asked = swarm_options::Change {
@@ -113,11 +161,13 @@ impl Answers {
                     upgrade: of(Change::Upgrade),
                 };
                 let seen = self.examine(None).await?;
-                let predicted = swarm_diagnosis::what_if::predict(&asked, &seen, &Policy::default());
+                let predicted =
+                    swarm_diagnosis::what_if::predict(&asked, &seen, &Policy::default());
                 human.render(&predicted.map_err(|error| with_names(error, &seen))?, out)
             }
         };
-        written.map_err(|error| ExpectedError::usage(format!("cannot write the answer: {error}")))?;
+        written
+            .map_err(|error| ExpectedError::usage(format!("cannot write the answer: {error}")))?;
         Ok(String::from_utf8_lossy(&text).into_owned())
     }
 
@@ -131,13 +181,17 @@ impl Answers {
             Question::Connection { client, host, port } => {
                 let seen = self.examine(None).await?;
                 let ctx = CheckContext::new(&seen.snapshot);
-                let settings =
-                    ctx.service_meant(client).into_iter().flat_map(|service| service.named_servers());
+                let settings = ctx
+                    .service_meant(client)
+                    .into_iter()
+                    .flat_map(|service| service.named_servers());
                 let is_set = settings
                     .into_iter()
                     .any(|set| set.host == *host && (set.port == *port || set.port.is_none()));
                 let is_of_swarm = ctx.services_called(host).next().is_some()
-                    || host.parse().is_ok_and(|addr| ctx.known_name(addr).is_some());
+                    || host
+                        .parse()
+                        .is_ok_and(|addr| ctx.known_name(addr).is_some());
                 (!is_set && !is_of_swarm).then(|| {
                     format!(
                         "{host} is neither in this swarm nor in the settings of {client} ({})",
@@ -147,7 +201,12 @@ impl Answers {
             }
             Question::Url(url) if ![80, 443].contains(&url.port) => {
                 let seen = self.examine(None).await?;
-                let ports = seen.snapshot.services.items().iter().flat_map(|service| &service.ports);
+                let ports = seen
+                    .snapshot
+                    .services
+                    .items()
+                    .iter()
+                    .flat_map(|service| &service.ports);
                 let ports = std::collections::BTreeSet::from_iter(ports.map(|port| port.published));
                 (!ports.contains(&url.port)).then(|| {
                     format!(

@@ -13,12 +13,28 @@ const LONGEST_TEXT: usize = 1 << 20;
 #[serde(rename_all = "lowercase", deny_unknown_fields)]
 pub(super) enum Call {
     Run {},
-    Why { what: String, target: Option<String> },
-    Show { name: Option<String> },
-    Logs { name: String, containing: Option<String> },
-    Timeline { since: Option<String>, until: Option<String> },
-    Explain { text: String },
-    Preflight { change: Change, target: String },
+    Why {
+        what: String,
+        target: Option<String>,
+    },
+    Show {
+        name: Option<String>,
+    },
+    Logs {
+        name: String,
+        containing: Option<String>,
+    },
+    Timeline {
+        since: Option<String>,
+        until: Option<String>,
+    },
+    Explain {
+        text: String,
+    },
+    Preflight {
+        change: Change,
+        target: String,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -32,7 +48,11 @@ pub(super) enum Change {
 impl Call {
     pub(super) fn read(tool: &str, arguments: JsonObject) -> Result<Self, String> {
         for (name, value) in &arguments {
-            let longest = if name == "text" { LONGEST_TEXT } else { LONGEST_NAME };
+            let longest = if name == "text" {
+                LONGEST_TEXT
+            } else {
+                LONGEST_NAME
+            };
             if value.as_str().is_some_and(|text| text.len() > longest) {
                 return Err(format!("{name} is longer than {longest} bytes"));
             }
@@ -56,18 +76,35 @@ impl Call {
 }
 
 /// `required` says how many of the first arguments must be given.
-fn tool(name: &'static str, description: &'static str, required: usize, arguments: &[(&str, &str)]) -> Tool {
-    let property =
-        |(name, about): &(&str, &str)| ((*name).to_owned(), json!({"type": "string", "description": about}));
+fn tool(
+    name: &'static str,
+    description: &'static str,
+    required: usize,
+    arguments: &[(&str, &str)],
+) -> Tool {
+    let property = |(name, about): &(&str, &str)| {
+        (
+            (*name).to_owned(),
+            json!({"type": "string", "description": about}),
+        )
+    };
     let schema = json!({
         "type": "object",
         "properties": JsonObject::from_iter(arguments.iter().map(property)),
         "required": Vec::from_iter(arguments.iter().take(required).map(|(name, _)| name)),
         "additionalProperties": false,
     });
-    let annotations =
-        ToolAnnotations::new().read_only(true).destructive(false).idempotent(true).open_world(false);
-    Tool::new(name, description, schema.as_object().cloned().unwrap_or_default()).annotate(annotations)
+    let annotations = ToolAnnotations::new()
+        .read_only(true)
+        .destructive(false)
+        .idempotent(true)
+        .open_world(false);
+    Tool::new(
+        name,
+        description,
+        schema.as_object().cloned().unwrap_or_default(),
+    )
+    .annotate(annotations)
 }
 
 pub(super) fn all() -> Vec<Tool> {
@@ -94,20 +131,32 @@ pub(super) fn all() -> Vec<Tool> {
             "All facts about one object. For a service: settings, last update, tasks, connections, limits, data, log and configs. \
              For a node: addresses, routes, MTUs, firewall and disks.",
             0,
-            &[("name", "A service, stack, node, network or volume; leave it out for a list")],
+            &[(
+                "name",
+                "A service, stack, node, network or volume; leave it out for a list",
+            )],
         ),
         tool(
             "logs",
             "The end of the log of a service, or the warnings of a node's engine, with repeated lines folded.",
             1,
-            &[("name", "A service or node"), ("containing", "Only lines with this text, in any letter case")],
+            &[
+                ("name", "A service or node"),
+                (
+                    "containing",
+                    "Only lines with this text, in any letter case",
+                ),
+            ],
         ),
         tool(
             "timeline",
             "Past outages, elections, crashes and updates.",
             0,
             &[
-                ("since", "Such as `2h`, `03:00` (UTC) or RFC 3339; the default is 24h"),
+                (
+                    "since",
+                    "Such as `2h`, `03:00` (UTC) or RFC 3339; the default is 24h",
+                ),
                 ("until", "The end, in the same forms"),
             ],
         ),

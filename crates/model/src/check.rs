@@ -87,7 +87,11 @@ impl Check for BuiltIn {
         match self.run {
             Run::Remaining(run) => {
                 for host in &ctx.snapshot.hosts {
-                    note(Subject::Node(host.name.clone()), run(host, ctx, found, out), out);
+                    note(
+                        Subject::Node(host.name.clone()),
+                        run(host, ctx, found, out),
+                        out,
+                    );
                 }
             }
             Run::Cluster(_) | Run::Host(_) | Run::Node(_) => self.judge(ctx, out),
@@ -113,10 +117,14 @@ impl Check for BuiltIn {
             Run::Remaining(_) => self.judge_after(ctx, &[], out),
         }
         // What was not found may be in the lines that are missing.
-        if self.meta.needs.contains(&FactGroup::EngineLog) && out.found.is_empty() && out.unknown.is_empty() {
+        if self.meta.needs.contains(&FactGroup::EngineLog)
+            && out.found.is_empty()
+            && out.unknown.is_empty()
+        {
             for host in &ctx.snapshot.hosts {
-                let whole =
-                    host.log.get().map_or(Ok(()), |log| swarm_facts::log::Log::recent_gap(log, host.taken));
+                let whole = host.log.get().map_or(Ok(()), |log| {
+                    swarm_facts::log::Log::recent_gap(log, host.taken)
+                });
                 note(Subject::Node(host.name.clone()), whole, out);
             }
         }

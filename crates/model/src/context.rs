@@ -64,7 +64,9 @@ impl<'a> CheckContext<'a> {
 
     /// The time from an event to the examination, in whole seconds. It is zero if the time of the event is unknown.
     pub fn age_of(&self, event: Option<Timestamp>) -> SignedDuration {
-        SignedDuration::from_secs(event.map_or(0, |at| self.snapshot.taken.as_second() - at.as_second()))
+        SignedDuration::from_secs(
+            event.map_or(0, |at| self.snapshot.taken.as_second() - at.as_second()),
+        )
     }
 
     /// Whether the checks also ran on this node.
@@ -75,12 +77,19 @@ impl<'a> CheckContext<'a> {
     /// Whether the firewall rules of a node were read.
     pub fn knows_firewall_of(&self, node: &NodeName) -> bool {
         self.with_firewall.contains(node)
-            || self.snapshot.hosts.iter().any(|host| host.name == *node && host.firewall.get().is_ok())
+            || self
+                .snapshot
+                .hosts
+                .iter()
+                .any(|host| host.name == *node && host.firewall.get().is_ok())
     }
 
     /// Who the nodes are.
     pub fn roster(&self) -> Cow<'a, Roster> {
-        self.roster.map_or_else(|| Cow::Owned(Roster::of_snapshot(self.snapshot)), Cow::Borrowed)
+        self.roster.map_or_else(
+            || Cow::Owned(Roster::of_snapshot(self.snapshot)),
+            Cow::Borrowed,
+        )
     }
 
     /// The entry of a host in the node list; `None` where the list has no such entry.
@@ -91,8 +100,16 @@ impl<'a> CheckContext<'a> {
 
     /// The manager on which to do what only a manager can: one that was looked at, where there is one.
     pub fn manager(&self) -> Option<NodeName> {
-        let controls = |host: &&Host| host.info.get().is_ok_and(|info| info.swarm.control_available);
-        self.snapshot.hosts.iter().find(controls).map(|host| host.name.clone())
+        let controls = |host: &&Host| {
+            host.info
+                .get()
+                .is_ok_and(|info| info.swarm.control_available)
+        };
+        self.snapshot
+            .hosts
+            .iter()
+            .find(controls)
+            .map(|host| host.name.clone())
     }
 
     /// The services where a manager has listed them, for what only refines an answer. A check need not list them among its needs.
@@ -102,7 +119,13 @@ impl<'a> CheckContext<'a> {
 
     /// The entry with this id.
     pub fn node(&self, id: &NodeId) -> Result<Option<&'a Node>, Gap> {
-        Ok(self.snapshot.nodes.get()?.value.iter().find(|node| node.id == *id))
+        Ok(self
+            .snapshot
+            .nodes
+            .get()?
+            .value
+            .iter()
+            .find(|node| node.id == *id))
     }
 
     /// The name of a node that was probed, from wherever it is known, else its address.
@@ -112,7 +135,8 @@ impl<'a> CheckContext<'a> {
 
     /// The name of whoever has this address, from the node list, else the address itself.
     pub fn name_of(&self, addr: IpAddr) -> NodeName {
-        self.known_name(addr).unwrap_or_else(|| NodeName(addr.to_string()))
+        self.known_name(addr)
+            .unwrap_or_else(|| NodeName(addr.to_string()))
     }
 
     /// The name of the node with this address.
@@ -120,7 +144,11 @@ impl<'a> CheckContext<'a> {
         let nodes = self.snapshot.nodes.items();
         let holds = |node: &&Node| {
             node.addr == Some(addr)
-                || node.manager.as_ref().and_then(|m| m.addr).is_some_and(|manager| manager.ip() == addr)
+                || node
+                    .manager
+                    .as_ref()
+                    .and_then(|m| m.addr)
+                    .is_some_and(|manager| manager.ip() == addr)
         };
         let listed = nodes.iter().find(holds).map(|node| node.name.clone());
         listed.or_else(|| self.names?.get(&addr).cloned())

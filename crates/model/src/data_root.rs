@@ -11,5 +11,8 @@ pub fn root(host: &Host) -> String {
         }
     };
     let origin = source(&host.swarm_state).origin;
-    origin.strip_suffix("/swarm/docker-state.json").unwrap_or("/var/lib/docker").to_owned()
+    origin
+        .strip_suffix("/swarm/docker-state.json")
+        .unwrap_or("/var/lib/docker")
+        .to_owned()
 }

@@ -50,7 +50,11 @@ pub fn engine_starts(log: &Log) -> Vec<EngineStart> {
         } else if line.is_engine_start()
             && let Some(started) = line.at
         {
-            starts.push(EngineStart { stopped: stopped.take(), started, as_member: false });
+            starts.push(EngineStart {
+                stopped: stopped.take(),
+                started,
+                as_member: false,
+            });
             is_ready = false;
         } else if line.is_engine_ready() {
             is_ready = true;
@@ -68,13 +72,18 @@ pub fn idle_since_boot(engine: &EngineProcess, log: &Log) -> Option<Timestamp> {
         Program::Engine if line.age(booted) < -BOOT_TIME_TOLERANCE.as_secs() => true,
         // An engine that fails at once writes its error without a level.
         Program::Engine => line.is_engine_start() || line.level == Level::Unknown,
-        Program::Systemd => [Kind::UnitRefused, Kind::DependencyFailed, Kind::EngineUnitFailed]
-            .iter()
-            .any(|kind| shows(*kind, &line.message)),
+        Program::Systemd => [
+            Kind::UnitRefused,
+            Kind::DependencyFailed,
+            Kind::EngineUnitFailed,
+        ]
+        .iter()
+        .any(|kind| shows(*kind, &line.message)),
         Program::Containerd | Program::Kernel => false,
     };
     let is_after_boot = |line: &&Line| line.age(booted) < 0;
-    let was_tried = engine.running().is_some() || log.lines.iter().filter(is_after_boot).any(is_attempt);
+    let was_tried =
+        engine.running().is_some() || log.lines.iter().filter(is_after_boot).any(is_attempt);
     (!was_tried).then_some(booted)
 }
 
@@ -85,10 +94,16 @@ pub fn start_limit(log: &Log) -> Option<&Line> {
 
 /// Whether the next start may run into the start limit. systemd retries a failed unit by itself, and reaches it within seconds.
 pub fn has_unit_failed(log: &Log) -> bool {
-    start_limit(log).or_else(|| of_systemd_since_ready(log, Kind::EngineUnitFailed)).is_some()
+    start_limit(log)
+        .or_else(|| of_systemd_since_ready(log, Kind::EngineUnitFailed))
+        .is_some()
 }
 
 fn of_systemd_since_ready(log: &Log, kind: Kind) -> Option<&Line> {
-    let mut since_ready = log.lines.iter().rev().take_while(|line| !line.is_engine_ready());
+    let mut since_ready = log
+        .lines
+        .iter()
+        .rev()
+        .take_while(|line| !line.is_engine_ready());
     since_ready.find(|line| line.program == Program::Systemd && shows(kind, &line.message))
 }

@@ -138,7 +138,9 @@ impl Finding {
 
     /// Whether the subject includes a node that [`Self::on_nodes`] named.
     pub fn shows_on(&self, subject: &Subject) -> bool {
-        self.on_nodes.iter().any(|node| subject.overlaps(&Subject::Node(node.clone())))
+        self.on_nodes
+            .iter()
+            .any(|node| subject.overlaps(&Subject::Node(node.clone())))
     }
 
     /// Says on which nodes it shows, where its subject is not a node.
@@ -150,7 +152,9 @@ impl Finding {
     /// The service that fails, if the cause is not known.
     pub fn unexplained_service(&self) -> Option<&str> {
         match &self.subject {
-            Subject::Service(name) if self.depth == Depth::Symptom && self.severity > Severity::Info => {
+            Subject::Service(name)
+                if self.depth == Depth::Symptom && self.severity > Severity::Info =>
+            {
                 Some(name)
             }
             _ => None,
@@ -184,14 +188,22 @@ impl Finding {
     }
 
     /// Adds several affected objects.
-    pub fn also_affects_all(&mut self, places: impl IntoIterator<Item: Into<Subject>>) -> &mut Self {
-        self.also_affected.extend(places.into_iter().map(Into::into));
+    pub fn also_affects_all(
+        &mut self,
+        places: impl IntoIterator<Item: Into<Subject>>,
+    ) -> &mut Self {
+        self.also_affected
+            .extend(places.into_iter().map(Into::into));
         self
     }
 
     /// Says that its evidence points to a further condition, which its check lists under `may rest on`.
     pub fn rests_on(&mut self, condition: Condition) -> &mut Self {
-        debug_assert!(self.role.may_rest_on.contains(&condition), "{}: {condition:?}", self.check);
+        debug_assert!(
+            self.role.may_rest_on.contains(&condition),
+            "{}: {condition:?}",
+            self.check
+        );
         self.rests_on.push(condition);
         self
     }
@@ -218,7 +230,9 @@ impl Finding {
     pub fn last_logged(&self) -> Option<Timestamp> {
         let mut newest = None;
         for piece in &self.evidence {
-            let Evidence::Line { at: Some(at), .. } = piece else { return None };
+            let Evidence::Line { at: Some(at), .. } = piece else {
+                return None;
+            };
             newest = newest.max(Some(*at));
         }
         newest
@@ -226,7 +240,8 @@ impl Finding {
 
     /// Whether its only evidence is old log lines.
     pub fn is_past(&self, now: Timestamp) -> bool {
-        self.last_logged().is_some_and(|at| now.duration_since(at) > crate::freshness::RECENT)
+        self.last_logged()
+            .is_some_and(|at| now.duration_since(at) > crate::freshness::RECENT)
     }
 
     /// Names the other ends of the paths that the finding is about. The paths to the remaining nodes work.

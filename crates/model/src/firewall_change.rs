@@ -137,7 +137,9 @@ impl FirewallChange {
         // An option is not quoted, only its value.
         let shown = |text: &String| match (text.strip_prefix('-'), text.split_once('=')) {
             (Some(_), Some((flag, value))) => format!("{flag}={}", shell_quote(value)),
-            (Some(flag), None) if flag.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') => text.clone(),
+            (Some(flag), None) if flag.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') => {
+                text.clone()
+            }
             _ => shell_quote(text),
         };
         self.argv().iter().map(shown).collect::<Vec<_>>().join(" ")
@@ -148,15 +150,27 @@ impl FirewallChange {
         let mut argv: Vec<String> = Vec::new();
         let mut put = |words: &[&str]| argv.extend(words.iter().map(|word| (*word).to_owned()));
         match self {
-            Self::FirewalldPort { zone, port, permanent } => {
+            Self::FirewalldPort {
+                zone,
+                port,
+                permanent,
+            } => {
                 let verb = if revert { "remove" } else { "add" };
                 put(&["firewall-cmd"]);
                 argv.extend(zone.iter().map(|zone| format!("--zone={zone}")));
                 argv.push(format!("--{verb}-port={port}"));
                 argv.extend(permanent.then(|| "--permanent".to_owned()));
             }
-            Self::FirewalldRichRule { zone, rule, permanent }
-            | Self::FirewalldAccept { zone, rule, permanent } => {
+            Self::FirewalldRichRule {
+                zone,
+                rule,
+                permanent,
+            }
+            | Self::FirewalldAccept {
+                zone,
+                rule,
+                permanent,
+            } => {
                 let adds = matches!(self, Self::FirewalldAccept { .. });
                 let verb = if adds == revert { "remove" } else { "add" };
                 put(&["firewall-cmd"]);
@@ -164,11 +178,18 @@ impl FirewallChange {
                 argv.extend(permanent.then(|| "--permanent".to_owned()));
                 argv.push(format!("--{verb}-rich-rule={rule}"));
             }
-            Self::FirewalldInterface { zone, interface, permanent } => {
+            Self::FirewalldInterface {
+                zone,
+                interface,
+                permanent,
+            } => {
                 let verb = if revert { "remove" } else { "change" };
                 put(&["firewall-cmd"]);
                 argv.extend(permanent.then(|| "--permanent".to_owned()));
-                argv.extend([format!("--zone={zone}"), format!("--{verb}-interface={interface}")]);
+                argv.extend([
+                    format!("--zone={zone}"),
+                    format!("--{verb}-interface={interface}"),
+                ]);
             }
             Self::UfwRoute { interface } => {
                 put(&["ufw", "route"]);
@@ -208,7 +229,13 @@ impl FirewallChange {
                 }
                 put(&[port]);
             }
-            Self::IptablesDelete { program, table, chain, rule, number } => {
+            Self::IptablesDelete {
+                program,
+                table,
+                chain,
+                rule,
+                number,
+            } => {
                 put(&[program]);
                 if table != "filter" {
                     put(&["-t", table]);
@@ -220,7 +247,12 @@ impl FirewallChange {
                 }
                 argv.extend(rule.iter().cloned());
             }
-            Self::IptablesInsert { program, table, chain, rule } => {
+            Self::IptablesInsert {
+                program,
+                table,
+                chain,
+                rule,
+            } => {
                 put(&[program]);
                 if table != "filter" {
                     put(&["-t", table]);
@@ -228,10 +260,26 @@ impl FirewallChange {
                 put(&[if revert { "-D" } else { "-I" }, chain]);
                 argv.extend(rule.iter().cloned());
             }
-            Self::NftDelete { chain: [family, table, chain], handle } => {
-                put(&["nft", "delete", "rule", family, table, chain, "handle", &handle.to_string()]);
+            Self::NftDelete {
+                chain: [family, table, chain],
+                handle,
+            } => {
+                put(&[
+                    "nft",
+                    "delete",
+                    "rule",
+                    family,
+                    table,
+                    chain,
+                    "handle",
+                    &handle.to_string(),
+                ]);
             }
-            Self::NftInsert { chain: [family, table, chain], before, rule } => {
+            Self::NftInsert {
+                chain: [family, table, chain],
+                before,
+                rule,
+            } => {
                 put(&["nft", "insert", "rule", family, table, chain]);
                 if let Some(before) = before {
                     put(&["handle", &before.to_string()]);

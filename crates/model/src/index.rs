@@ -42,8 +42,10 @@ fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
 ) -> impl Iterator<Item = &'a T> + Clone + use<'t, 'a, T, K, I> {
     let table = table.get_or_init(|| {
         let mut table: HashMap<K, Vec<usize>> = HashMap::new();
-        for (at, key) in
-            list.iter().enumerate().flat_map(|(at, item)| keys(item).into_iter().map(move |key| (at, key)))
+        for (at, key) in list
+            .iter()
+            .enumerate()
+            .flat_map(|(at, item)| keys(item).into_iter().map(move |key| (at, key)))
         {
             let places = table.entry(key).or_default();
             if places.last() != Some(&at) {
@@ -52,7 +54,11 @@ fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
         }
         table
     });
-    table.get(key).map_or(&[][..], Vec::as_slice).iter().filter_map(|at| list.get(*at))
+    table
+        .get(key)
+        .map_or(&[][..], Vec::as_slice)
+        .iter()
+        .filter_map(|at| list.get(*at))
 }
 
 /// The list is sorted by id.
@@ -62,9 +68,17 @@ fn task_in<'a>(tasks: &'a [Task], id: &TaskId) -> Option<&'a Task> {
 
 impl<'a> CheckContext<'a> {
     /// The tasks of a service, also those that ended.
-    pub fn tasks_of<'v>(&'v self, service: &Service) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
+    pub fn tasks_of<'v>(
+        &'v self,
+        service: &Service,
+    ) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
         let tasks = listed(&self.snapshot.tasks);
-        look_up(&self.index.tasks_by_service, tasks, |task| [task.service.clone()], &service.id)
+        look_up(
+            &self.index.tasks_by_service,
+            tasks,
+            |task| [task.service.clone()],
+            &service.id,
+        )
     }
 
     /// The state of a service of the snapshot. It is worked out once.
@@ -90,23 +104,36 @@ impl<'a> CheckContext<'a> {
     pub(crate) fn named_servers(&self) -> impl Iterator<Item = (&'a Service, &Vec<Dependency>)> {
         let services = listed(&self.snapshot.services);
         services.iter().zip(
-            self.index.named_servers.get_or_init(|| services.iter().map(Service::named_servers).collect()),
+            self.index
+                .named_servers
+                .get_or_init(|| services.iter().map(Service::named_servers).collect()),
         )
     }
 
     /// The service with this id.
     pub fn service(&self, id: &ServiceId) -> Option<&'a Service> {
         let services = listed(&self.snapshot.services);
-        look_up(&self.index.services_by_id, services, |service| [service.id.clone()], id).next()
+        look_up(
+            &self.index.services_by_id,
+            services,
+            |service| [service.id.clone()],
+            id,
+        )
+        .next()
     }
 
     /// The service with this name, or else the only one that has it in its stack file.
     pub fn service_meant(&self, typed: &str) -> Option<&'a Service> {
         let services = listed(&self.snapshot.services);
         let short = services.iter().filter(|service| {
-            service.stack().is_some_and(|stack| service.name == format!("{stack}_{typed}"))
+            service
+                .stack()
+                .is_some_and(|stack| service.name == format!("{stack}_{typed}"))
         });
-        services.iter().find(|service| service.name == typed).or_else(|| only(short))
+        services
+            .iter()
+            .find(|service| service.name == typed)
+            .or_else(|| only(short))
     }
 
     /// The services with this name or alias on any network, in any letter case.

@@ -3,7 +3,10 @@
 //! [`vitals`] says what works, and [`conditions`] what is a root cause. The modules named after parts of a swarm work out from the facts what several
 //! checks need to know. No check is here.
 
-#![expect(missing_docs, reason = "the crate is internal, and a field that its name explains has no comment")]
+#![expect(
+    missing_docs,
+    reason = "the crate is internal, and a field that its name explains has no comment"
+)]
 
 #[macro_use]
 pub mod remedies;
@@ -56,7 +59,8 @@ pub use remedies::fit::fit_remedies;
 pub use remedy::Remedy;
 pub use service_change::ServiceChange;
 pub use steps::{
-    Command, Effect, Instruction, KnownRemedy, LineEdit, Repair, RuleChain, SYSCTL_FILE, Step, add_address,
+    Command, Effect, Instruction, KnownRemedy, LineEdit, Repair, RuleChain, SYSCTL_FILE, Step,
+    add_address,
 };
 pub use swarm_catalogue::claim::{Claim, Logged, ValueOrigin};
 pub use swarm_catalogue::{Risk, Severity, shell_quote};

@@ -5,17 +5,28 @@ use swarm_facts::Timestamp;
 
 /// `a, b, c`.
 pub fn joined(items: impl IntoIterator<Item: Display>) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+    items
+        .into_iter()
+        .map(|item| item.to_string())
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// ` because CAUSE`, to follow what does not work. A cause with a "because" of its own follows a colon instead.
 pub fn because(cause: &str) -> String {
-    if cause.contains("because ") { format!(": {cause}") } else { format!(" because {cause}") }
+    if cause.contains("because ") {
+        format!(": {cause}")
+    } else {
+        format!(" because {cause}")
+    }
 }
 
 /// `1 line`, `2 lines`.
 pub fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == N::from(1) { "" } else { "s" })
+    format!(
+        "{number} {noun}{}",
+        if number == N::from(1) { "" } else { "s" }
+    )
 }
 
 /// `once`, `twice`, `3 times`.
@@ -69,5 +80,9 @@ pub fn join_names<T: ToString>(names: &[T]) -> String {
 
 /// ` and 2 more`, to follow the items that are named. Empty if none are left.
 pub fn and_more(left: usize) -> String {
-    if left == 0 { String::new() } else { format!(" and {left} more") }
+    if left == 0 {
+        String::new()
+    } else {
+        format!(" and {left} more")
+    }
 }

@@ -38,8 +38,14 @@ impl<'a> Constraint<'a> {
 
     /// Whether swarm knows what is compared. A condition on anything else holds nowhere.
     pub fn is_known(&self) -> bool {
-        let plain =
-            ["node.id", "node.hostname", "node.ip", "node.role", "node.platform.os", "node.platform.arch"];
+        let plain = [
+            "node.id",
+            "node.hostname",
+            "node.ip",
+            "node.role",
+            "node.platform.os",
+            "node.platform.arch",
+        ];
         plain.iter().any(|key| self.key.eq_ignore_ascii_case(key))
             || self.node_label().is_some()
             || after(self.key, "engine.labels.").is_some()
@@ -53,7 +59,11 @@ impl<'a> Constraint<'a> {
         } else if is("node.hostname") {
             return Some(node.name.as_str());
         } else if is("node.role") {
-            return Some(if node.wants_manager { "manager" } else { "worker" });
+            return Some(if node.wants_manager {
+                "manager"
+            } else {
+                "worker"
+            });
         } else if is("node.platform.os") {
             return Some(&node.platform.os);
         } else if is("node.platform.arch") {
@@ -93,24 +103,38 @@ fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
 fn covers(text: &str, addr: IpAddr) -> bool {
     let (network, prefix) = text.split_once('/').unwrap_or((text, "128"));
     match (network.parse(), prefix.parse()) {
-        (Ok(network), Ok(prefix)) => swarm_facts::host::Address { addr: network, prefix }.covers(addr),
+        (Ok(network), Ok(prefix)) => swarm_facts::host::Address {
+            addr: network,
+            prefix,
+        }
+        .covers(addr),
         _ => false,
     }
 }
 
 /// Whether all of these hold on a node.
 pub fn satisfies(constraints: &[String], node: &Node) -> bool {
-    constraints.iter().all(|text| Constraint::parse(text).is_none_or(|constraint| constraint.holds(node)))
+    constraints
+        .iter()
+        .all(|text| Constraint::parse(text).is_none_or(|constraint| constraint.holds(node)))
 }
 
 /// The changes that give a service this constraint, and remove those that keep it from all of the nodes.
 pub fn constrain(service: &Service, wanted: String, nodes: &[&Node]) -> Vec<ServiceChange> {
-    let excludes = |text: &&String| !nodes.iter().any(|node| satisfies(std::slice::from_ref(text), node));
+    let excludes = |text: &&String| {
+        !nodes
+            .iter()
+            .any(|node| satisfies(std::slice::from_ref(text), node))
+    };
     if nodes.is_empty() {
         return vec![ServiceChange::Constraint(wanted)];
     }
     let obstacles = service.placement.constraints.iter().filter(excludes);
-    obstacles.cloned().map(ServiceChange::ConstraintGone).chain([ServiceChange::Constraint(wanted)]).collect()
+    obstacles
+        .cloned()
+        .map(ServiceChange::ConstraintGone)
+        .chain([ServiceChange::Constraint(wanted)])
+        .collect()
 }
 
 /// Whether the node takes new tasks.
@@ -132,9 +156,13 @@ pub fn closed_because(node: &Node) -> Option<String> {
 /// Whether an image built for one of these platforms runs on the node; it does where none is known.
 pub fn fits_platform(platforms: &[Platform], node: &Node) -> bool {
     let fits = |wanted: &Platform| {
-        let same = |wanted: &str, found: &str| wanted.is_empty() || found.is_empty() || wanted == found;
+        let same =
+            |wanted: &str, found: &str| wanted.is_empty() || found.is_empty() || wanted == found;
         same(&wanted.os, &node.platform.os)
-            && same(processor(&wanted.architecture), processor(&node.platform.architecture))
+            && same(
+                processor(&wanted.architecture),
+                processor(&node.platform.architecture),
+            )
     };
     platforms.is_empty() || platforms.iter().any(fits)
 }
@@ -165,9 +193,18 @@ mod tests {
 
     #[test]
     fn reads_constraints_with_and_without_blanks() {
-        assert_eq!(constraint("node.role == manager"), Some(("node.role", true, "manager")));
-        assert_eq!(constraint("node.labels.a!=b==c"), Some(("node.labels.a", false, "b==c")));
-        assert_eq!(constraint("node.labels.a==b!=c"), Some(("node.labels.a", true, "b!=c")));
+        assert_eq!(
+            constraint("node.role == manager"),
+            Some(("node.role", true, "manager"))
+        );
+        assert_eq!(
+            constraint("node.labels.a!=b==c"),
+            Some(("node.labels.a", false, "b==c"))
+        );
+        assert_eq!(
+            constraint("node.labels.a==b!=c"),
+            Some(("node.labels.a", true, "b!=c"))
+        );
         assert_eq!(constraint("node.role=manager"), None);
         assert_eq!(constraint("==x"), None);
     }

@@ -18,10 +18,15 @@ pub fn replace(
     new: Option<String>,
     all: &[PublishedPort],
 ) -> Vec<String> {
-    let add = new.map(|new| format!(" --publish-add {new}")).unwrap_or_default();
+    let add = new
+        .map(|new| format!(" --publish-add {new}"))
+        .unwrap_or_default();
     let mut options = vec![format!("--publish-rm {}{add}", removed(old))];
     options.extend(add_all(removed_with(old, all)));
-    options.iter().map(|options| update_command(options, service)).collect()
+    options
+        .iter()
+        .map(|options| update_command(options, service))
+        .collect()
 }
 
 /// The other ports that `--publish-rm` removes along with this one.
@@ -30,22 +35,38 @@ pub(crate) fn removed_with(
     all: &[PublishedPort],
 ) -> impl Iterator<Item = PublishedPort> {
     let key = |port: &PublishedPort| (port.target, port.ingress, port.protocol);
-    all.iter().filter(move |other| other.published != port.published && key(other) == key(port)).cloned()
+    all.iter()
+        .filter(move |other| other.published != port.published && key(other) == key(port))
+        .cloned()
 }
 
 /// The options that publish these ports; `None` without any.
 pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<String> {
-    let options: Vec<String> = ports.map(|port| format!("--publish-add {}", added(&port))).collect();
+    let options: Vec<String> = ports
+        .map(|port| format!("--publish-add {}", added(&port)))
+        .collect();
     (!options.is_empty()).then(|| options.join(" "))
 }
 
 /// The ports that a service publishes. A worker knows only those of the routing mesh.
 pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
-    if let Some(listed) = ctx.services_called(service).find(|listed| listed.name == service) {
+    if let Some(listed) = ctx
+        .services_called(service)
+        .find(|listed| listed.name == service)
+    {
         return listed.ports.clone();
     }
-    let ports = ctx.snapshot.hosts.iter().find_map(|host| mesh_ports(host, &[]).ok()).unwrap_or_default();
-    ports.iter().filter(|port| port.service == service).map(PortInMesh::specified).collect()
+    let ports = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find_map(|host| mesh_ports(host, &[]).ok())
+        .unwrap_or_default();
+    ports
+        .iter()
+        .filter(|port| port.service == service)
+        .map(PortInMesh::specified)
+        .collect()
 }
 
 /// The value of `--publish-rm`, which removes all ports with the same target, mode and protocol.
@@ -66,7 +87,12 @@ pub fn added(port: &PublishedPort) -> String {
 
 /// The value of `--publish-add` with another published port, which may be a placeholder.
 pub fn added_at(port: &PublishedPort, published: impl Display) -> String {
-    format!("{}published={published},target={}{}", mode(port), port.target, protocol(port))
+    format!(
+        "{}published={published},target={}{}",
+        mode(port),
+        port.target,
+        protocol(port)
+    )
 }
 
 fn mode(port: &PublishedPort) -> &'static str {
@@ -83,13 +109,22 @@ fn protocol(port: &PublishedPort) -> &'static str {
 
 /// A port in place of one that is taken: the next that is not in use, from 8080 for 80.
 pub fn free_port(taken: u16, in_use: impl Iterator<Item = u16> + Clone) -> u16 {
-    let first = if taken < 1024 { taken + 8000 } else { taken.wrapping_add(1).max(1024) };
-    (first..=u16::MAX).find(|port| in_use.clone().all(|used| used != *port)).unwrap_or(first)
+    let first = if taken < 1024 {
+        taken + 8000
+    } else {
+        taken.wrapping_add(1).max(1024)
+    };
+    (first..=u16::MAX)
+        .find(|port| in_use.clone().all(|used| used != *port))
+        .unwrap_or(first)
 }
 
 /// The ports that services publish.
 pub fn published(services: &[swarm_facts::service::Service]) -> impl Iterator<Item = u16> + Clone {
-    services.iter().flat_map(|service| &service.ports).map(|it| it.published)
+    services
+        .iter()
+        .flat_map(|service| &service.ports)
+        .map(|it| it.published)
 }
 
 #[cfg(test)]
@@ -100,11 +135,31 @@ mod tests {
     fn a_port_keeps_its_mode_and_protocol() {
         for (ingress, protocol, old, new) in [
             (true, Some(Protocol::Tcp), "53", "54:53"),
-            (true, Some(Protocol::Udp), "target=53,protocol=udp", "published=54,target=53,protocol=udp"),
-            (true, None, "target=53,protocol=sctp", "published=54,target=53,protocol=sctp"),
-            (false, Some(Protocol::Tcp), "mode=host,target=53", "mode=host,published=54,target=53"),
+            (
+                true,
+                Some(Protocol::Udp),
+                "target=53,protocol=udp",
+                "published=54,target=53,protocol=udp",
+            ),
+            (
+                true,
+                None,
+                "target=53,protocol=sctp",
+                "published=54,target=53,protocol=sctp",
+            ),
+            (
+                false,
+                Some(Protocol::Tcp),
+                "mode=host,target=53",
+                "mode=host,published=54,target=53",
+            ),
         ] {
-            let port = PublishedPort { protocol, published: 54, target: 53, ingress };
+            let port = PublishedPort {
+                protocol,
+                published: 54,
+                target: 53,
+                ingress,
+            };
             assert_eq!(removed(&port), old);
             assert_eq!(added(&port), new);
         }

@@ -47,31 +47,51 @@ pub fn usable_errors(errors: &[String], has_halted: bool) -> Vec<String> {
     if has_halted {
         return usable_last_lines(errors, None);
     }
-    errors.iter().filter(|line| is_known(line)).cloned().collect()
+    errors
+        .iter()
+        .filter(|line| is_known(line))
+        .cloned()
+        .collect()
 }
 
 fn is_known(line: &str) -> bool {
-    Line { at: None, text: line }.is_failure()
-        || KnownErrors::BUILT_IN.find(ErrorSource::Program, line.trim()).is_some()
+    Line {
+        at: None,
+        text: line,
+    }
+    .is_failure()
+        || KnownErrors::BUILT_IN
+            .find(ErrorSource::Program, line.trim())
+            .is_some()
         || known_to_explain(line.trim(), KnownErrors::BUILT_IN).is_some()
 }
 
 /// A line with a mark in place of each word without which the checks read the same in it. Words that are public stay.
 pub fn matched_words(line: &str, is_public: &dyn Fn(&str) -> bool) -> String {
     let words = words(line);
-    let line = words.get(MAX_WORDS).map_or(line, |word| &line[..word.start]);
-    let rows: Vec<&'static Row> = PLACES.into_iter().flat_map(|place| place.rows_near(line)).collect();
+    let line = words
+        .get(MAX_WORDS)
+        .map_or(line, |word| &line[..word.start]);
+    let rows: Vec<&'static Row> = PLACES
+        .into_iter()
+        .flat_map(|place| place.rows_near(line))
+        .collect();
     let whole = Reading::new(line, &rows);
     let (mut kept, mut copied) = (String::new(), 0);
     for word in words.into_iter().take(MAX_WORDS) {
         let (between, rest) = (&line[copied..word.start], &line[word.end..]);
         let is_enough = |start: &str| {
-            !is_public(&line[word.clone()]) && Reading::new(&format!("{start}{rest}"), &rows) == whole
+            !is_public(&line[word.clone()])
+                && Reading::new(&format!("{start}{rest}"), &rows) == whole
         };
         // One mark for several words also hides the punctuation between them.
         if !(kept.ends_with(MARK) && is_enough(&kept)) {
             kept += between;
-            kept += if is_enough(&format!("{kept}{MARK}")) { MARK } else { &line[word.clone()] };
+            kept += if is_enough(&format!("{kept}{MARK}")) {
+                MARK
+            } else {
+                &line[word.clone()]
+            };
         }
         copied = word.end;
     }
@@ -81,7 +101,10 @@ pub fn matched_words(line: &str, is_public: &dyn Fn(&str) -> bool) -> String {
 /// The places of the words. A name or an address is one word.
 fn words(line: &str) -> Vec<Range<usize>> {
     let mut words: Vec<Range<usize>> = Vec::new();
-    for (at, char) in line.char_indices().filter(|(_, char)| char.is_alphanumeric()) {
+    for (at, char) in line
+        .char_indices()
+        .filter(|(_, char)| char.is_alphanumeric())
+    {
         let end = at + char.len_utf8();
         match words.last_mut() {
             Some(word) if ["", ".", "-", "_"].contains(&&line[word.end..at]) => word.end = end,
@@ -108,7 +131,10 @@ impl Reading {
         let mut failed_at = Vec::new();
         add_failures(&mut failed_at, [line].into_iter(), |_| Vec::new());
         Self {
-            rows: rows.iter().map(|row| (row.values_in(text), row.is_ended_by(text))).collect(),
+            rows: rows
+                .iter()
+                .map(|row| (row.values_in(text), row.is_ended_by(text)))
+                .collect(),
             failure: line.failure(),
             failed_at: failed_at.iter().map(ToString::to_string).collect(),
             is_of_object: is_of_object(text),
@@ -120,16 +146,20 @@ impl Reading {
 mod tests {
     #[test]
     fn only_the_words_that_matched_stay() {
-        for (line, kept) in [("ERROR the ledger of ann dislikes tulip#noon", "ERROR ****"), ("tulip", "****")]
-        {
+        for (line, kept) in [
+            ("ERROR the ledger of ann dislikes tulip#noon", "ERROR ****"),
+            ("tulip", "****"),
+        ] {
             assert_eq!(super::matched_words(line, &|_| false), kept);
         }
-        let kept =
-            super::matched_words("tulip: dial tcp db:5432: connect: connection refused for crocus", &|_| {
-                false
-            });
+        let kept = super::matched_words(
+            "tulip: dial tcp db:5432: connect: connection refused for crocus",
+            &|_| false,
+        );
         assert!(
-            kept.contains("db:5432") && kept.ends_with("connection refused ****") && !kept.contains("tulip"),
+            kept.contains("db:5432")
+                && kept.ends_with("connection refused ****")
+                && !kept.contains("tulip"),
             "{kept}"
         );
     }

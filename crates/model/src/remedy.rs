@@ -39,7 +39,12 @@ impl Remedy {
 
     /// The gravest effect of its steps. An alternative is another way, with a risk of its own.
     pub fn effect(&self) -> Effect {
-        self.steps.iter().filter(|step| !step.is_alternative()).map(Step::effect).max().unwrap_or_default()
+        self.steps
+            .iter()
+            .filter(|step| !step.is_alternative())
+            .map(Step::effect)
+            .max()
+            .unwrap_or_default()
     }
 
     /// The risk of following its steps.
@@ -73,14 +78,20 @@ impl Remedy {
     /// Adds a sentence to its impact, unless it has that sentence.
     pub fn warn(&mut self, sentence: &str) {
         if !self.impact.contains(sentence) {
-            self.impact = format!("{} {sentence}", self.impact).trim_start().to_owned().into();
+            self.impact = format!("{} {sentence}", self.impact)
+                .trim_start()
+                .to_owned()
+                .into();
         }
     }
 
     /// The same remedy where `--fix` must not apply it unattended.
     pub fn not_automatic(self, is_doubtful: bool) -> Self {
         if is_doubtful {
-            Self { steps: self.steps.iter().map(Step::by_hand).collect(), ..self }
+            Self {
+                steps: self.steps.iter().map(Step::by_hand).collect(),
+                ..self
+            }
         } else {
             self
         }
@@ -90,8 +101,16 @@ impl Remedy {
     /// advice without commands.
     pub fn on_claim(self) -> Self {
         let mut remedy = self.not_automatic(true);
-        if remedy.steps.iter().any(|step| step.effect() == Effect::GrantsAccess) {
-            remedy.steps = remedy.steps.into_iter().map(Step::without_commands).collect();
+        if remedy
+            .steps
+            .iter()
+            .any(|step| step.effect() == Effect::GrantsAccess)
+        {
+            remedy.steps = remedy
+                .steps
+                .into_iter()
+                .map(Step::without_commands)
+                .collect();
             remedy.warn(
                 "Only the program's own output asks for this, and its clients may be able to write there, so no command is given.",
             );
@@ -102,7 +121,10 @@ impl Remedy {
 
 /// A command that connects to a TCP port. Many servers have no `nc`.
 pub fn try_port(host: impl ToString, port: u16) -> String {
-    format!("timeout 3 bash -c ': </dev/tcp/$0/$1' {} {port} && echo open", shell_quote(&host.to_string()))
+    format!(
+        "timeout 3 bash -c ': </dev/tcp/$0/$1' {} {port} && echo open",
+        shell_quote(&host.to_string())
+    )
 }
 
 /// A move of the only manager to the address that its host has now.

@@ -96,8 +96,16 @@ pub enum ServiceChange {
 impl ServiceChange {
     /// The change that leads a published TCP port to another target. `all` are the ports of the service.
     pub fn retarget(port: &PublishedPort, to: u16, all: &[PublishedPort]) -> Self {
-        let beside = port_option::removed_with(port, all).map(|other| other.published).collect();
-        Self::Port { published: port.published, from: port.target, to, ingress: port.ingress, beside }
+        let beside = port_option::removed_with(port, all)
+            .map(|other| other.published)
+            .collect();
+        Self::Port {
+            published: port.published,
+            from: port.target,
+            to,
+            ingress: port.ingress,
+            beside,
+        }
     }
 
     pub fn effect(&self) -> Effect {
@@ -130,7 +138,16 @@ impl ServiceChange {
     ///
     /// A port of the mesh waits for it: with the last old task, engines 29.0 to 29.7 would remove the firewall rules of the new ones.
     pub(crate) fn later_flag(&self) -> Option<String> {
-        let Self::Port { published, from, to, ingress, beside } = self else { return None };
+        let Self::Port {
+            published,
+            from,
+            to,
+            ingress,
+            beside,
+        } = self
+        else {
+            return None;
+        };
         let port = |published, target| PublishedPort {
             protocol: Some(Protocol::Tcp),
             published,
@@ -138,7 +155,10 @@ impl ServiceChange {
             ingress: *ingress,
         };
         let own = ingress.then(|| port(*published, *to));
-        port_option::add_all(own.into_iter().chain(beside.iter().map(|other| port(*other, *from))))
+        port_option::add_all(
+            own.into_iter()
+                .chain(beside.iter().map(|other| port(*other, *from))),
+        )
     }
 
     /// The options of `docker service update`.
@@ -171,7 +191,13 @@ impl ServiceChange {
             Self::FileLimit(count) => format!("--ulimit-add nofile={count}"),
             Self::HealthStartPeriod(minutes) => format!("--health-start-period {minutes}m"),
             Self::StopFirst => option("--update-order", "stop-first"),
-            Self::Port { published, from, to, ingress, .. } => {
+            Self::Port {
+                published,
+                from,
+                to,
+                ingress,
+                ..
+            } => {
                 let old = PublishedPort {
                     protocol: Some(Protocol::Tcp),
                     published: *published,
@@ -199,14 +225,26 @@ pub fn update_command(options: impl Display, service: &str) -> String {
 
 impl Step {
     /// Changes of a service that `--fix` can apply. With a redacted value, or without a change, only the text remains.
-    pub fn update(service: &str, text: impl Into<String>, changes: impl Into<Vec<ServiceChange>>) -> Self {
+    pub fn update(
+        service: &str,
+        text: impl Into<String>,
+        changes: impl Into<Vec<ServiceChange>>,
+    ) -> Self {
         let (text, changes) = (text.into(), changes.into());
         if changes.is_empty()
-            || changes.iter().filter_map(ServiceChange::text).any(|text| text.contains("***"))
+            || changes
+                .iter()
+                .filter_map(ServiceChange::text)
+                .any(|text| text.contains("***"))
         {
             return Self::manual(Target::AnyManager, Effect::RestartsTasks, text, None);
         }
-        Self::UpdateService { node: Target::AnyManager, service: service.to_owned(), text, changes }
+        Self::UpdateService {
+            node: Target::AnyManager,
+            service: service.to_owned(),
+            text,
+            changes,
+        }
     }
 
     /// A change of a service on which a person has to decide. Without options only the text remains.
@@ -219,22 +257,38 @@ impl Step {
             Target::AnyManager,
             Effect::RestartsTasks,
             text,
-            options.into().map(|options| update_command(options, service)),
+            options
+                .into()
+                .map(|options| update_command(options, service)),
         )
     }
 
     /// Moves a change of a service to the examined manager, and names the stack whose next deployment takes it back.
     pub(crate) fn fit_update(&mut self, ctx: &CheckContext<'_>) {
-        let Self::UpdateService { node, service, text, changes } = self else { return };
+        let Self::UpdateService {
+            node,
+            service,
+            text,
+            changes,
+        } = self
+        else {
+            return;
+        };
         let lasts = *changes != [ServiceChange::Force];
         let Some(listed) = ctx.services_called(service).find(|it| it.name == *service) else {
-            return text.push_str(if lasts { ", and update the stack file too" } else { "" });
+            return text.push_str(if lasts {
+                ", and update the stack file too"
+            } else {
+                ""
+            });
         };
         *node = Target::manager(ctx.manager());
         if let Some(stack) = listed.stack()
             && lasts
         {
-            *text = format!("{text}. Change the stack file of {stack} too, or the next deploy will undo it");
+            *text = format!(
+                "{text}. Change the stack file of {stack} too, or the next deploy will undo it"
+            );
         }
     }
 }

@@ -15,11 +15,21 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
     } else {
         ("--args", "Args", &service.args)
     };
-    let is_public = service.hidden.withheld.places(&shell_line(words)).is_empty();
+    let is_public = service
+        .hidden
+        .withheld
+        .places(&shell_line(words))
+        .is_empty();
     let mut words = words.clone();
     for (old, new) in edits {
-        let is_single = words.iter().map(|word| word.matches(old.as_str()).count()).sum::<usize>() == 1;
-        let word = words.iter_mut().find(|word| is_single && word.contains(old.as_str()))?;
+        let is_single = words
+            .iter()
+            .map(|word| word.matches(old.as_str()).count())
+            .sum::<usize>()
+            == 1;
+        let word = words
+            .iter_mut()
+            .find(|word| is_single && word.contains(old.as_str()))?;
         *word = word.replace(old.as_str(), new);
     }
     let line = shell_line(&words);
@@ -27,12 +37,20 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
         return Some(format!("{option} {}", shell_quote(&line)));
     }
     let is_plain = |text: &str| !text.contains(['*', '|', '&', '\\', '\'', '[', '\n']);
-    let script = edits.iter().map(|(old, new)| format!("s|{}|{new}|", old.replace('.', "[.]")));
+    let script = edits
+        .iter()
+        .map(|(old, new)| format!("s|{}|{new}|", old.replace('.', "[.]")));
     let script = shell_quote(&script.collect::<Vec<_>>().join(";"));
-    let read = format!("{{{{range .Spec.TaskTemplate.ContainerSpec.{field}}}}}{QUOTED_WORD}{{{{end}}}}");
-    let value =
-        format!("$(docker service inspect -f '{read}' {} | sed {script})", shell_quote(&service.name));
-    edits.iter().all(|(old, new)| is_plain(old) && is_plain(new)).then(|| format!("{option} \"{value}\""))
+    let read =
+        format!("{{{{range .Spec.TaskTemplate.ContainerSpec.{field}}}}}{QUOTED_WORD}{{{{end}}}}");
+    let value = format!(
+        "$(docker service inspect -f '{read}' {} | sed {script})",
+        shell_quote(&service.name)
+    );
+    edits
+        .iter()
+        .all(|(old, new)| is_plain(old) && is_plain(new))
+        .then(|| format!("{option} \"{value}\""))
 }
 
 /// The commands that pass a config through `sed` into a new one, and give that to the service: a config cannot change.
@@ -49,19 +67,29 @@ pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [String;
         )
     };
     [
-        format!("{} --template-driver {driver}", create_config(&read, script, &name)),
+        format!(
+            "{} --template-driver {driver}",
+            create_config(&read, script, &name)
+        ),
         update_command(options, service),
     ]
 }
 
 /// The command that stores what `read` prints, changed by a script for `sed`.
 pub(crate) fn create_config(read: &str, script: &str, name: &str) -> String {
-    format!("{read} | sed {} | docker config create {} -", shell_quote(script), shell_quote(name))
+    format!(
+        "{read} | sed {} | docker config create {} -",
+        shell_quote(script),
+        shell_quote(name)
+    )
 }
 
 /// `site.2` after `site`, and `site.3` after that.
 pub(crate) fn next_name(name: &str) -> String {
-    match name.rsplit_once('.').and_then(|(stem, version)| Some((stem, version.parse::<u16>().ok()?))) {
+    match name
+        .rsplit_once('.')
+        .and_then(|(stem, version)| Some((stem, version.parse::<u16>().ok()?)))
+    {
         Some((stem, version)) => format!("{stem}.{}", u32::from(version) + 1),
         None => format!("{name}.2"),
     }
@@ -69,7 +97,11 @@ pub(crate) fn next_name(name: &str) -> String {
 
 /// The value of `--config-add` that mounts a config as this file.
 pub fn mounted(name: &str, file: &ConfigFile) -> String {
-    shell_quote(&format!("source={name},{}{}", field("target", &file.path), rights(file)))
+    shell_quote(&format!(
+        "source={name},{}{}",
+        field("target", &file.path),
+        rights(file)
+    ))
 }
 
 /// The fields that keep the owner and the mode of a config, each after a comma.
@@ -78,6 +110,10 @@ pub fn rights(file: &ConfigFile) -> String {
         .into_iter()
         .filter(|(_, id)| !["", "0"].contains(&id.as_str()));
     let ids: String = ids.map(|(key, id)| format!(",{key}={id}")).collect();
-    let mode = if file.mode == 0o444 { String::new() } else { format!(",mode=0{:o}", file.mode) };
+    let mode = if file.mode == 0o444 {
+        String::new()
+    } else {
+        format!(",mode=0{:o}", file.mode)
+    };
     ids + &mode
 }

@@ -9,7 +9,8 @@ use swarm_facts::service::Service;
 
 const SPEC: &str = ".Spec.TaskTemplate.ContainerSpec";
 /// The template for one word in single quotes, which are \x27 there.
-pub(crate) const QUOTED_WORD: &str = r#"{{printf "\x27%s\x27 " (join (split . "\x27") "\x27\"\x27\"\x27")}}"#;
+pub(crate) const QUOTED_WORD: &str =
+    r#"{{printf "\x27%s\x27 " (join (split . "\x27") "\x27\"\x27\"\x27")}}"#;
 /// The longest value that is compared, in bytes: the time can be quadratic.
 const MAX_BYTES: usize = 16 << 10;
 
@@ -38,8 +39,13 @@ impl ServiceValue<'_> {
             return None;
         }
         let (template, old) = self.present(service);
-        let withheld: Vec<&str> =
-            service.hidden.withheld.places(&old).into_iter().map(|place| &old[place]).collect();
+        let withheld: Vec<&str> = service
+            .hidden
+            .withheld
+            .places(&old)
+            .into_iter()
+            .map(|place| &old[place])
+            .collect();
         if !withheld.iter().any(|word| new.contains(word)) {
             return Some(format!("{flag} {}", shell_quote(&new)));
         }
@@ -50,8 +56,11 @@ impl ServiceValue<'_> {
         if old.contains("***") {
             return None;
         }
-        let [template, name, script] = [&template, &service.name, &script].map(|word| shell_quote(word));
-        Some(format!("{flag} \"$(docker service inspect -f {template} {name} | sed {script})\""))
+        let [template, name, script] =
+            [&template, &service.name, &script].map(|word| shell_quote(word));
+        Some(format!(
+            "{flag} \"$(docker service inspect -f {template} {name} | sed {script})\""
+        ))
     }
 
     /// The change that sets it, and that prints as [`Self::option`].
@@ -60,14 +69,20 @@ impl ServiceValue<'_> {
         let change = match self {
             Self::Arguments => ServiceChange::Arguments(new),
             Self::Entrypoint => ServiceChange::Entrypoint(new),
-            Self::Variable(name) => ServiceChange::Environment { name: name.to_owned(), value: new },
+            Self::Variable(name) => ServiceChange::Environment {
+                name: name.to_owned(),
+                value: new,
+            },
             Self::Label(name) => ServiceChange::Label(name.to_owned(), new),
             Self::HealthCheck => ServiceChange::HealthCommand(new),
         };
         Some(if option == change.flag() {
             change
         } else {
-            ServiceChange::Unprinted { change: Box::new(change), option }
+            ServiceChange::Unprinted {
+                change: Box::new(change),
+                option,
+            }
         })
     }
 
@@ -75,25 +90,33 @@ impl ServiceValue<'_> {
         match self {
             Self::Arguments | Self::Entrypoint => true,
             Self::Variable(_) | Self::Label(_) => false,
-            Self::HealthCheck => service.health_test.first().is_some_and(|kind| kind == "CMD"),
+            Self::HealthCheck => service
+                .health_test
+                .first()
+                .is_some_and(|kind| kind == "CMD"),
         }
     }
 
     /// The template with which `docker service inspect` prints the value, and what it prints now.
     fn present(self, service: &Service) -> (String, String) {
         let list = |field: String, words: &[String]| {
-            (format!("{{{{range {field}}}}}{QUOTED_WORD}{{{{end}}}}"), quoted_words(words))
+            (
+                format!("{{{{range {field}}}}}{QUOTED_WORD}{{{{end}}}}"),
+                quoted_words(words),
+            )
         };
-        let entry =
-            |name: &str, value: Option<&String>| format!("{name}={}", value.map_or("", String::as_str));
+        let entry = |name: &str, value: Option<&String>| {
+            format!("{name}={}", value.map_or("", String::as_str))
+        };
         let test = service.health_test.get(1..).unwrap_or_default();
         match self {
             Self::Arguments => list(format!("{SPEC}.Args"), &service.args),
             Self::Entrypoint => list(format!("{SPEC}.Command"), &service.command),
             Self::Variable(name) => {
                 let is_named = format!(r#"eq (index (split . "=") 0) {name:?}"#);
-                let template =
-                    format!("{{{{range {SPEC}.Env}}}}{{{{if {is_named}}}}}{{{{.}}}}{{{{end}}}}{{{{end}}}}");
+                let template = format!(
+                    "{{{{range {SPEC}.Env}}}}{{{{if {is_named}}}}}{{{{.}}}}{{{{end}}}}{{{{end}}}}"
+                );
                 (template, entry(name, service.env.get(name)))
             }
             Self::Label(name) => (
@@ -103,7 +126,10 @@ impl ServiceValue<'_> {
             Self::HealthCheck if self.is_list(service) => {
                 list(format!("slice {SPEC}.Healthcheck.Test 1"), test)
             }
-            Self::HealthCheck => (format!("{{{{index {SPEC}.Healthcheck.Test 1}}}}"), test.concat()),
+            Self::HealthCheck => (
+                format!("{{{{index {SPEC}.Healthcheck.Test 1}}}}"),
+                test.concat(),
+            ),
         }
     }
 }
@@ -117,14 +143,24 @@ pub fn split_unprinted(service: &Service) -> Option<String> {
     };
     let word = ["{{if $at}}", QUOTED_WORD, "{{else}}{{.}} {{end}}"].concat();
     let template = format!("{{{{range $at, $_ := {SPEC}.{field}}}}}{word}{{{{end}}}}");
-    let option =
-        format!("{flag} \"$(docker service inspect -f '{template}' {})\"", shell_quote(&service.name));
-    service.hidden.withheld.mask(&words.join(" ")).contains("***").then_some(option)
+    let option = format!(
+        "{flag} \"$(docker service inspect -f '{template}' {})\"",
+        shell_quote(&service.name)
+    );
+    service
+        .hidden
+        .withheld
+        .mask(&words.join(" "))
+        .contains("***")
+        .then_some(option)
 }
 
 /// Words as [`QUOTED_WORD`] prints them.
 fn quoted_words(words: &[String]) -> String {
-    words.iter().map(|word| format!("'{}' ", word.replace('\'', r#"'"'"'"#))).collect()
+    words
+        .iter()
+        .map(|word| format!("'{}' ", word.replace('\'', r#"'"'"'"#)))
+        .collect()
 }
 
 /// The script that makes `new` of `old`; `None` if it would have one of the withheld words.
@@ -134,16 +170,29 @@ fn sed_script(old: &str, new: &str, withheld: &[&str]) -> Option<String> {
     }
     let mut commands = Vec::new();
     for (number, (old_line, new_line)) in (1..).zip(old.lines().zip(new.lines())) {
-        let address = if old.contains('\n') { number.to_string() } else { String::new() };
+        let address = if old.contains('\n') {
+            number.to_string()
+        } else {
+            String::new()
+        };
         // From the end, so that no change moves the places of the others.
         let mut line = old_line.to_owned();
         for (place, replacement) in differences(old_line, new_line).into_iter().rev() {
             let replaced = &old_line[place.clone()];
-            if withheld.iter().any(|word| replacement.contains(word) || replaced.contains(word)) {
+            if withheld
+                .iter()
+                .any(|word| replacement.contains(word) || replaced.contains(word))
+            {
                 return None;
             }
-            let earlier = line.match_indices(replaced).position(|(at, _)| at == place.start)?;
-            let occurrence = if earlier == 0 { String::new() } else { (earlier + 1).to_string() };
+            let earlier = line
+                .match_indices(replaced)
+                .position(|(at, _)| at == place.start)?;
+            let occurrence = if earlier == 0 {
+                String::new()
+            } else {
+                (earlier + 1).to_string()
+            };
             let (pattern, text) = (escaped(replaced, r"\/.*[^$"), escaped(&replacement, r"\/&"));
             commands.push(match replaced {
                 "" if place.start == 0 => format!("{address}s/^/{text}/"),
@@ -166,8 +215,15 @@ fn differences(old: &str, new: &str) -> Vec<(Range<usize>, String)> {
         let end = start + gone.len();
         if tag != DiffTag::Equal {
             // An insertion holds on to the token before it.
-            let first = if gone.is_empty() && end < old.len() { start.saturating_sub(1) } else { start };
-            differences.push((offset(first)..offset(end), old[first..start].concat() + &new[added].concat()));
+            let first = if gone.is_empty() && end < old.len() {
+                start.saturating_sub(1)
+            } else {
+                start
+            };
+            differences.push((
+                offset(first)..offset(end),
+                old[first..start].concat() + &new[added].concat(),
+            ));
         }
         start = end;
     }
@@ -178,8 +234,9 @@ fn differences(old: &str, new: &str) -> Vec<(Range<usize>, String)> {
 fn tokens(mut line: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     while let Some(first) = line.chars().next() {
-        let length =
-            line.find(|char: char| !char.is_alphanumeric() && !"-_.".contains(char)).unwrap_or(line.len());
+        let length = line
+            .find(|char: char| !char.is_alphanumeric() && !"-_.".contains(char))
+            .unwrap_or(line.len());
         let (token, rest) = line.split_at(length.max(first.len_utf8()));
         tokens.push(token);
         line = rest;
@@ -188,7 +245,15 @@ fn tokens(mut line: &str) -> Vec<&str> {
 }
 
 fn escaped(text: &str, special: &str) -> String {
-    text.chars().flat_map(|char| special.contains(char).then_some('\\').into_iter().chain([char])).collect()
+    text.chars()
+        .flat_map(|char| {
+            special
+                .contains(char)
+                .then_some('\\')
+                .into_iter()
+                .chain([char])
+        })
+        .collect()
 }
 
 #[cfg(test)]
@@ -207,8 +272,16 @@ mod tests {
         ] {
             let script = sed_script(old, new, &["tulip"]).unwrap();
             let arguments = ["-c", r#"printf '%s\n' "$0" | sed "$1""#, old, &script];
-            let printed = std::process::Command::new("sh").args(arguments).output().unwrap().stdout;
-            assert_eq!(String::from_utf8_lossy(&printed).trim_end(), new, "{script}");
+            let printed = std::process::Command::new("sh")
+                .args(arguments)
+                .output()
+                .unwrap()
+                .stdout;
+            assert_eq!(
+                String::from_utf8_lossy(&printed).trim_end(),
+                new,
+                "{script}"
+            );
             assert!(!script.contains("tulip"), "{script}");
         }
         assert_eq!(sed_script("a tulip", "a tulip tulip", &["tulip"]), None);

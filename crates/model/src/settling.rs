@@ -93,17 +93,32 @@ impl Settling {
     /// Reads the logs of the examined nodes. They only postpone a verdict, so no check lists them among its needs for this.
     pub fn new(ctx: &CheckContext<'_>) -> Self {
         let now = ctx.snapshot.taken;
-        let mut returns: Vec<Return> =
-            ctx.snapshot.hosts.iter().flat_map(|host| seen_from(host, ctx)).collect();
+        let mut returns: Vec<Return> = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .flat_map(|host| seen_from(host, ctx))
+            .collect();
         returns.retain(|back| back.at.is_none_or(|at| now.duration_since(at) < MAX_AGE));
-        let election = ctx.snapshot.hosts.iter().find_map(|host| election(host, ctx));
+        let election = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .find_map(|host| election(host, ctx));
         let setting_up = ctx.snapshot.hosts.iter().filter_map(setting_up).collect();
-        Self { returns, election, setting_up, now }
+        Self {
+            returns,
+            election,
+            setting_up,
+            now,
+        }
     }
 
     /// Whether nothing has happened that could postpone a cause.
     pub fn is_over(&self) -> bool {
-        self.election.is_none() && self.setting_up.is_empty() && self.within(SETTLE_LIMIT).next().is_none()
+        self.election.is_none()
+            && self.setting_up.is_empty()
+            && self.within(SETTLE_LIMIT).next().is_none()
     }
 
     /// The reason why it is too early to call the services healthy.
@@ -112,9 +127,13 @@ impl Settling {
         let (has_services, limit) = match snapshot.services.peek() {
             Some(services) => (!services.is_empty(), REPORT_LIMIT),
             // A worker does not know which tasks are still to come.
-            None => {
-                (snapshot.hosts.iter().any(|host| has_tasks(host) || awaits_assignments(host)), SETTLE_LIMIT)
-            }
+            None => (
+                snapshot
+                    .hosts
+                    .iter()
+                    .any(|host| has_tasks(host) || awaits_assignments(host)),
+                SETTLE_LIMIT,
+            ),
         };
         if !has_services {
             return None;
@@ -122,8 +141,16 @@ impl Settling {
         // Only the probes show whether a node still waits for a peer.
         let is_unprobed =
             |host: &Host| matches!(&host.probes, Fact::Unseen(gap) if gap.why.is_inconclusive());
-        let limit = if snapshot.hosts.iter().any(is_unprobed) { REJOIN_LIMIT.max(limit) } else { limit };
-        self.within(limit).chain(&self.setting_up).next().map(Return::gap).or_else(|| awaited_node(ctx))
+        let limit = if snapshot.hosts.iter().any(is_unprobed) {
+            REJOIN_LIMIT.max(limit)
+        } else {
+            limit
+        };
+        self.within(limit)
+            .chain(&self.setting_up)
+            .next()
+            .map(Return::gap)
+            .or_else(|| awaited_node(ctx))
     }
 
     /// The reason to wait instead of reporting this root cause: it names no reason of its own, and every node answers again.
@@ -134,10 +161,15 @@ impl Settling {
         {
             return Some(election.clone());
         }
-        if let Some(back) =
-            self.setting_up.iter().find(|back| cause.subject == Subject::Node(back.node.clone()))
+        if let Some(back) = self
+            .setting_up
+            .iter()
+            .find(|back| cause.subject == Subject::Node(back.node.clone()))
             && cause.role.broken().next().is_some()
-            && cause.role.broken().all(|condition| SET_UP_BY_ENGINE.contains(&condition))
+            && cause
+                .role
+                .broken()
+                .all(|condition| SET_UP_BY_ENGINE.contains(&condition))
         {
             return Some(back.gap());
         }
@@ -148,45 +180,74 @@ impl Settling {
         }
         let is_symptom = cause.role.explains.is_empty()
             && !shows.is_empty()
-            && shows.iter().all(|condition| MENDS_ITSELF.contains(condition));
-        let probed = ctx.snapshot.hosts.iter().filter_map(|host| host.probes.peek());
-        let all_answer = probed.flat_map(|probes| by_peer(probes)).all(|reach| answers(&reach));
+            && shows
+                .iter()
+                .all(|condition| MENDS_ITSELF.contains(condition));
+        let probed = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.probes.peek());
+        let all_answer = probed
+            .flat_map(|probes| by_peer(probes))
+            .all(|reach| answers(&reach));
         (is_symptom && all_answer).then(|| back.gap())
     }
 
     /// Whether a node has only just come back, so that its ports and tables may be incomplete.
     pub fn awaits(&self, node: &NodeName) -> bool {
-        self.within(SETTLE_LIMIT).chain(&self.setting_up).any(|back| back.node == *node)
+        self.within(SETTLE_LIMIT)
+            .chain(&self.setting_up)
+            .any(|back| back.node == *node)
     }
 
     fn within(&self, limit: SignedDuration) -> impl Iterator<Item = &Return> {
-        self.returns.iter().filter(move |back| back.at.is_none_or(|at| self.now.duration_since(at) < limit))
+        self.returns
+            .iter()
+            .filter(move |back| back.at.is_none_or(|at| self.now.duration_since(at) < limit))
     }
 }
 
 impl Return {
     fn gap(&self) -> Gap {
-        let waits_for =
-            if self.at.is_some() { "the swarm is still settling" } else { "gossip has yet to reconnect" };
-        let what = format!("the engine of {} has just started, and {waits_for}", self.node);
-        Gap { source: self.source.clone(), why: GapReason::Starting { what } }
+        let waits_for = if self.at.is_some() {
+            "the swarm is still settling"
+        } else {
+            "gossip has yet to reconnect"
+        };
+        let what = format!(
+            "the engine of {} has just started, and {waits_for}",
+            self.node
+        );
+        Gap {
+            source: self.source.clone(),
+            why: GapReason::Starting { what },
+        }
     }
 }
 
 fn is_never_restarted(subject: &Subject, ctx: &CheckContext<'_>) -> bool {
-    let Subject::Service(name) = subject else { return false };
-    ctx.service_meant(name).is_some_and(|service| service.restart == RestartCondition::None)
+    let Subject::Service(name) = subject else {
+        return false;
+    };
+    ctx.service_meant(name)
+        .is_some_and(|service| service.restart == RestartCondition::None)
 }
 
 /// The last return of this node itself, and of each of its peers.
 fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     // A manager opens its API only once it has a session.
-    let runs =
-        host.ping.peek().is_some() || host.engine.peek().is_some_and(|engine| engine.running().is_some());
+    let runs = host.ping.peek().is_some()
+        || host
+            .engine
+            .peek()
+            .is_some_and(|engine| engine.running().is_some());
     if !runs {
         return Vec::new();
     }
-    let Fact::Seen(log) = &host.log else { return Vec::new() };
+    let Fact::Seen(log) = &host.log else {
+        return Vec::new();
+    };
     if host
         .info
         .peek()
@@ -194,7 +255,11 @@ fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     {
         return Vec::new();
     }
-    let back = |node: NodeName, at| Return { node, at, source: log.source.clone() };
+    let back = |node: NodeName, at| Return {
+        node,
+        at,
+        source: log.source.clone(),
+    };
     let may_rejoin = |since: Timestamp| ctx.snapshot.taken.duration_since(since) < REJOIN_LIMIT;
     let gossip = gossip_since_start(log);
     let mut peers = by_peer(host.probes.peek().map_or(&[], Vec::as_slice));
@@ -202,18 +267,30 @@ fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
 
     let mut returns = Vec::new();
     if let Some(start) = engine_starts(log).pop().filter(|start| start.as_member) {
-        let joins: Vec<Option<Timestamp>> =
-            peers.iter().map(|reach| gossip.get(&reach.peer.addr)?.joined).collect();
-        let rejoined =
-            joins.iter().flatten().filter(|at| at.duration_since(start.started) < REJOIN_LIMIT).max();
+        let joins: Vec<Option<Timestamp>> = peers
+            .iter()
+            .map(|reach| gossip.get(&reach.peer.addr)?.joined)
+            .collect();
+        let rejoined = joins
+            .iter()
+            .flatten()
+            .filter(|at| at.duration_since(start.started) < REJOIN_LIMIT)
+            .max();
         let is_waiting = joins.contains(&None) && may_rejoin(start.started);
-        returns.push(back(host.name.clone(), (!is_waiting).then(|| *rejoined.unwrap_or(&start.started))));
+        returns.push(back(
+            host.name.clone(),
+            (!is_waiting).then(|| *rejoined.unwrap_or(&start.started)),
+        ));
     }
     for reach in &peers {
-        let Some(history) = gossip.get(&reach.peer.addr) else { continue };
+        let Some(history) = gossip.get(&reach.peer.addr) else {
+            continue;
+        };
         let was_away = if reach.gossip() == Some(&Outcome::Open) {
             // A hung engine also drops out of gossip with its ports open, but it refuses no connection and gets no new session.
-            history.left.and_then(|left| history.last_failed_dial.max(new_session(reach, left, ctx)))
+            history
+                .left
+                .and_then(|left| history.last_failed_dial.max(new_session(reach, left, ctx)))
         } else {
             // After a quick reboot, a manager may be back before gossip has given it up.
             history.gone_since()
@@ -229,36 +306,63 @@ fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
 
 /// When the managers listed a peer as Ready again, if that was after it left gossip.
 fn new_session(reach: &Reach<'_>, left: Timestamp, ctx: &CheckContext<'_>) -> Option<Timestamp> {
-    let mut ready = ctx.snapshot.nodes.peek()?.iter().filter(|node| node.state == NodeState::Ready);
-    let updated = ready.find(|node| reach.peer.node_id.as_ref() == Some(&node.id))?.updated?;
+    let mut ready = ctx
+        .snapshot
+        .nodes
+        .peek()?
+        .iter()
+        .filter(|node| node.state == NodeState::Ready);
+    let updated = ready
+        .find(|node| reach.peer.node_id.as_ref() == Some(&node.id))?
+        .updated?;
     (updated > left && ctx.snapshot.taken.duration_since(updated) < REPORT_LIMIT).then_some(updated)
 }
 
 /// An engine that has finished its start only now. The kernel may have been read before that, and the API after it.
 fn setting_up(host: &Host) -> Option<Return> {
-    let (Fact::Seen(log), Some(_)) = (&host.log, host.ping.peek()) else { return None };
+    let (Fact::Seen(log), Some(_)) = (&host.log, host.ping.peek()) else {
+        return None;
+    };
     let engine = host.engine.peek()?;
-    let started = engine.running().map_or(engine.booted, |dockerd| dockerd.started)?;
-    let ready = log.lines.iter().rfind(|line| line.is_engine_ready()).and_then(|line| line.at);
+    let started = engine
+        .running()
+        .map_or(engine.booted, |dockerd| dockerd.started)?;
+    let ready = log
+        .lines
+        .iter()
+        .rfind(|line| line.is_engine_ready())
+        .and_then(|line| line.at);
     let is_fresh = match ready.filter(|ready| *ready >= started) {
         Some(ready) => host.taken.duration_since(ready) < SET_UP_LIMIT,
         None => host.taken.duration_since(started) < REJOIN_LIMIT,
     };
-    is_fresh.then(|| Return { node: host.name.clone(), at: Some(host.taken), source: log.source.clone() })
+    is_fresh.then(|| Return {
+        node: host.name.clone(),
+        at: Some(host.taken),
+        source: log.source.clone(),
+    })
 }
 
 /// A node that a new leader has not heard from yet. Its tasks are listed as they were before.
 fn awaited_node(ctx: &CheckContext<'_>) -> Option<Gap> {
-    let Fact::Seen(nodes) = &ctx.snapshot.nodes else { return None };
+    let Fact::Seen(nodes) = &ctx.snapshot.nodes else {
+        return None;
+    };
     let is_recent = |at| ctx.snapshot.taken.duration_since(at) < REJOIN_LIMIT;
-    let node =
-        nodes.iter().find(|node| node.state == NodeState::Unknown && node.updated.is_some_and(is_recent))?;
-    Some(nodes.starting(format!("the leader is new, and has not heard from {} yet", node.name)))
+    let node = nodes
+        .iter()
+        .find(|node| node.state == NodeState::Unknown && node.updated.is_some_and(is_recent))?;
+    Some(nodes.starting(format!(
+        "the leader is new, and has not heard from {} yet",
+        node.name
+    )))
 }
 
 /// The election that follows when a manager has just gone, and a majority still answers.
 fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
-    let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &ctx.snapshot.nodes) else { return None };
+    let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &ctx.snapshot.nodes) else {
+        return None;
+    };
     let mut others = by_peer(host.probes.peek()?);
     others.retain(|reach| reach.peer.manager_port.is_some());
     let gossip = gossip_since_start(log);
@@ -266,15 +370,19 @@ fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
     // The log may have been read in the second before gossip noticed. The end of the session shows first.
     let failures = log.within(ctx.snapshot.taken, ELECTION_LIMIT.as_secs());
     let mut failures = failures.filter(|line| line.message == "agent: session failed");
-    let session_just_ended =
-        failures.next().is_some_and(|first| first.age(ctx.snapshot.taken) < REPORT_LIMIT.as_secs());
-    let has_just_gone =
-        |reach: &&Reach<'_>| match gossip.get(&reach.peer.addr).and_then(GossipHistory::gone_since) {
-            Some(at) => is_recent(at),
-            None => session_just_ended && !reach.engine_answers(),
-        };
+    let session_just_ended = failures
+        .next()
+        .is_some_and(|first| first.age(ctx.snapshot.taken) < REPORT_LIMIT.as_secs());
+    let has_just_gone = |reach: &&Reach<'_>| match gossip
+        .get(&reach.peer.addr)
+        .and_then(GossipHistory::gone_since)
+    {
+        Some(at) => is_recent(at),
+        None => session_just_ended && !reach.engine_answers(),
+    };
     // The kernel accepts connections for a hung engine too, so only a handshake counts.
-    let can_vote = |reach: &&Reach<'_>| answers(reach) && reach.has_shaken_hands() && !has_just_gone(reach);
+    let can_vote =
+        |reach: &&Reach<'_>| answers(reach) && reach.has_shaken_hands() && !has_just_gone(reach);
     let answering = 1 + others.iter().filter(can_vote).count();
     if answering * 2 <= 1 + others.len() + old_entries(host).len()
         || host.certificate.peek()?.as_ref()?.unit != "swarm-manager"
@@ -282,27 +390,40 @@ fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
         return None;
     }
     let manager = ctx.name_of_peer(others.iter().find(has_just_gone)?.peer);
-    Some(log.starting(format!("manager {manager} has just gone, and the others are electing a leader")))
+    Some(log.starting(format!(
+        "manager {manager} has just gone, and the others are electing a leader"
+    )))
 }
 
 /// Whether the engine of a peer answers. A manager opens its own port first, and that of gossip once it has a session.
 fn answers(reach: &Reach<'_>) -> bool {
     matches!(
         (reach.manager(), reach.gossip()),
-        (None, Some(Outcome::Open)) | (Some(Outcome::Open), Some(Outcome::Open | Outcome::Refused { .. }))
+        (None, Some(Outcome::Open))
+            | (
+                Some(Outcome::Open),
+                Some(Outcome::Open | Outcome::Refused { .. })
+            )
     )
 }
 
 /// Whether a member has not even got its ingress network from the managers.
 fn awaits_assignments(host: &Host) -> bool {
-    host.info.peek().is_some_and(|info| info.swarm.state == LocalState::Active)
-        && host.networks.peek().is_some_and(|networks| !networks.iter().any(|network| network.ingress))
+    host.info
+        .peek()
+        .is_some_and(|info| info.swarm.state == LocalState::Active)
+        && host
+            .networks
+            .peek()
+            .is_some_and(|networks| !networks.iter().any(|network| network.ingress))
 }
 
 /// Whether a worker runs tasks, has just lost some, or has the network for one.
 fn has_tasks(host: &Host) -> bool {
     let mut networks = host.networks.peek().into_iter().flatten();
-    host.containers.peek().is_some_and(|containers| !containers.is_empty())
+    host.containers
+        .peek()
+        .is_some_and(|containers| !containers.is_empty())
         || host.apps.peek().is_some_and(|apps| !apps.exited.is_empty())
         || networks.any(|network| network.driver == "overlay" && !network.ingress)
 }

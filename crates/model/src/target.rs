@@ -79,7 +79,11 @@ mod tests {
 
     #[test]
     fn a_host_that_is_called_a_manager_is_not_any_manager() {
-        for place in [Target::AnyManager, Target::OtherManager, Target::EachOtherNode] {
+        for place in [
+            Target::AnyManager,
+            Target::OtherManager,
+            Target::EachOtherNode,
+        ] {
             let named = NodeName(place.to_string());
             assert!(!place.is(&named));
             assert_ne!(place, Target::from(named));

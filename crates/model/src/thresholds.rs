@@ -27,11 +27,15 @@ impl Thresholds {
             "network/packet-loss" => &mut self.packet_loss_percent,
             "network/addresses-low" => &mut self.addresses_used_percent,
             _ => {
-                let known = "host/disk-full, network/packet-loss and network/addresses-low have one";
+                let known =
+                    "host/disk-full, network/packet-loss and network/addresses-low have one";
                 return Err(format!("{check:?} has no threshold; {known}, such as 10%"));
             }
         };
-        let percent = value.trim().strip_suffix('%').and_then(|number| number.trim().parse().ok());
+        let percent = value
+            .trim()
+            .strip_suffix('%')
+            .and_then(|number| number.trim().parse().ok());
         match percent.filter(|percent| (1..100).contains(percent)) {
             Some(percent) => {
                 *threshold = Some(percent);

@@ -15,11 +15,19 @@ impl Finding {
             | Evidence::Value { shown: text, .. }
             | Evidence::Absent { what: text, .. } => text,
         });
-        let lists = [&mut self.hops, &mut self.leads, &mut self.working].into_iter().flatten();
-        for text in evidence.chain([&mut self.summary]).chain(&mut self.suspicion).chain(lists) {
+        let lists = [&mut self.hops, &mut self.leads, &mut self.working]
+            .into_iter()
+            .flatten();
+        for text in evidence
+            .chain([&mut self.summary])
+            .chain(&mut self.suspicion)
+            .chain(lists)
+        {
             *text = withheld.mask(text);
         }
-        let Some(remedy) = &mut self.remedy else { return };
+        let Some(remedy) = &mut self.remedy else {
+            return;
+        };
         remedy.title = withheld.mask(&remedy.title).into();
         remedy.impact = withheld.mask(&remedy.impact).into();
         for step in &mut remedy.steps {
@@ -43,23 +51,47 @@ impl Findings<'_> {
 }
 
 fn withhold_in_step(step: &mut Step, withheld: &Withheld, snapshot: &Snapshot) {
-    if let Step::UpdateService { service, text, changes, .. } = step {
+    if let Step::UpdateService {
+        service,
+        text,
+        changes,
+        ..
+    } = step
+    {
         *text = withheld.mask(text);
-        let listed = snapshot.services.items().iter().find(|listed| listed.name == *service);
-        match changes.iter().map(|change| printable(change, listed, withheld)).collect() {
+        let listed = snapshot
+            .services
+            .items()
+            .iter()
+            .find(|listed| listed.name == *service);
+        match changes
+            .iter()
+            .map(|change| printable(change, listed, withheld))
+            .collect()
+        {
             Some(printable) => *changes = printable,
             // Nobody can agree to a change that cannot be shown.
             None => *step = step.by_hand(),
         }
     }
     if let Step::Manual(instruction) | Step::Alternative(instruction) = step {
-        let Instruction { text, commands, logged, .. } = instruction;
+        let Instruction {
+            text,
+            commands,
+            logged,
+            ..
+        } = instruction;
         *text = withheld.mask(text);
-        let masked: Vec<String> = commands.iter().map(|command| withheld.mask(&command.line())).collect();
+        let masked: Vec<String> = commands
+            .iter()
+            .map(|command| withheld.mask(&command.line()))
+            .collect();
         // Pasted as it is, such a command would write the asterisks.
         if masked.iter().any(|command| command.contains("***")) {
-            *text =
-                format!("{text}. Replace the asterisks with the real value, and run: {}", masked.join("; "));
+            *text = format!(
+                "{text}. Replace the asterisks with the real value, and run: {}",
+                masked.join("; ")
+            );
             commands.clear();
             logged.clear();
         }
@@ -79,6 +111,9 @@ fn printable(
         _ => return Some(change.clone()),
     };
     // A worker does not have the specification.
-    let change = service.map_or_else(|| Some(change.clone()), |service| place.change(service, new))?;
+    let change = service.map_or_else(
+        || Some(change.clone()),
+        |service| place.change(service, new),
+    )?;
     withheld.places(&change.flag()).is_empty().then_some(change)
 }

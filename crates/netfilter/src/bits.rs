@@ -49,17 +49,29 @@ pub(super) struct Bits {
 impl Bits {
     pub(super) fn known(value: impl AsRef<[u8]>) -> Self {
         let value = Bytes::from_slice(value.as_ref());
-        Self { known: smallvec![0xff; value.len()], value }
+        Self {
+            known: smallvec![0xff; value.len()],
+            value,
+        }
     }
 
     pub(super) fn unknown(length: usize) -> Self {
-        Self { value: smallvec![0; length], known: smallvec![0; length] }
+        Self {
+            value: smallvec![0; length],
+            known: smallvec![0; length],
+        }
     }
 
     /// Only the bits that are set in `mask` are known.
     pub(super) fn partly(value: impl AsRef<[u8]>, mask: impl AsRef<[u8]>) -> Self {
-        let (mut value, known) = (Bytes::from_slice(value.as_ref()), Bytes::from_slice(mask.as_ref()));
-        value.iter_mut().zip(&known).for_each(|(byte, known)| *byte &= known);
+        let (mut value, known) = (
+            Bytes::from_slice(value.as_ref()),
+            Bytes::from_slice(mask.as_ref()),
+        );
+        value
+            .iter_mut()
+            .zip(&known)
+            .for_each(|(byte, known)| *byte &= known);
         Self { value, known }
     }
 
@@ -73,12 +85,18 @@ impl Bits {
             part.resize(length, 0);
             part
         };
-        Self { value: take(&self.value), known: take(&self.known) }
+        Self {
+            value: take(&self.value),
+            known: take(&self.known),
+        }
     }
 
     pub(super) fn put(&mut self, offset: usize, part: &Self) {
         for (at, (value, known)) in part.value.iter().zip(&part.known).enumerate() {
-            if let (Some(to), Some(is)) = (self.value.get_mut(offset + at), self.known.get_mut(offset + at)) {
+            if let (Some(to), Some(is)) = (
+                self.value.get_mut(offset + at),
+                self.known.get_mut(offset + at),
+            ) {
                 (*to, *is) = (*value, *known);
             }
         }
@@ -88,16 +106,27 @@ impl Bits {
     pub(super) fn masked(&self, mask: &[u8], xor: &[u8]) -> Self {
         let at = |from: &[u8], at: usize| from.get(at).copied().unwrap_or(0);
         let bytes = 0..self.value.len();
-        let known = bytes.clone().map(|i| self.known[i] | !at(mask, i)).collect::<Bytes>();
-        let value = bytes.map(|i| (self.value[i] & at(mask, i)) ^ at(xor, i)).collect::<Bytes>();
+        let known = bytes
+            .clone()
+            .map(|i| self.known[i] | !at(mask, i))
+            .collect::<Bytes>();
+        let value = bytes
+            .map(|i| (self.value[i] & at(mask, i)) ^ at(xor, i))
+            .collect::<Bytes>();
         Self::partly(value, known)
     }
 
     /// The bytes of each unit of this size in reverse order.
     pub(super) fn turned(&self, size: usize) -> Self {
-        let turn =
-            |from: &[u8]| from.chunks(size.max(1)).flat_map(|unit| unit.iter().rev().copied()).collect();
-        Self { value: turn(&self.value), known: turn(&self.known) }
+        let turn = |from: &[u8]| {
+            from.chunks(size.max(1))
+                .flat_map(|unit| unit.iter().rev().copied())
+                .collect()
+        };
+        Self {
+            value: turn(&self.value),
+            known: turn(&self.known),
+        }
     }
 
     /// Whether it starts with these bytes.
@@ -120,8 +149,12 @@ impl Bits {
     pub(super) fn within(&self, from: &[u8], to: &[u8]) -> Tristate {
         let part = self.part(0, from.len());
         let lowest = part.value.clone();
-        let highest: Bytes =
-            part.value.iter().zip(&part.known).map(|(value, known)| value | !known).collect();
+        let highest: Bytes = part
+            .value
+            .iter()
+            .zip(&part.known)
+            .map(|(value, known)| value | !known)
+            .collect();
         if lowest.as_slice() >= from && highest.as_slice() <= to {
             Tristate::Yes
         } else if highest.as_slice() < from || lowest.as_slice() > to {
@@ -135,9 +168,18 @@ impl Bits {
     pub(super) fn word(&self, offset: usize, length: usize) -> Option<Word> {
         (offset.checked_add(length)? <= self.value.len()).then(|| {
             let part = self.part(offset, length);
-            let number = |bytes: &[u8]| bytes.iter().fold(0, |sum: u32, byte| sum << 8 | u32::from(*byte));
-            let above = u32::MAX.checked_shl(8 * u32::try_from(length).unwrap_or(4)).unwrap_or(0);
-            Word { value: number(&part.value), known: number(&part.known) | above }
+            let number = |bytes: &[u8]| {
+                bytes
+                    .iter()
+                    .fold(0, |sum: u32, byte| sum << 8 | u32::from(*byte))
+            };
+            let above = u32::MAX
+                .checked_shl(8 * u32::try_from(length).unwrap_or(4))
+                .unwrap_or(0);
+            Word {
+                value: number(&part.value),
+                known: number(&part.known) | above,
+            }
         })
     }
 
@@ -156,7 +198,10 @@ pub(super) struct Word {
 
 impl Word {
     pub(super) fn of(value: u32) -> Self {
-        Self { value, known: u32::MAX }
+        Self {
+            value,
+            known: u32::MAX,
+        }
     }
 
     pub(super) fn exact(self) -> Option<u32> {
@@ -164,17 +209,26 @@ impl Word {
     }
 
     pub(super) fn and(self, mask: u32) -> Self {
-        Self { value: self.value & mask, known: self.known | !mask }
+        Self {
+            value: self.value & mask,
+            known: self.known | !mask,
+        }
     }
 
     pub(super) fn up(self, bits: u32) -> Self {
         let moved = |number: u32| number.checked_shl(bits).unwrap_or(0);
-        Self { value: moved(self.value), known: moved(self.known) | !moved(u32::MAX) }
+        Self {
+            value: moved(self.value),
+            known: moved(self.known) | !moved(u32::MAX),
+        }
     }
 
     pub(super) fn down(self, bits: u32) -> Self {
         let moved = |number: u32| number.checked_shr(bits).unwrap_or(0);
-        Self { value: moved(self.value), known: moved(self.known) | !moved(u32::MAX) }
+        Self {
+            value: moved(self.value),
+            known: moved(self.known) | !moved(u32::MAX),
+        }
     }
 
     /// Whether it lies between two numbers, both included.
@@ -203,7 +257,10 @@ mod tests {
         assert_eq!(bits.within(&[0x12, 0x00], &[0x12, 0xff]), Tristate::Yes);
         assert_eq!(bits.within(&[0x12, 0x31], &[0x12, 0xff]), Tristate::Unknown);
         assert_eq!(bits.within(&[0x13, 0x00], &[0x14, 0xff]), Tristate::No);
-        assert_eq!(bits.masked(&[0xff, 0xf0], &[0, 1]).equals(&[0x12, 0x31]), Tristate::Yes);
+        assert_eq!(
+            bits.masked(&[0xff, 0xf0], &[0, 1]).equals(&[0x12, 0x31]),
+            Tristate::Yes
+        );
         assert_eq!(bits.turned(2).equals(&[0x30, 0x12]), Tristate::Unknown);
         assert_eq!(Bits::unknown(1).equals(&[0]), Tristate::Unknown);
     }

@@ -52,7 +52,9 @@ impl Number {
                 (Step::Up, Some(number)) => Some(number.up(*k)),
                 (Step::Down, Some(number)) => Some(number.down(*k)),
                 (Step::At, Some(number)) => {
-                    let Some(more) = number.exact() else { return Tristate::Unknown };
+                    let Some(more) = number.exact() else {
+                        return Tristate::Unknown;
+                    };
                     place = place.saturating_add(more as usize);
                     bytes.word(place.saturating_add(*k as usize), 4)
                 }
@@ -63,7 +65,9 @@ impl Number {
             }
         }
         let within = |number: Word| {
-            self.ranges.iter().fold(Tristate::No, |any, (from, to)| any.or(number.within(*from, *to)))
+            self.ranges.iter().fold(Tristate::No, |any, (from, to)| {
+                any.or(number.within(*from, *to))
+            })
         };
         number.map_or(Tristate::Unknown, within)
     }
@@ -81,7 +85,13 @@ pub(super) fn run(program: &[Instruction], packet: &Packet) -> Tristate {
     let bytes = packet.bytes();
     let (mut number, mut index) = (None::<Word>, None::<Word>);
     let mut at = 0;
-    while let Some(Instruction { code, holds, fails, k }) = program.get(at).copied() {
+    while let Some(Instruction {
+        code,
+        holds,
+        fails,
+        k,
+    }) = program.get(at).copied()
+    {
         at += 1;
         let size = match code & 0x18 {
             0x00 => 4,
@@ -92,7 +102,9 @@ pub(super) fn run(program: &[Instruction], packet: &Packet) -> Tristate {
             (LOAD, 0x20) if k == CONTENT => number = packet.content().map(Word::of),
             (LOAD, 0x20 | 0x28 | 0x30) => number = bytes.word(k as usize, size),
             (LOAD, 0x40 | 0x48 | 0x50) => {
-                let place = index.and_then(Word::exact).and_then(|index| index.checked_add(k));
+                let place = index
+                    .and_then(Word::exact)
+                    .and_then(|index| index.checked_add(k));
                 number = place.and_then(|place| bytes.word(place as usize, size));
             }
             (LOAD, 0x00) => number = Some(Word::of(k)),
@@ -101,7 +113,9 @@ pub(super) fn run(program: &[Instruction], packet: &Packet) -> Tristate {
             (ALU, 0x70) => number = number.map(|number| number.down(k)),
             (JUMP, 0x00) => at = at.saturating_add(k as usize),
             (JUMP, question @ (0x10 | 0x20 | 0x30 | 0x40)) => {
-                let Some(number) = number else { return Tristate::Unknown };
+                let Some(number) = number else {
+                    return Tristate::Unknown;
+                };
                 let answer = match question {
                     0x10 => number.within(k, k),
                     0x20 => number.within(0, k).negated(true),
@@ -154,7 +168,10 @@ mod tests {
             (Step::At, 12),
             (Step::And, 0xffff_ff00),
         ];
-        Number { way, ranges: vec![(vni << 8, vni << 8)] }
+        Number {
+            way,
+            ranges: vec![(vni << 8, vni << 8)],
+        }
     }
 
     /// The program that engines since 25 match a VNI with.
@@ -168,7 +185,12 @@ mod tests {
             (0x06, 0, 0, 0),
             (0x06, 0, 0, u32::MAX),
         ]
-        .map(|(code, holds, fails, k)| Instruction { code, holds, fails, k })
+        .map(|(code, holds, fails, k)| Instruction {
+            code,
+            holds,
+            fails,
+            k,
+        })
         .into()
     }
 
@@ -182,7 +204,11 @@ mod tests {
             assert_eq!(by_u32(asked).asked(&overlay(vni)), answer, "{vni:?}");
             assert_eq!(run(&by_bpf(asked), &overlay(vni)), answer, "{vni:?}");
         }
-        let tcp = Packet { protocol: Protocol::Tcp, vni: None, ..overlay(None) };
+        let tcp = Packet {
+            protocol: Protocol::Tcp,
+            vni: None,
+            ..overlay(None)
+        };
         assert_eq!(run(&by_bpf(4097), &tcp), Tristate::Unknown);
     }
 }

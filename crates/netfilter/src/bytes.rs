@@ -18,9 +18,14 @@ impl<'de> Deserialize<'de> for Bytes {
         let digits = String::deserialize(from)?;
         let malformed = || serde::de::Error::custom("hexadecimal digits are wanted in pairs");
         let pairs = digits.as_bytes().chunks(2).map(|pair| {
-            let pair = std::str::from_utf8(pair).ok().filter(|pair| pair.len() == 2)?;
+            let pair = std::str::from_utf8(pair)
+                .ok()
+                .filter(|pair| pair.len() == 2)?;
             u8::from_str_radix(pair, 16).ok()
         });
-        pairs.collect::<Option<Vec<u8>>>().map(Self).ok_or_else(malformed)
+        pairs
+            .collect::<Option<Vec<u8>>>()
+            .map(Self)
+            .ok_or_else(malformed)
     }
 }

@@ -67,14 +67,31 @@ pub fn evaluate<'a>(ruleset: &'a Ruleset, packet: &Packet) -> Outcome<'a> {
 
 /// Evaluates the chains that a received packet passes until it is routed, or until a rule changes its destination.
 pub fn evaluate_before_routing<'a>(ruleset: &'a Ruleset, packet: &Packet) -> Outcome<'a> {
-    go(ruleset, &mut PacketState::new(packet, &ruleset.ipsets), Layer::BeforeRouting)
+    go(
+        ruleset,
+        &mut PacketState::new(packet, &ruleset.ipsets),
+        Layer::BeforeRouting,
+    )
 }
 
 /// Evaluates the chains of the family bridge for a packet that the host receives from an unknown port of a bridge
 /// ([`Direction::In`]), or sends to one ([`Direction::Out`]).
-pub fn evaluate_on_bridge<'a>(ruleset: &'a Ruleset, packet: &Packet, direction: Direction) -> Outcome<'a> {
-    let frame = Packet { direction, link: None, onward: None, ..packet.clone() };
-    go(ruleset, &mut PacketState::new(&frame, &ruleset.ipsets), Layer::Bridge)
+pub fn evaluate_on_bridge<'a>(
+    ruleset: &'a Ruleset,
+    packet: &Packet,
+    direction: Direction,
+) -> Outcome<'a> {
+    let frame = Packet {
+        direction,
+        link: None,
+        onward: None,
+        ..packet.clone()
+    };
+    go(
+        ruleset,
+        &mut PacketState::new(&frame, &ruleset.ipsets),
+        Layer::Bridge,
+    )
 }
 
 /// Which tables see a packet.
@@ -90,10 +107,17 @@ fn go<'a>(ruleset: &'a Ruleset, packet_state: &mut PacketState<'_>, layer: Layer
     let packet = packet_state.packet;
     let mut open = None;
     let mut left = RULE_LIMIT;
-    for hook in
-        hooks(packet).iter().filter(|hook| layer != Layer::BeforeRouting || **hook <= Hook::Prerouting)
+    for hook in hooks(packet)
+        .iter()
+        .filter(|hook| layer != Layer::BeforeRouting || **hook <= Hook::Prerouting)
     {
-        for Stop { table, chain, base, unordered } in at(ruleset, packet, *hook, layer) {
+        for Stop {
+            table,
+            chain,
+            base,
+            unordered,
+        } in at(ruleset, packet, *hook, layer)
+        {
             packet_state.enter(base);
             if unordered && ruleset.tables.iter().any(marks) {
                 packet_state.may_be_marked();
@@ -106,8 +130,15 @@ fn go<'a>(ruleset: &'a Ruleset, packet_state: &mut PacketState<'_>, layer: Layer
                 left: &mut left,
             };
             if after_snat(packet, base) && (base.drops || !chain.rules.is_empty()) {
-                let (location, on) = (walk.location(chain, None), "its source address after SNAT".to_owned());
-                open.get_or_insert(Outcome::Undetermined { location, depends_on: on, blocked_at: None });
+                let (location, on) = (
+                    walk.location(chain, None),
+                    "its source address after SNAT".to_owned(),
+                );
+                open.get_or_insert(Outcome::Undetermined {
+                    location,
+                    depends_on: on,
+                    blocked_at: None,
+                });
                 continue;
             }
             let end = walk.base(chain, base);
@@ -118,7 +149,10 @@ fn go<'a>(ruleset: &'a Ruleset, packet_state: &mut PacketState<'_>, layer: Layer
                 return end.outcome(before);
             }
             // Later chains see another packet.
-            if layer == Layer::BeforeRouting && matches!(end.kind, Ending::Redirect(_)) && may.is_empty() {
+            if layer == Layer::BeforeRouting
+                && matches!(end.kind, Ending::Redirect(_))
+                && may.is_empty()
+            {
                 return open.unwrap_or_else(|| end.outcome(false));
             }
             // A packet that certainly passes is not undetermined, whichever rule accepts it.
@@ -127,13 +161,21 @@ fn go<'a>(ruleset: &'a Ruleset, packet_state: &mut PacketState<'_>, layer: Layer
                 continue;
             }
             open = open.or_else(|| {
-                let blocks = may.iter().map(|(other, _)| other).chain([&end]).find(|end| ends(end));
+                let blocks = may
+                    .iter()
+                    .map(|(other, _)| other)
+                    .chain([&end])
+                    .find(|end| ends(end));
                 let blocked_at = blocks.map(|end| end.location.clone());
-                let odd = may.into_iter().find(|(other, _)| other.kind != end.kind || !passes(other));
+                let odd = may
+                    .into_iter()
+                    .find(|(other, _)| other.kind != end.kind || !passes(other));
                 Some(match odd {
-                    Some((odd, on)) => {
-                        Outcome::Undetermined { location: odd.location, depends_on: on, blocked_at }
-                    }
+                    Some((odd, on)) => Outcome::Undetermined {
+                        location: odd.location,
+                        depends_on: on,
+                        blocked_at,
+                    },
                     None => end.outcome(false),
                 })
             });
@@ -150,9 +192,13 @@ fn hooks(packet: &Packet) -> &'static [Hook] {
         (Direction::Forward, flow) if flow == Flow::Answer || packet.redirected => {
             &[Hook::Forward, Hook::Postrouting, Hook::Egress]
         }
-        (Direction::Forward, _) => {
-            &[Hook::Ingress, Hook::Prerouting, Hook::Forward, Hook::Postrouting, Hook::Egress]
-        }
+        (Direction::Forward, _) => &[
+            Hook::Ingress,
+            Hook::Prerouting,
+            Hook::Forward,
+            Hook::Postrouting,
+            Hook::Egress,
+        ],
     }
 }
 
@@ -160,7 +206,8 @@ fn hooks(packet: &Packet) -> &'static [Hook] {
 /// before it.
 fn after_snat(packet: &Packet, base: &Base) -> bool {
     const NAT_SRC: i32 = 100;
-    let past = base.hook == Hook::Egress || (base.hook == Hook::Postrouting && base.priority >= NAT_SRC);
+    let past =
+        base.hook == Hook::Egress || (base.hook == Hook::Postrouting && base.priority >= NAT_SRC);
     packet.direction == Direction::Forward && past && !base.nat
 }
 
@@ -184,7 +231,11 @@ fn at<'a>(ruleset: &'a Ruleset, packet: &Packet, hook: Hook, layer: Layer) -> Ve
         Family::Ip => v4,
         Family::Ip6 => !v4,
     };
-    let side = if hook == Hook::Egress { Direction::Out } else { Direction::In };
+    let side = if hook == Hook::Egress {
+        Direction::Out
+    } else {
+        Direction::In
+    };
     let on_device = |base: &Base| match packet.link(side) {
         Some(link) => base.devices.is_empty() || base.devices.contains(&link.name),
         None => true,
@@ -202,17 +253,25 @@ fn at<'a>(ruleset: &'a Ruleset, packet: &Packet, hook: Hook, layer: Layer) -> Ve
     chains.reverse();
     chains.sort_by_key(|(_, _, base)| base.priority);
     let unordered = |table: &Table, base: &Base| {
-        chains.iter().any(|(other, _, at)| at.priority == base.priority && other.legacy != table.legacy)
+        chains
+            .iter()
+            .any(|(other, _, at)| at.priority == base.priority && other.legacy != table.legacy)
     };
-    let stop =
-        |&(table, chain, base): &(_, _, _)| Stop { table, chain, base, unordered: unordered(table, base) };
+    let stop = |&(table, chain, base): &(_, _, _)| Stop {
+        table,
+        chain,
+        base,
+        unordered: unordered(table, base),
+    };
     chains.iter().map(stop).collect()
 }
 
 /// Whether rules of a table set packet marks.
 fn marks(table: &Table) -> bool {
     let rules = table.chains.iter().flat_map(|chain| &chain.rules);
-    rules.flat_map(|rule| &rule.exprs).any(|expr| matches!(expr, Expr::SetMark { .. }))
+    rules
+        .flat_map(|rule| &rule.exprs)
+        .any(|expr| matches!(expr, Expr::SetMark { .. }))
 }
 
 /// The end of the path through a base chain.
@@ -236,16 +295,25 @@ impl<'a> End<'a> {
     fn outcome(self, maybe_dropped_earlier: bool) -> Outcome<'a> {
         match self.kind {
             Ending::Accept => Outcome::Passes,
-            Ending::Drop => {
-                Outcome::Blocked { location: self.location, rejected: None, maybe_dropped_earlier }
-            }
-            Ending::Reject(with) => {
-                Outcome::Blocked { location: self.location, rejected: Some(with), maybe_dropped_earlier }
-            }
-            Ending::Redirect(how) => Outcome::Redirected { location: self.location, how },
-            Ending::Other(on) => {
-                Outcome::Undetermined { location: self.location, depends_on: on, blocked_at: None }
-            }
+            Ending::Drop => Outcome::Blocked {
+                location: self.location,
+                rejected: None,
+                maybe_dropped_earlier,
+            },
+            Ending::Reject(with) => Outcome::Blocked {
+                location: self.location,
+                rejected: Some(with),
+                maybe_dropped_earlier,
+            },
+            Ending::Redirect(how) => Outcome::Redirected {
+                location: self.location,
+                how,
+            },
+            Ending::Other(on) => Outcome::Undetermined {
+                location: self.location,
+                depends_on: on,
+                blocked_at: None,
+            },
         }
     }
 }
@@ -263,13 +331,25 @@ struct Walk<'a, 'j, 'p> {
 impl<'a> Walk<'a, '_, '_> {
     fn base(&mut self, chain: &'a Chain, base: &'a Base) -> End<'a> {
         self.chain(chain, true, 0).unwrap_or_else(|| {
-            let kind = if base.drops { Ending::Drop } else { Ending::Accept };
-            End { kind, location: self.location(chain, None) }
+            let kind = if base.drops {
+                Ending::Drop
+            } else {
+                Ending::Accept
+            };
+            End {
+                kind,
+                location: self.location(chain, None),
+            }
         })
     }
 
     fn location(&self, chain: &'a Chain, rule: Option<(usize, &'a Rule)>) -> Location<'a> {
-        Location { table: self.table, chain, rule, path: self.path.clone() }
+        Location {
+            table: self.table,
+            chain,
+            rule,
+            path: self.path.clone(),
+        }
     }
 
     /// Evaluates a chain that the packet reaches, certainly if `sure`. Returns the certain end in it; none if the packet
@@ -284,20 +364,28 @@ impl<'a> Walk<'a, '_, '_> {
             *self.left = self.left.saturating_sub(1);
             if depth > JUMP_LIMIT || *self.left == 0 {
                 let kind = Ending::Other("rules beyond the evaluation limit".to_owned());
-                return Some(End { kind, location: self.location(chain, Some((number, rule))) });
+                return Some(End {
+                    kind,
+                    location: self.location(chain, Some((number, rule))),
+                });
             }
             // A packet that an earlier rule may have accepted may not reach this rule.
-            let passed =
-                self.may.iter().any(|(end, _)| !matches!(end.kind, Ending::Drop | Ending::Reject(_)));
-            let step = self.packet_state.ask(self.table, rule, sure && gone.is_none() && !passed);
+            let passed = self
+                .may
+                .iter()
+                .any(|(end, _)| !matches!(end.kind, Ending::Drop | Ending::Reject(_)));
+            let step = self
+                .packet_state
+                .ask(self.table, rule, sure && gone.is_none() && !passed);
             for act in step.acts {
                 let here = sure && gone.is_none() && step.doubt.is_none();
                 let end = match self.act(act, here, depth) {
                     Out::Next => continue,
                     Out::Leaves => None,
-                    Out::Ends(kind) => {
-                        Some(End { kind, location: self.location(chain, Some((number, rule))) })
-                    }
+                    Out::Ends(kind) => Some(End {
+                        kind,
+                        location: self.location(chain, Some((number, rule))),
+                    }),
                     Out::EndsAt(end) => Some(*end),
                 };
                 match (&step.doubt, &gone, end) {

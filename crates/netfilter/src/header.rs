@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 /// The transport protocol of a port.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Protocol {
     /// TCP.
@@ -151,8 +153,16 @@ impl Packet {
             destination: self.source,
             source_port: self.destination_port,
             destination_port: self.source_port,
-            link: if self.direction == Direction::Forward { self.onward.clone() } else { self.link.clone() },
-            onward: if self.direction == Direction::Forward { self.link.clone() } else { None },
+            link: if self.direction == Direction::Forward {
+                self.onward.clone()
+            } else {
+                self.link.clone()
+            },
+            onward: if self.direction == Direction::Forward {
+                self.link.clone()
+            } else {
+                None
+            },
             source_mac: None,
             vni: self.vni,
             owner: self.owner,
@@ -161,7 +171,13 @@ impl Packet {
         match self.flow {
             Flow::New => Vec::new(),
             Flow::Answer => vec![turned(Flow::New)],
-            Flow::Further => vec![Self { flow: Flow::New, ..self.clone() }, turned(Flow::Answer)],
+            Flow::Further => vec![
+                Self {
+                    flow: Flow::New,
+                    ..self.clone()
+                },
+                turned(Flow::Answer),
+            ],
         }
     }
 
@@ -250,8 +266,12 @@ impl Packet {
         let four = |number: u32| Bits::known(number.to_le_bytes());
         let v4 = self.source.is_ipv4();
         match what {
-            Load::Network { offset, length } => self.network().part(offset as usize, length as usize),
-            Load::Transport { offset, length } => self.transport().part(offset as usize, length as usize),
+            Load::Network { offset, length } => {
+                self.network().part(offset as usize, length as usize)
+            }
+            Load::Transport { offset, length } => {
+                self.transport().part(offset as usize, length as usize)
+            }
             // Only packets that arrive have a header of the link.
             Load::SourceMac => match self.source_mac {
                 Some(mac) if self.direction != Direction::Out => Bits::known(mac),
@@ -273,9 +293,17 @@ impl Packet {
             }),
             // Neither expected nor translated; a reply has been seen or not.
             Load::CtStatus => {
-                let (value, mask) = if self.flow == Flow::New { (0, 0x37_u32) } else { (2, 0x33) };
+                let (value, mask) = if self.flow == Flow::New {
+                    (0, 0x37_u32)
+                } else {
+                    (2, 0x33)
+                };
                 // A forwarded packet may leave with an address of this host.
-                let mask = if self.direction == Direction::Forward { mask & !OTHER_SOURCE } else { mask };
+                let mask = if self.direction == Direction::Forward {
+                    mask & !OTHER_SOURCE
+                } else {
+                    mask
+                };
                 let (value, mask) = if self.redirected {
                     (value | OTHER_DESTINATION, mask | OTHER_DESTINATION)
                 } else {
@@ -288,7 +316,9 @@ impl Packet {
             Load::Mark | Load::CtMark => four(0),
             Load::AddressType(which) => four(self.kind(which)),
             // The interface of the packet is the one that the route to the other host uses.
-            Load::ComesBack if self.direction != Direction::Out && self.link.is_some() => Bits::known([1]),
+            Load::ComesBack if self.direction != Direction::Out && self.link.is_some() => {
+                Bits::known([1])
+            }
             Load::WayBack if self.direction != Direction::Out => self.index(Direction::In),
             Load::SocketUser => match self.owner {
                 Some(user) if self.direction == Direction::Out => four(user),
@@ -302,9 +332,9 @@ impl Packet {
     /// The type of an address, by route type number: one end is local.
     pub(super) fn kind(&self, which: Fib) -> u32 {
         match (which, self.direction) {
-            (Fib::Source, Direction::In) | (Fib::Destination, Direction::Out) | (_, Direction::Forward) => {
-                UNICAST
-            }
+            (Fib::Source, Direction::In)
+            | (Fib::Destination, Direction::Out)
+            | (_, Direction::Forward) => UNICAST,
             (Fib::Source, Direction::Out) | (Fib::Destination, Direction::In) => LOCAL,
         }
     }
@@ -331,15 +361,23 @@ impl Packet {
         if !self.goes(direction) {
             return Bits::known([0; 4]);
         }
-        self.link(direction).map_or_else(|| Bits::unknown(4), |link| Bits::known(link.index.to_le_bytes()))
+        self.link(direction).map_or_else(
+            || Bits::unknown(4),
+            |link| Bits::known(link.index.to_le_bytes()),
+        )
     }
 
     /// The name, padded as in the kernel; empty for the direction in which the packet has no interface.
     pub(super) fn name(&self, direction: Direction) -> Bits {
         let mut padded = [0; 16];
         if self.goes(direction) {
-            let Some(link) = self.link(direction) else { return Bits::unknown(16) };
-            padded.iter_mut().zip(link.name.bytes()).for_each(|(to, byte)| *to = byte);
+            let Some(link) = self.link(direction) else {
+                return Bits::unknown(16);
+            };
+            padded
+                .iter_mut()
+                .zip(link.name.bytes())
+                .for_each(|(to, byte)| *to = byte);
         }
         Bits::known(padded)
     }

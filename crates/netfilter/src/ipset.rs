@@ -80,29 +80,54 @@ pub(super) fn find(sets: &[IpSet], index: u16, sources: &[bool], packet: &Packet
 impl IpSet {
     fn holds(&self, sets: &[IpSet], sources: &[bool], packet: &Packet) -> Tristate {
         if self.parts == [Part::Set] {
-            let mut of = self.members.iter().filter_map(|member| match member.reach.as_slice() {
-                [Reach::Set(name)] => sets.iter().find(|set| set.name == *name && set.parts != [Part::Set]),
-                _ => None,
+            let mut of = self
+                .members
+                .iter()
+                .filter_map(|member| match member.reach.as_slice() {
+                    [Reach::Set(name)] => sets
+                        .iter()
+                        .find(|set| set.name == *name && set.parts != [Part::Set]),
+                    _ => None,
+                });
+            let any = of.try_fold(Tristate::No, |any, set| {
+                Some(any.or(set.holds(sets, sources, packet)))
             });
-            let any = of.try_fold(Tristate::No, |any, set| Some(any.or(set.holds(sets, sources, packet))));
             let whole = !self.cut && !self.members.iter().any(|member| member.except);
-            return if whole { any.unwrap_or(Tristate::Unknown) } else { Tristate::Unknown };
+            return if whole {
+                any.unwrap_or(Tristate::Unknown)
+            } else {
+                Tristate::Unknown
+            };
         }
-        if self.v6.is_some_and(|v6| v6 == packet.source.is_ipv4()) || sources.len() < self.parts.len() {
+        if self.v6.is_some_and(|v6| v6 == packet.source.is_ipv4())
+            || sources.len() < self.parts.len()
+        {
             return Tristate::No;
         }
-        let hits = self.members.iter().map(|member| (member, member.holds(sources, packet)));
+        let hits = self
+            .members
+            .iter()
+            .map(|member| (member, member.holds(sources, packet)));
         let hits: Vec<_> = hits.filter(|(_, hit)| *hit != Tristate::No).collect();
         if hits.iter().any(|(member, _)| member.except) {
             return self.narrowest(&hits);
         }
         let found = hits.iter().fold(Tristate::No, |any, (_, hit)| any.or(*hit));
-        if self.cut && found == Tristate::No { Tristate::Unknown } else { found }
+        if self.cut && found == Tristate::No {
+            Tristate::Unknown
+        } else {
+            found
+        }
     }
 
     /// If there are exceptions, the smallest network decides.
     fn narrowest(&self, hits: &[(&Member, Tristate)]) -> Tristate {
-        let several = self.parts.iter().filter(|part| **part == Part::Addr).count() > 1;
+        let several = self
+            .parts
+            .iter()
+            .filter(|part| **part == Part::Addr)
+            .count()
+            > 1;
         if several || self.cut || hits.iter().any(|(_, hit)| *hit == Tristate::Unknown) {
             return Tristate::Unknown;
         }
@@ -114,7 +139,9 @@ impl IpSet {
 impl Member {
     fn holds(&self, sources: &[bool], packet: &Packet) -> Tristate {
         let parts = self.reach.iter().zip(sources);
-        parts.fold(Tristate::Yes, |all, (reach, source)| all.and(reach.holds(*source, packet)))
+        parts.fold(Tristate::Yes, |all, (reach, source)| {
+            all.and(reach.holds(*source, packet))
+        })
     }
 
     /// The number of addresses that it covers.
@@ -136,7 +163,11 @@ impl Reach {
     fn holds(&self, source: bool, packet: &Packet) -> Tristate {
         match self {
             Self::Addrs(from, to) => {
-                let addr = if source { packet.source } else { packet.destination };
+                let addr = if source {
+                    packet.source
+                } else {
+                    packet.destination
+                };
                 Tristate::new(*from <= addr && addr <= *to && from.is_ipv4() == addr.is_ipv4())
             }
             // A protocol without ports is in no such set.
@@ -146,9 +177,14 @@ impl Reach {
                 let same = protocol.is_none_or(|number| number == packet.number());
                 held.equals(&port.to_be_bytes()).and(Tristate::new(same))
             }
-            Self::Link(name) => {
-                named(name, &packet.name(if source { Direction::In } else { Direction::Out }))
-            }
+            Self::Link(name) => named(
+                name,
+                &packet.name(if source {
+                    Direction::In
+                } else {
+                    Direction::Out
+                }),
+            ),
             Self::Set(_) | Self::Other => Tristate::Unknown,
         }
     }
@@ -160,13 +196,26 @@ mod tests {
     use crate::Protocol;
 
     fn packet(from: [u8; 4], port: u16) -> Packet {
-        Packet::first(Direction::In, Protocol::Udp, from.into(), [192, 0, 2, 1].into(), Some(port))
+        Packet::first(
+            Direction::In,
+            Protocol::Udp,
+            from.into(),
+            [192, 0, 2, 1].into(),
+            Some(port),
+        )
     }
 
     fn set(parts: &[Part], members: Vec<(Vec<Reach>, bool)>) -> IpSet {
         let member = |(reach, except)| Member { reach, except };
         let members = members.into_iter().map(member).collect();
-        IpSet { index: 3, name: "s".into(), v6: Some(false), parts: parts.into(), cut: false, members }
+        IpSet {
+            index: 3,
+            name: "s".into(),
+            v6: Some(false),
+            parts: parts.into(),
+            cut: false,
+            members,
+        }
     }
 
     fn net(from: [u8; 4], to: [u8; 4]) -> Reach {
@@ -185,20 +234,62 @@ mod tests {
         let holds = |set: &IpSet, packet: &Packet, sources: &[bool]| {
             find(std::slice::from_ref(set), 3, sources, packet)
         };
-        assert_eq!(holds(&nets, &packet([192, 0, 2, 2], 7946), &[true]), Tristate::Yes);
-        assert_eq!(holds(&nets, &packet([192, 0, 2, 66], 7946), &[true]), Tristate::No);
-        assert_eq!(holds(&nets, &packet([203, 0, 113, 1], 7946), &[true]), Tristate::No);
+        assert_eq!(
+            holds(&nets, &packet([192, 0, 2, 2], 7946), &[true]),
+            Tristate::Yes
+        );
+        assert_eq!(
+            holds(&nets, &packet([192, 0, 2, 66], 7946), &[true]),
+            Tristate::No
+        );
+        assert_eq!(
+            holds(&nets, &packet([203, 0, 113, 1], 7946), &[true]),
+            Tristate::No
+        );
         let ports = |protocol| {
             set(
                 &[Part::Addr, Part::Port],
-                vec![(vec![net([192, 0, 2, 2], [192, 0, 2, 2]), Reach::Port(7946, protocol)], false)],
+                vec![(
+                    vec![
+                        net([192, 0, 2, 2], [192, 0, 2, 2]),
+                        Reach::Port(7946, protocol),
+                    ],
+                    false,
+                )],
             )
         };
-        assert_eq!(holds(&ports(Some(17)), &packet([192, 0, 2, 2], 7946), &[true, false]), Tristate::Yes);
-        assert_eq!(holds(&ports(Some(6)), &packet([192, 0, 2, 2], 7946), &[true, false]), Tristate::No);
-        assert_eq!(holds(&ports(Some(17)), &packet([192, 0, 2, 2], 7946), &[true, true]), Tristate::No);
+        assert_eq!(
+            holds(
+                &ports(Some(17)),
+                &packet([192, 0, 2, 2], 7946),
+                &[true, false]
+            ),
+            Tristate::Yes
+        );
+        assert_eq!(
+            holds(
+                &ports(Some(6)),
+                &packet([192, 0, 2, 2], 7946),
+                &[true, false]
+            ),
+            Tristate::No
+        );
+        assert_eq!(
+            holds(
+                &ports(Some(17)),
+                &packet([192, 0, 2, 2], 7946),
+                &[true, true]
+            ),
+            Tristate::No
+        );
         let cut = IpSet { cut: true, ..nets };
-        assert_eq!(holds(&cut, &packet([203, 0, 113, 1], 7946), &[true]), Tristate::Unknown);
-        assert_eq!(find(&[], 3, &[true], &packet([192, 0, 2, 2], 1)), Tristate::Unknown);
+        assert_eq!(
+            holds(&cut, &packet([203, 0, 113, 1], 7946), &[true]),
+            Tristate::Unknown
+        );
+        assert_eq!(
+            find(&[], 3, &[true], &packet([192, 0, 2, 2], 1)),
+            Tristate::Unknown
+        );
     }
 }

@@ -43,7 +43,10 @@ impl Ruleset {
     #[must_use]
     pub fn filters(mut self) -> Option<Self> {
         let filters = |chain: &Chain| {
-            chain.base.as_ref().is_some_and(|base| !base.nat && (base.drops || !chain.rules.is_empty()))
+            chain
+                .base
+                .as_ref()
+                .is_some_and(|base| !base.nat && (base.drops || !chain.rules.is_empty()))
         };
         self.tables.retain(|table| table.chains.iter().any(filters));
         (!self.tables.is_empty()).then_some(self)
@@ -181,12 +184,17 @@ pub struct Rule {
 impl Rule {
     /// The IPv4 address to which it redirects packets, if it has one fixed address. DNAT takes that from a register.
     pub fn new_destination(&self) -> Option<IpAddr> {
-        let dnat =
-            self.exprs.iter().position(|expr| matches!(expr, Expr::Redirect { name } if name == "dnat"))?;
-        let constants = self.exprs[..dnat].iter().rev().map_while(|expr| match expr {
-            Expr::Constant { data, .. } => Some(data.0.as_slice()),
-            _ => None,
-        });
+        let dnat = self
+            .exprs
+            .iter()
+            .position(|expr| matches!(expr, Expr::Redirect { name } if name == "dnat"))?;
+        let constants = self.exprs[..dnat]
+            .iter()
+            .rev()
+            .map_while(|expr| match expr {
+                Expr::Constant { data, .. } => Some(data.0.as_slice()),
+                _ => None,
+            });
         let addrs: Vec<[u8; 4]> = constants.filter_map(|data| data.try_into().ok()).collect();
         match addrs[..] {
             [addr] => Some(addr.into()),

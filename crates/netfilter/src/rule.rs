@@ -60,7 +60,8 @@ impl<'a> PacketState<'a> {
     pub(super) fn enter(&mut self, base: &Base) {
         /// `NF_IP_PRI_CONNTRACK`: the priority from which the connection is known.
         const CONNTRACK: i32 = -200;
-        let early = matches!(base.hook, Hook::Prerouting | Hook::Output) && base.priority <= CONNTRACK;
+        let early =
+            matches!(base.hook, Hook::Prerouting | Hook::Output) && base.priority <= CONNTRACK;
         self.looked_up = base.hook != Hook::Ingress && !early;
     }
 
@@ -77,10 +78,14 @@ impl<'a> PacketState<'a> {
     pub(super) fn load(&self, what: Load) -> Bits {
         match what {
             Load::Mark => self.mark.clone(),
-            Load::CtState if self.untracked == Tristate::Yes => Bits::known(UNTRACKED.to_le_bytes()),
+            Load::CtState if self.untracked == Tristate::Yes => {
+                Bits::known(UNTRACKED.to_le_bytes())
+            }
             Load::CtState if self.untracked == Tristate::Unknown => Bits::unknown(4),
             Load::CtState if !self.looked_up => Bits::known(INVALID.to_le_bytes()),
-            Load::CtState | Load::CtStatus | Load::CtDirection | Load::CtMark if !self.is_tracked() => {
+            Load::CtState | Load::CtStatus | Load::CtDirection | Load::CtMark
+                if !self.is_tracked() =>
+            {
                 Bits::unknown(4)
             }
             Load::CtMark => self.ct_mark.clone(),
@@ -92,8 +97,14 @@ impl<'a> PacketState<'a> {
     pub(super) fn ask<'r>(&mut self, table: &'r Table, rule: &'r Rule, sure: bool) -> Step<'r> {
         let mut registers = Bits::unknown(REGISTERS);
         let mut doubt: Option<String> = None;
-        let nothing = || Step { acts: Vec::new(), doubt: None };
-        let act = |act: Act<'r>, doubt: Option<String>| Step { acts: vec![act], doubt };
+        let nothing = || Step {
+            acts: Vec::new(),
+            doubt: None,
+        };
+        let act = |act: Act<'r>, doubt: Option<String>| Step {
+            acts: vec![act],
+            doubt,
+        };
         for expr in &rule.exprs {
             let answer = match expr {
                 Expr::Load { what, to } => {
@@ -104,23 +115,47 @@ impl<'a> PacketState<'a> {
                     put(&mut registers, *to, &Bits::known(&data.0));
                     Tristate::Yes
                 }
-                Expr::Compare { op, reg, data } => compare(&get(&registers, *reg, data.0.len()), *op, data),
-                Expr::Range { negated, reg, from, to } => {
-                    get(&registers, *reg, from.0.len()).within(&from.0, &to.0).negated(*negated)
+                Expr::Compare { op, reg, data } => {
+                    compare(&get(&registers, *reg, data.0.len()), *op, data)
                 }
-                Expr::Bitwise { from, to, mask, xor } => {
+                Expr::Range {
+                    negated,
+                    reg,
+                    from,
+                    to,
+                } => get(&registers, *reg, from.0.len())
+                    .within(&from.0, &to.0)
+                    .negated(*negated),
+                Expr::Bitwise {
+                    from,
+                    to,
+                    mask,
+                    xor,
+                } => {
                     let value = get(&registers, *from, mask.0.len()).masked(&mask.0, &xor.0);
                     put(&mut registers, *to, &value);
                     Tristate::Yes
                 }
-                Expr::Byteorder { from, to, size, length } => {
+                Expr::Byteorder {
+                    from,
+                    to,
+                    size,
+                    length,
+                } => {
                     let value = get(&registers, *from, *length as usize).turned(*size as usize);
                     put(&mut registers, *to, &value);
                     Tristate::Yes
                 }
-                Expr::Lookup { set, reg, to, negated } => {
+                Expr::Lookup {
+                    set,
+                    reg,
+                    to,
+                    negated,
+                } => {
                     let Some(set) = table.sets.iter().find(|known| known.name == *set) else {
-                        doubt.get_or_insert_with(|| format!("the set {set}, which could not be read"));
+                        doubt.get_or_insert_with(|| {
+                            format!("the set {set}, which could not be read")
+                        });
                         continue;
                     };
                     let (found, candidates) = look_up(set, &registers, *reg);
@@ -129,8 +164,13 @@ impl<'a> PacketState<'a> {
                         if (found == Tristate::Unknown || candidates.len() > 1) && doubt.is_none() {
                             doubt = Some(format!("what the map {} holds for the packet", set.name));
                         }
-                        let verdicts = candidates.iter().filter_map(|element| element.verdict.as_ref());
-                        return Step { acts: verdicts.map(Act::Verdict).collect(), doubt };
+                        let verdicts = candidates
+                            .iter()
+                            .filter_map(|element| element.verdict.as_ref());
+                        return Step {
+                            acts: verdicts.map(Act::Verdict).collect(),
+                            doubt,
+                        };
                     }
                     if let Some(to) = to {
                         put(&mut registers, *to, &mapped(&candidates));
@@ -164,7 +204,11 @@ impl<'a> PacketState<'a> {
                 // A packet that is already tracked stays tracked.
                 Expr::Notrack if self.looked_up => Tristate::Yes,
                 Expr::Notrack => {
-                    self.untracked = if sure && doubt.is_none() { Tristate::Yes } else { Tristate::Unknown };
+                    self.untracked = if sure && doubt.is_none() {
+                        Tristate::Yes
+                    } else {
+                        Tristate::Unknown
+                    };
                     Tristate::Yes
                 }
                 Expr::Aside { .. } => Tristate::Yes,
@@ -190,7 +234,9 @@ impl<'a> PacketState<'a> {
                 Tristate::Yes => {}
                 Tristate::No => return nothing(),
                 Tristate::Unknown => {
-                    doubt.get_or_insert_with(|| "a property that differs between packets".to_owned());
+                    doubt.get_or_insert_with(|| {
+                        "a property that differs between packets".to_owned()
+                    });
                 }
             }
         }
@@ -200,7 +246,11 @@ impl<'a> PacketState<'a> {
 
 /// Whether a set holds the value of a register, and the elements that may hold it.
 fn look_up<'r>(set: &'r Set, registers: &Bits, reg: u32) -> (Tristate, Vec<&'r Element>) {
-    let length = set.elements.iter().find_map(|element| element.key.as_ref()).map_or(0, |key| key.0.len());
+    let length = set
+        .elements
+        .iter()
+        .find_map(|element| element.key.as_ref())
+        .map_or(0, |key| key.0.len());
     set.find(&get(registers, reg, length))
 }
 
@@ -228,7 +278,11 @@ fn compare(register: &Bits, op: Op, data: &Bytes) -> Tristate {
 /// The offset of a register. The first four have 16 bytes and overlap with the others, which have four.
 fn offset(register: u32) -> usize {
     let register = register as usize;
-    if register < 8 { register * 16 } else { (register - 4) * 4 }
+    if register < 8 {
+        register * 16
+    } else {
+        (register - 4) * 4
+    }
 }
 
 fn get(registers: &Bits, register: u32, length: usize) -> Bits {
@@ -239,5 +293,8 @@ fn get(registers: &Bits, register: u32, length: usize) -> Bits {
 fn put(registers: &mut Bits, register: u32, value: &Bits) {
     let length = value.length();
     registers.put(offset(register), value);
-    registers.put(offset(register) + length, &Bits::known(vec![0; length.next_multiple_of(4) - length]));
+    registers.put(
+        offset(register) + length,
+        &Bits::known(vec![0; length.next_multiple_of(4) - length]),
+    );
 }

@@ -46,7 +46,11 @@ impl Set {
     /// The elements that a key may match, and whether it certainly matches one. If several are returned, it
     /// matches one of them.
     pub(super) fn find(&self, key: &Bits) -> (Tristate, Vec<&Element>) {
-        let mut found = if self.cut { Tristate::Unknown } else { Tristate::No };
+        let mut found = if self.cut {
+            Tristate::Unknown
+        } else {
+            Tristate::No
+        };
         let mut candidates = Vec::new();
         for element in self.elements.iter().filter(|element| element.key.is_some()) {
             let mut hit = self.holds(element, key);
@@ -63,14 +67,22 @@ impl Set {
         }
         if let Some(any) = self.elements.iter().find(|element| element.key.is_none()) {
             candidates.push(any);
-            found = if any.conditional { Tristate::Unknown } else { Tristate::Yes };
+            found = if any.conditional {
+                Tristate::Unknown
+            } else {
+                Tristate::Yes
+            };
         }
         (found, candidates)
     }
 
     fn holds(&self, element: &Element, key: &Bits) -> Tristate {
-        let Some(Bytes(from)) = &element.key else { return Tristate::Unknown };
-        let Some(Bytes(last)) = &element.last else { return key.equals(from) };
+        let Some(Bytes(from)) = &element.key else {
+            return Tristate::Unknown;
+        };
+        let Some(Bytes(last)) = &element.last else {
+            return key.equals(from);
+        };
         if self.fields.len() < 2 {
             return key.within(from, last);
         }
@@ -78,9 +90,10 @@ impl Set {
         let mut offset = 0;
         let mut holds = Tristate::Yes;
         for length in self.fields.iter().map(|length| *length as usize) {
-            let (Some(low), Some(high)) =
-                (from.get(offset..offset + length), last.get(offset..offset + length))
-            else {
+            let (Some(low), Some(high)) = (
+                from.get(offset..offset + length),
+                last.get(offset..offset + length),
+            ) else {
                 return Tristate::Unknown;
             };
             holds = holds.and(key.part(offset, length).within(low, high));

@@ -45,7 +45,12 @@ pub enum Field {
 
 /// The conditions of a rule, as far as they are known, and its actions in nft syntax.
 pub fn conditions(table: &Table, rule: &Rule) -> (Vec<Condition>, Vec<String>) {
-    let mut reader = Reader { table, registers: Vec::new(), asked: Vec::new(), done: Vec::new() };
+    let mut reader = Reader {
+        table,
+        registers: Vec::new(),
+        asked: Vec::new(),
+        done: Vec::new(),
+    };
     for expr in &rule.exprs {
         reader.expr(expr);
     }
@@ -78,7 +83,10 @@ impl Rule {
     /// here.
     pub fn as_iptables(&self, table: &Table) -> Option<String> {
         let (asked, done) = conditions(table, self);
-        let mut words: Vec<String> = asked.iter().map(Condition::as_iptables).collect::<Option<_>>()?;
+        let mut words: Vec<String> = asked
+            .iter()
+            .map(Condition::as_iptables)
+            .collect::<Option<_>>()?;
         if let Some(comment) = &self.comment {
             words.push(format!("-m comment --comment \"{comment}\""));
         }
@@ -109,10 +117,13 @@ fn reject_with(what: &str, table: &Table) -> String {
 }
 
 fn only_protocol(asked: &[Condition]) -> Option<String> {
-    asked.iter().find(|c| c.field == Field::Protocol && !c.negated).and_then(|c| match c.values.as_slice() {
-        [one] => Some(one.clone()),
-        _ => None,
-    })
+    asked
+        .iter()
+        .find(|c| c.field == Field::Protocol && !c.negated)
+        .and_then(|c| match c.values.as_slice() {
+            [one] => Some(one.clone()),
+            _ => None,
+        })
 }
 
 impl Condition {
@@ -148,7 +159,10 @@ impl Condition {
             [] => field,
             [one] => format!("{field} {not}{}", value(one)),
             many if self.field == Field::State => format!("{field} {not}{}", many.join(",")),
-            many => format!("{field} {not}{{ {} }}", many.iter().map(value).collect::<Vec<_>>().join(", ")),
+            many => format!(
+                "{field} {not}{{ {} }}",
+                many.iter().map(value).collect::<Vec<_>>().join(", ")
+            ),
         }
     }
 
@@ -165,9 +179,15 @@ impl Condition {
             Field::OutInterface if single => format!("{not}-o {all}"),
             Field::SourcePort if single => format!("{not}--sport {ranges}"),
             Field::DestinationPort if single => format!("{not}--dport {ranges}"),
-            Field::SourcePort if !all.starts_with('@') => format!("-m multiport {not}--sports {ranges}"),
-            Field::DestinationPort if !all.starts_with('@') => format!("-m multiport {not}--dports {ranges}"),
-            Field::IpSet(ends) if !all.is_empty() => format!("-m set {not}--match-set {all} {ends}"),
+            Field::SourcePort if !all.starts_with('@') => {
+                format!("-m multiport {not}--sports {ranges}")
+            }
+            Field::DestinationPort if !all.starts_with('@') => {
+                format!("-m multiport {not}--dports {ranges}")
+            }
+            Field::IpSet(ends) if !all.is_empty() => {
+                format!("-m set {not}--match-set {all} {ends}")
+            }
             Field::State => format!("-m conntrack {not}--ctstate {}", all.to_uppercase()),
             _ => return None,
         })
@@ -194,7 +214,11 @@ impl Reader<'_> {
         match expr {
             Expr::Load { what, to } => {
                 self.registers.retain(|held| held.register != *to);
-                self.registers.push(Held { register: *to, what: *what, mask: None });
+                self.registers.push(Held {
+                    register: *to,
+                    what: *what,
+                    mask: None,
+                });
             }
             Expr::Bitwise { from, to, mask, .. } => {
                 if let Some(mut held) = self.held(*from) {
@@ -207,18 +231,31 @@ impl Reader<'_> {
             Expr::Byteorder { from, to, .. } => {
                 if let Some(held) = self.held(*from) {
                     self.registers.retain(|other| other.register != *to);
-                    self.registers.push(Held { register: *to, ..held });
+                    self.registers.push(Held {
+                        register: *to,
+                        ..held
+                    });
                 }
             }
             Expr::Compare { op, reg, data } => self.compare(*op, *reg, data),
-            Expr::Range { negated, reg, from, to } => match self.held(*reg) {
+            Expr::Range {
+                negated,
+                reg,
+                from,
+                to,
+            } => match self.held(*reg) {
                 Some(held) => {
                     let value = format!("{}-{}", constant(&held, from), constant(&held, to));
                     self.ask(field(held.what), *negated, vec![value]);
                 }
                 None => self.other("a range"),
             },
-            Expr::Lookup { set, reg, to, negated } => self.lookup(set, *reg, *to, *negated),
+            Expr::Lookup {
+                set,
+                reg,
+                to,
+                negated,
+            } => self.lookup(set, *reg, *to, *negated),
             Expr::Match { ask, negated } => self.xt(ask, *negated),
             Expr::Verdict { verdict } => self.done.push(verdict.words()),
             Expr::Reject { with } => {
@@ -240,11 +277,18 @@ impl Reader<'_> {
     }
 
     fn held(&self, register: u32) -> Option<Held> {
-        self.registers.iter().find(|held| held.register == register).cloned()
+        self.registers
+            .iter()
+            .find(|held| held.register == register)
+            .cloned()
     }
 
     fn ask(&mut self, field: Field, negated: bool, values: Vec<String>) {
-        self.asked.push(Condition { field, negated, values });
+        self.asked.push(Condition {
+            field,
+            negated,
+            values,
+        });
     }
 
     fn other(&mut self, words: &str) {
@@ -252,7 +296,9 @@ impl Reader<'_> {
     }
 
     fn compare(&mut self, op: Op, reg: u32, data: &Bytes) {
-        let Some(held) = self.held(reg) else { return self.other("a comparison") };
+        let Some(held) = self.held(reg) else {
+            return self.other("a comparison");
+        };
         if held.what == Load::CtState && held.mask.is_some() {
             // `state & bits != 0` tests for any of several states.
             let bits = held.mask.as_ref().map(number).unwrap_or_default();
@@ -266,13 +312,19 @@ impl Reader<'_> {
             Op::Gt => "> ",
             Op::Gte => ">= ",
         };
-        self.ask(field(held.what), op == Op::Neq, vec![format!("{sign}{value}")]);
+        self.ask(
+            field(held.what),
+            op == Op::Neq,
+            vec![format!("{sign}{value}")],
+        );
     }
 
     fn lookup(&mut self, name: &str, reg: u32, to: Option<u32>, negated: bool) {
         let held = self.held(reg);
         let set = self.table.sets.iter().find(|set| set.name == name);
-        let (Some(held), Some(set)) = (held, set) else { return self.other(&format!("@{name}")) };
+        let (Some(held), Some(set)) = (held, set) else {
+            return self.other(&format!("@{name}"));
+        };
         if set.fields.len() > 1 || to.is_some() || !set.anonymous {
             let map = if to == Some(0) { "vmap " } else { "" };
             return self.ask(field(held.what), negated, vec![format!("{map}@{name}")]);
@@ -280,7 +332,9 @@ impl Reader<'_> {
         let value = |element: &Element| {
             let from = constant(&held, element.key.as_ref()?);
             Some(match &element.last {
-                Some(last) if Some(last) != element.key.as_ref() => span(&held, element, &from, last),
+                Some(last) if Some(last) != element.key.as_ref() => {
+                    span(&held, element, &from, last)
+                }
                 _ => from,
             })
         };
@@ -298,57 +352,99 @@ impl Reader<'_> {
             Xt::Fragment => (Field::Other("a fragment".to_owned()), Vec::new()),
             Xt::SourcePorts(range) => (Field::SourcePort, vec![range.words()]),
             Xt::DestinationPorts(range) => (Field::DestinationPort, vec![range.words()]),
-            Xt::TcpFlags { mask, value } => {
-                (Field::Other(format!("tcp flags & {mask:#x} == {value:#x}")), Vec::new())
-            }
+            Xt::TcpFlags { mask, value } => (
+                Field::Other(format!("tcp flags & {mask:#x} == {value:#x}")),
+                Vec::new(),
+            ),
             Xt::Multiport(ports) => {
                 let field = match ports.side {
                     Side::Source => Field::SourcePort,
                     Side::Destination => Field::DestinationPort,
                     Side::Either => Field::Other("port".to_owned()),
                 };
-                (field, ports.ranges.iter().map(|range| range.words()).collect())
+                (
+                    field,
+                    ports.ranges.iter().map(|range| range.words()).collect(),
+                )
             }
             Xt::State(bits) => (Field::State, states(*bits)),
-            Xt::Mark { value, mask } => {
-                (Field::Other(format!("meta mark & {mask:#x} == {value:#x}")), Vec::new())
-            }
-            Xt::ConnectionMark { value, mask } => {
-                (Field::Other(format!("ct mark & {mask:#x} == {value:#x}")), Vec::new())
-            }
+            Xt::Mark { value, mask } => (
+                Field::Other(format!("meta mark & {mask:#x} == {value:#x}")),
+                Vec::new(),
+            ),
+            Xt::ConnectionMark { value, mask } => (
+                Field::Other(format!("ct mark & {mask:#x} == {value:#x}")),
+                Vec::new(),
+            ),
             Xt::Status(bits) => (Field::Other(format!("ct status & {bits:#x}")), Vec::new()),
-            Xt::Reply => (Field::Other("ct direction".to_owned()), vec!["reply".to_owned()]),
+            Xt::Reply => (
+                Field::Other("ct direction".to_owned()),
+                vec!["reply".to_owned()],
+            ),
             Xt::FirstPorts { which, ports } => {
                 let side = if *which == Fib::Source { "src" } else { "dst" };
-                (Field::Other(format!("ct original proto-{side}")), vec![ports.words()])
+                (
+                    Field::Other(format!("ct original proto-{side}")),
+                    vec![ports.words()],
+                )
             }
-            Xt::SourceMac(mac) => (Field::Other("-m mac --mac-source".to_owned()), vec![mac_address(&mac.0)]),
+            Xt::SourceMac(mac) => (
+                Field::Other("-m mac --mac-source".to_owned()),
+                vec![mac_address(&mac.0)],
+            ),
             Xt::PacketType(kind) => {
                 let names = ["host", "broadcast", "multicast", "other"];
-                let name =
-                    names.get(usize::from(*kind)).map_or_else(|| kind.to_string(), |name| (*name).to_owned());
+                let name = names
+                    .get(usize::from(*kind))
+                    .map_or_else(|| kind.to_string(), |name| (*name).to_owned());
                 (Field::Other("meta pkttype".to_owned()), vec![name])
             }
             Xt::ExtensionHeader(name) => (Field::Other(format!("-m {name}")), Vec::new()),
-            Xt::Bridged => (Field::Other("-m physdev --physdev-is-bridged".to_owned()), Vec::new()),
+            Xt::Bridged => (
+                Field::Other("-m physdev --physdev-is-bridged".to_owned()),
+                Vec::new(),
+            ),
             Xt::AddressTypes { which, kinds } => {
-                let which = if *which == Fib::Source { "saddr" } else { "daddr" };
-                (Field::Other(format!("fib {which} type {kinds:#x}")), Vec::new())
+                let which = if *which == Fib::Source {
+                    "saddr"
+                } else {
+                    "daddr"
+                };
+                (
+                    Field::Other(format!("fib {which} type {kinds:#x}")),
+                    Vec::new(),
+                )
             }
             Xt::Numbers(_) => (Field::Other("-m u32".to_owned()), Vec::new()),
             Xt::Program(_) => (Field::Other("-m bpf".to_owned()), Vec::new()),
             Xt::Clear => (Field::Other("-m policy --pol none".to_owned()), Vec::new()),
-            Xt::Socket => (Field::Other("-m owner --socket-exists".to_owned()), Vec::new()),
-            Xt::Owner { from, to } if from == to => {
-                (Field::Other("meta skuid".to_owned()), vec![from.to_string()])
-            }
-            Xt::Owner { from, to } => (Field::Other("meta skuid".to_owned()), vec![format!("{from}-{to}")]),
+            Xt::Socket => (
+                Field::Other("-m owner --socket-exists".to_owned()),
+                Vec::new(),
+            ),
+            Xt::Owner { from, to } if from == to => (
+                Field::Other("meta skuid".to_owned()),
+                vec![from.to_string()],
+            ),
+            Xt::Owner { from, to } => (
+                Field::Other("meta skuid".to_owned()),
+                vec![format!("{from}-{to}")],
+            ),
             Xt::Set { name, sources, .. } => {
-                let ends = sources.iter().map(|source| if *source { "src" } else { "dst" });
-                (Field::IpSet(ends.collect::<Vec<_>>().join(",")), vec![name.clone()])
+                let ends = sources
+                    .iter()
+                    .map(|source| if *source { "src" } else { "dst" });
+                (
+                    Field::IpSet(ends.collect::<Vec<_>>().join(",")),
+                    vec![name.clone()],
+                )
             }
             Xt::AddressRange { which, from, to } => {
-                let which = if *which == Fib::Source { "saddr" } else { "daddr" };
+                let which = if *which == Fib::Source {
+                    "saddr"
+                } else {
+                    "daddr"
+                };
                 (Field::Other(format!("ip {which} {from}-{to}")), Vec::new())
             }
         };
@@ -359,11 +455,27 @@ impl Reader<'_> {
 fn field(what: Load) -> Field {
     match what {
         Load::NfProto | Load::EtherType => Field::Family,
-        Load::L4Proto | Load::Network { offset: 9, length: 1 } => Field::Protocol,
-        Load::Network { offset: 12, .. } | Load::Network { offset: 8, length: 16 } => Field::Source,
-        Load::Network { offset: 16 | 24, .. } => Field::Destination,
-        Load::Transport { offset: 0, length: 2 } => Field::SourcePort,
-        Load::Transport { offset: 2, length: 2 } => Field::DestinationPort,
+        Load::L4Proto
+        | Load::Network {
+            offset: 9,
+            length: 1,
+        } => Field::Protocol,
+        Load::Network { offset: 12, .. }
+        | Load::Network {
+            offset: 8,
+            length: 16,
+        } => Field::Source,
+        Load::Network {
+            offset: 16 | 24, ..
+        } => Field::Destination,
+        Load::Transport {
+            offset: 0,
+            length: 2,
+        } => Field::SourcePort,
+        Load::Transport {
+            offset: 2,
+            length: 2,
+        } => Field::DestinationPort,
         Load::IifName => Field::InInterface,
         Load::OifName => Field::OutInterface,
         // By its number, as nft takes it, too.
@@ -381,9 +493,16 @@ fn field(what: Load) -> Field {
         Load::AddressType(Fib::Destination) => Field::Other("fib daddr type".to_owned()),
         Load::SocketUser => Field::Other("meta skuid".to_owned()),
         Load::ComesBack | Load::WayBack => Field::Other("fib saddr . iif oif".to_owned()),
-        Load::Network { offset, length } => Field::Other(format!("@nh,{},{}", bits(offset), bits(length))),
-        Load::Transport { offset: 13, length: 1 } => Field::Other("tcp flags".to_owned()),
-        Load::Transport { offset, length } => Field::Other(format!("@th,{},{}", bits(offset), bits(length))),
+        Load::Network { offset, length } => {
+            Field::Other(format!("@nh,{},{}", bits(offset), bits(length)))
+        }
+        Load::Transport {
+            offset: 13,
+            length: 1,
+        } => Field::Other("tcp flags".to_owned()),
+        Load::Transport { offset, length } => {
+            Field::Other(format!("@th,{},{}", bits(offset), bits(length)))
+        }
     }
 }
 
@@ -423,9 +542,15 @@ fn constant(held: &Held, data: &Bytes) -> String {
 
 /// A range of addresses, as a prefix if possible.
 fn span(held: &Held, element: &Element, from: &str, last: &Bytes) -> String {
-    let ends = (element.key.as_ref().map(|key| key.0.as_slice()), last.0.as_slice());
+    let ends = (
+        element.key.as_ref().map(|key| key.0.as_slice()),
+        last.0.as_slice(),
+    );
     if let (Some([a, b, c, d]), [w, x, y, z]) = ends {
-        let (low, high) = (u32::from_be_bytes([*a, *b, *c, *d]), u32::from_be_bytes([*w, *x, *y, *z]));
+        let (low, high) = (
+            u32::from_be_bytes([*a, *b, *c, *d]),
+            u32::from_be_bytes([*w, *x, *y, *z]),
+        );
         let size = low ^ high;
         if size & size.wrapping_add(1) == 0 && low & size == 0 {
             return format!("{from}/{}", size.leading_zeros());
@@ -445,19 +570,31 @@ fn address(bytes: &[u8], mask: Option<&Bytes>) -> String {
     };
     let addr = match <[u8; 4]>::try_from(octets.as_slice()) {
         Ok(octets) => IpAddr::V4(Ipv4Addr::from(octets)),
-        Err(_) => {
-            IpAddr::V6(<[u8; 16]>::try_from(octets.as_slice()).map_or(Ipv6Addr::UNSPECIFIED, Ipv6Addr::from))
-        }
+        Err(_) => IpAddr::V6(
+            <[u8; 16]>::try_from(octets.as_slice()).map_or(Ipv6Addr::UNSPECIFIED, Ipv6Addr::from),
+        ),
     };
-    if ones as usize == full * 8 { addr.to_string() } else { format!("{addr}/{ones}") }
+    if ones as usize == full * 8 {
+        addr.to_string()
+    } else {
+        format!("{addr}/{ones}")
+    }
 }
 
 fn mac_address(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":")
+    bytes
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect::<Vec<_>>()
+        .join(":")
 }
 
 fn number(data: &Bytes) -> u32 {
-    data.0.iter().take(4).rev().fold(0, |sum, byte| sum << 8 | u32::from(*byte))
+    data.0
+        .iter()
+        .take(4)
+        .rev()
+        .fold(0, |sum, byte| sum << 8 | u32::from(*byte))
 }
 
 fn states(bits: u32) -> Vec<String> {
@@ -470,7 +607,11 @@ fn states(bits: u32) -> Vec<String> {
         (Xt::SNAT, "snat"),
         (Xt::DNAT, "dnat"),
     ];
-    NAMES.iter().filter(|(bit, _)| bits & bit != 0).map(|(_, name)| (*name).to_owned()).collect()
+    NAMES
+        .iter()
+        .filter(|(bit, _)| bits & bit != 0)
+        .map(|(_, name)| (*name).to_owned())
+        .collect()
 }
 
 fn protocol(number: u8) -> String {
@@ -487,7 +628,11 @@ fn protocol(number: u8) -> String {
 
 impl Range16 {
     fn words(self) -> String {
-        if self.0 == self.1 { self.0.to_string() } else { format!("{}-{}", self.0, self.1) }
+        if self.0 == self.1 {
+            self.0.to_string()
+        } else {
+            format!("{}-{}", self.0, self.1)
+        }
     }
 }
 
@@ -527,18 +672,47 @@ mod tests {
     /// Such a rule from a damaged bundle took 8 GB of memory, and its text overflowed.
     #[test]
     fn a_rule_may_name_any_length() {
-        let what = Load::Transport { offset: u32::MAX, length: u32::MAX };
-        let compare = Expr::Compare { op: Op::Eq, reg: 1, data: Bytes(vec![0; 100]) };
-        let rule = Rule { exprs: vec![Expr::Load { what, to: 1 }, compare], ..Rule::default() };
-        let base = Base { hook: Hook::Input, priority: 0, nat: false, drops: false, devices: Vec::new() };
-        let chain = Chain { name: "input".into(), base: Some(base), rules: vec![rule.clone()] };
+        let what = Load::Transport {
+            offset: u32::MAX,
+            length: u32::MAX,
+        };
+        let compare = Expr::Compare {
+            op: Op::Eq,
+            reg: 1,
+            data: Bytes(vec![0; 100]),
+        };
+        let rule = Rule {
+            exprs: vec![Expr::Load { what, to: 1 }, compare],
+            ..Rule::default()
+        };
+        let base = Base {
+            hook: Hook::Input,
+            priority: 0,
+            nat: false,
+            drops: false,
+            devices: Vec::new(),
+        };
+        let chain = Chain {
+            name: "input".into(),
+            base: Some(base),
+            rules: vec![rule.clone()],
+        };
         let (family, name) = (Family::Inet, "filter".to_owned());
-        let table =
-            Table { family, name, legacy: false, dormant: false, chains: vec![chain], sets: Vec::new() };
+        let table = Table {
+            family,
+            name,
+            legacy: false,
+            dormant: false,
+            chains: vec![chain],
+            sets: Vec::new(),
+        };
         assert!(!rule.as_nft(&table).is_empty());
         let host = std::net::IpAddr::V4(Ipv4Addr::LOCALHOST);
         let packet = Packet::first(Direction::In, Protocol::Udp, host, host, Some(7946));
-        let ruleset = Ruleset { tables: vec![table], ipsets: Vec::new() };
+        let ruleset = Ruleset {
+            tables: vec![table],
+            ipsets: Vec::new(),
+        };
         assert_eq!(evaluate(&ruleset, &packet), Outcome::Passes);
     }
 }

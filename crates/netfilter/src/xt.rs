@@ -20,13 +20,20 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
         Xt::SourcePorts(range) => range.holds(&packet.load(SOURCE)),
         Xt::DestinationPorts(range) => range.holds(&packet.load(DESTINATION)),
         Xt::TcpFlags { .. } if packet.protocol != Protocol::Tcp => Tristate::No,
-        Xt::TcpFlags { mask, value } => {
-            packet.load(Load::Transport { offset: 13, length: 1 }).masked(&[*mask], &[0]).equals(&[*value])
-        }
+        Xt::TcpFlags { mask, value } => packet
+            .load(Load::Transport {
+                offset: 13,
+                length: 1,
+            })
+            .masked(&[*mask], &[0])
+            .equals(&[*value]),
         Xt::Multiport(ports) => {
             let any = |port: Load| {
                 let port = packet.load(port);
-                ports.ranges.iter().fold(Tristate::No, |any, range| any.or(range.holds(&port)))
+                ports
+                    .ranges
+                    .iter()
+                    .fold(Tristate::No, |any, range| any.or(range.holds(&port)))
             };
             match ports.side {
                 Side::Source => any(SOURCE),
@@ -36,19 +43,27 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
         }
         Xt::State(states) => {
             let readdressed = [(Xt::SNAT, OTHER_SOURCE), (Xt::DNAT, OTHER_DESTINATION)];
-            let asked = readdressed.into_iter().filter(|(state, _)| states & state != 0);
+            let asked = readdressed
+                .into_iter()
+                .filter(|(state, _)| states & state != 0);
             let status: u32 = asked.map(|(_, status)| status).sum();
             let any = |of: Load, bits: u32| {
-                packet_state.load(of).masked(&bits.to_le_bytes(), &[0; 4]).equals(&[0; 4]).negated(true)
+                packet_state
+                    .load(of)
+                    .masked(&bits.to_le_bytes(), &[0; 4])
+                    .equals(&[0; 4])
+                    .negated(true)
             };
             any(Load::CtState, states & 0xffff).or(any(Load::CtStatus, status))
         }
-        Xt::Mark { value, mask } => {
-            packet_state.load(Load::Mark).masked(&mask.to_le_bytes(), &[0; 4]).equals(&value.to_le_bytes())
-        }
-        Xt::ConnectionMark { value, mask } => {
-            packet_state.load(Load::CtMark).masked(&mask.to_le_bytes(), &[0; 4]).equals(&value.to_le_bytes())
-        }
+        Xt::Mark { value, mask } => packet_state
+            .load(Load::Mark)
+            .masked(&mask.to_le_bytes(), &[0; 4])
+            .equals(&value.to_le_bytes()),
+        Xt::ConnectionMark { value, mask } => packet_state
+            .load(Load::CtMark)
+            .masked(&mask.to_le_bytes(), &[0; 4])
+            .equals(&value.to_le_bytes()),
         Xt::Status(bits) => packet_state
             .load(Load::CtStatus)
             .masked(&bits.to_le_bytes(), &[0; 4])
@@ -67,7 +82,9 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
         Xt::AddressTypes { which, kinds } => {
             Tristate::new(u32::from(*kinds) & (1 << packet.kind(*which)) != 0)
         }
-        Xt::Numbers(tests) => tests.iter().fold(Tristate::Yes, |all, test| all.and(test.asked(packet))),
+        Xt::Numbers(tests) => tests
+            .iter()
+            .fold(Tristate::Yes, |all, test| all.and(test.asked(packet))),
         Xt::Program(program) => bpf::run(program, packet),
         // No evaluated packet has been decrypted, and ESP packets are evaluated in encrypted form.
         Xt::Clear => Tristate::Yes,
@@ -98,8 +115,14 @@ pub(super) fn doubt(ask: &Xt) -> Option<String> {
     })
 }
 
-pub(super) const SOURCE: Load = Load::Transport { offset: 0, length: 2 };
-pub(super) const DESTINATION: Load = Load::Transport { offset: 2, length: 2 };
+pub(super) const SOURCE: Load = Load::Transport {
+    offset: 0,
+    length: 2,
+};
+pub(super) const DESTINATION: Load = Load::Transport {
+    offset: 2,
+    length: 2,
+};
 
 pub(super) fn named(name: &str, packet: &Bits) -> Tristate {
     match name.strip_suffix('+') {

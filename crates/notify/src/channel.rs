@@ -46,17 +46,26 @@ pub(crate) enum Outlook {
 
 impl Refusal {
     fn temporary(error: &dyn std::error::Error) -> Self {
-        Self { reason: error.to_string(), retry_after: Duration::ZERO, outlook: Outlook::Temporary }
+        Self {
+            reason: error.to_string(),
+            retry_after: Duration::ZERO,
+            outlook: Outlook::Temporary,
+        }
     }
 }
 
 impl Channel {
     pub(crate) fn new(text: &str) -> Result<Self, String> {
         const WRONG: &str = "the URL has to begin with http:// or https://, with ntfy+, slack+, discord+ or nothing before that";
-        let (named, text) =
-            text.trim().split_once('+').filter(|(name, _)| !name.contains(':')).unwrap_or(("", text));
-        let mut url =
-            Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme())).ok_or(WRONG)?;
+        let (named, text) = text
+            .trim()
+            .split_once('+')
+            .filter(|(name, _)| !name.contains(':'))
+            .unwrap_or(("", text));
+        let mut url = Url::parse(text)
+            .ok()
+            .filter(|url| ["http", "https"].contains(&url.scheme()))
+            .ok_or(WRONG)?;
         let service = match (named, url.host_str().unwrap_or_default()) {
             ("ntfy", _) | ("", "ntfy.sh") => Service::Ntfy,
             ("slack", _) | ("", "hooks.slack.com") => Service::Slack,
@@ -68,7 +77,11 @@ impl Channel {
             // Without this, Discord answers before it knows whether the message is stored.
             url.query_pairs_mut().append_pair("wait", "true");
         }
-        Ok(Self { service, url, client: client().map_err(|error| error.to_string())? })
+        Ok(Self {
+            service,
+            url,
+            client: client().map_err(|error| error.to_string())?,
+        })
     }
 
     /// The shortest time between two messages that the service allows in the long run.
@@ -88,7 +101,11 @@ impl Channel {
             if count > 0 && text.len() + next.len() > LONGEST {
                 break;
             }
-            text.extend(next.char_indices().take_while(|(at, _)| *at < LONGEST).map(|(_, char)| char));
+            text.extend(
+                next.char_indices()
+                    .take_while(|(at, _)| *at < LONGEST)
+                    .map(|(_, char)| char),
+            );
             count += 1;
         }
         (count, self.body(text.trim_end(), &events[..count]))
@@ -96,13 +113,18 @@ impl Channel {
 
     /// A message that only shows that the channel works. For a webhook it has no events.
     pub(crate) fn test_message(&self) -> String {
-        self.body("This is a test. swarm-doctor will report problems here.", &[])
+        self.body(
+            "This is a test. swarm-doctor will report problems here.",
+            &[],
+        )
     }
 
     fn body(&self, text: &str, events: &[Event]) -> String {
         let body = match self.service {
             Service::Ntfy => return text.to_owned(),
-            Service::Slack => json!({"text": text, "mrkdwn": false, "parse": "none", "unfurl_links": false}),
+            Service::Slack => {
+                json!({"text": text, "mrkdwn": false, "parse": "none", "unfurl_links": false})
+            }
             Service::Discord => {
                 json!({"content": format!("```\n{text}\n```"), "allowed_mentions": {"parse": []}})
             }
@@ -113,7 +135,10 @@ impl Channel {
 
     fn plain(&self, text: &str) -> String {
         match self.service {
-            Service::Slack => text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"),
+            Service::Slack => text
+                .replace('&', "&amp;")
+                .replace('<', "&lt;")
+                .replace('>', "&gt;"),
             Service::Discord => text.replace('`', "'"),
             Service::Ntfy | Service::Webhook => text.to_owned(),
         }
@@ -121,8 +146,12 @@ impl Channel {
 
     /// Blocks, so it needs a thread without a runtime.
     pub(crate) fn send(&self, body: String) -> Result<(), Refusal> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        runtime.map_err(|error| Refusal::temporary(&error))?.block_on(self.post(body))
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build();
+        runtime
+            .map_err(|error| Refusal::temporary(&error))?
+            .block_on(self.post(body))
     }
 
     async fn post(&self, body: String) -> Result<(), Refusal> {
@@ -141,8 +170,10 @@ impl Channel {
         if response.status().is_success() {
             return Ok(());
         }
-        let seconds =
-            response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse::<f64>().ok());
+        let seconds = response
+            .headers()
+            .get(RETRY_AFTER)
+            .and_then(|value| value.to_str().ok()?.parse::<f64>().ok());
         let retry_after = seconds
             .and_then(|seconds| Duration::try_from_secs_f64(seconds.min(3600.0)).ok())
             .unwrap_or_default();
@@ -151,7 +182,11 @@ impl Channel {
             (_, 408 | 429 | 500..) => Outlook::Temporary,
             _ => Outlook::Rejected,
         };
-        Err(Refusal { reason: format!("it answers {}", response.status()), retry_after, outlook })
+        Err(Refusal {
+            reason: format!("it answers {}", response.status()),
+            retry_after,
+            outlook,
+        })
     }
 }
 
@@ -167,16 +202,26 @@ fn paragraph(event: &Event) -> String {
     if event.resolved {
         format!("Resolved at {} ({subject}): {summary}\n\n", utc(event.at))
     } else {
-        format!("Broken since {} ({subject}): {summary}\nNext: {next}\n\n", utc(event.at))
+        format!(
+            "Broken since {} ({subject}): {summary}\nNext: {next}\n\n",
+            utc(event.at)
+        )
     }
 }
 
 fn client() -> Result<Client, Box<dyn std::error::Error>> {
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let tls = tls.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth();
-    let client = Client::builder().tls_backend_preconfigured(tls).redirect(reqwest::redirect::Policy::none());
+    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
+        rustls::crypto::ring::default_provider(),
+    ));
+    let tls = tls
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let client = Client::builder()
+        .tls_backend_preconfigured(tls)
+        .redirect(reqwest::redirect::Policy::none());
     // Its runtime runs only while it sends, so an idle connection would go stale.
     Ok(client
         .pool_max_idle_per_host(0)

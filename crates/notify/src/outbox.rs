@@ -45,8 +45,12 @@ impl Outbox {
             ));
         });
         let path = stored.is_ok().then(|| path.to_owned());
-        let empty =
-            || State { format: FORMAT, causes: Tracker::default(), waiting: Vec::new(), is_unsaved: false };
+        let empty = || State {
+            format: FORMAT,
+            causes: Tracker::default(),
+            waiting: Vec::new(),
+            is_unsaved: false,
+        };
         let outbox = Self {
             path,
             state: Mutex::new(stored.ok().flatten().unwrap_or_else(empty)),
@@ -91,7 +95,9 @@ impl Outbox {
 
     /// Delivers in order, for as long as the process runs and the channel exists.
     pub(crate) fn deliver_to(self: Arc<Self>, channel: Channel) -> io::Result<()> {
-        std::thread::Builder::new().spawn(move || self.deliver(&channel)).map(drop)
+        std::thread::Builder::new()
+            .spawn(move || self.deliver(&channel))
+            .map(drop)
     }
 
     /// Waits until more than so many changes are waiting.
@@ -116,9 +122,16 @@ impl Outbox {
                 std::thread::sleep(pause);
                 continue;
             };
-            let warn = |next: &str| notice(&format!("cannot notify {channel}: {}; {next}", refusal.reason));
+            let warn = |next: &str| {
+                notice(&format!(
+                    "cannot notify {channel}: {}; {next}",
+                    refusal.reason
+                ))
+            };
             rejections = match refusal.outlook {
-                Outlook::Gone => return warn("its URL is no longer valid, so nothing more is sent to it"),
+                Outlook::Gone => {
+                    return warn("its URL is no longer valid, so nothing more is sent to it");
+                }
                 Outlook::Rejected => rejections + 1,
                 Outlook::Temporary => 0,
             };
@@ -151,14 +164,21 @@ fn read(path: &Path) -> io::Result<Option<State>> {
     serde_json::from_slice(&content).or_else(|error| {
         let aside = path.with_extension("damaged");
         std::fs::rename(path, &aside)?;
-        notice(&format!("{} is damaged ({error}) and was moved to {}", path.display(), aside.display()));
+        notice(&format!(
+            "{} is damaged ({error}) and was moved to {}",
+            path.display(),
+            aside.display()
+        ));
         Ok(None)
     })
 }
 
 fn write(path: &Path, state: &State) -> io::Result<()> {
     if let Some(folder) = path.parent() {
-        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        std::fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)?;
     }
     swarm_os::atomic_file::write(path, |out| Ok(serde_json::to_writer(out, state)?))?;
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600))

@@ -49,7 +49,9 @@ impl Tracked {
     fn is_rechecked_by(&self, diagnosis: &Diagnosis) -> bool {
         match &self.sighting {
             Some(sighting) => sighting.is_rechecked_by(diagnosis),
-            None => Sighting::named(&self.event.check, &self.event.subject).is_rechecked_by(diagnosis),
+            None => {
+                Sighting::named(&self.event.check, &self.event.subject).is_rechecked_by(diagnosis)
+            }
         }
     }
 }
@@ -63,8 +65,14 @@ impl Tracker {
         let now = diagnosis.header.taken;
         let age = |since: Timestamp| now.duration_since(since).as_secs();
         let mut events = Vec::new();
-        let causes = diagnosis.findings.iter().filter(|cause| cause.severity() >= rules.lowest);
-        for event in causes.map(|cause| event(&cause.finding, diagnosis)).chain(missing_nodes(diagnosis)) {
+        let causes = diagnosis
+            .findings
+            .iter()
+            .filter(|cause| cause.severity() >= rules.lowest);
+        for event in causes
+            .map(|cause| event(&cause.finding, diagnosis))
+            .chain(missing_nodes(diagnosis))
+        {
             let new = || Tracked {
                 event: event.clone(),
                 last_seen: now,
@@ -73,16 +81,24 @@ impl Tracker {
                 resolutions: 0,
                 sighting: None,
             };
-            let tracked = self.0.entry(key(&event.check, &event.subject)).or_insert_with(new);
+            let tracked = self
+                .0
+                .entry(key(&event.check, &event.subject))
+                .or_insert_with(new);
             // A crash loop is not seen in every run, so only a longer gap starts the count again.
-            if tracked.absent_since.is_some_and(|since| age(since) * 2 > rules.seconds)
+            if tracked
+                .absent_since
+                .is_some_and(|since| age(since) * 2 > rules.seconds)
                 && !tracked.is_announced
             {
                 tracked.event = event.clone();
             }
             if !tracked.is_announced && age(tracked.event.at) >= rules.seconds {
                 tracked.is_announced = true;
-                events.push(Event { at: tracked.event.at, ..event });
+                events.push(Event {
+                    at: tracked.event.at,
+                    ..event
+                });
             }
         }
         // What has become the consequence of another cause is not gone, and neither is what could not be checked.
@@ -90,8 +106,10 @@ impl Tracker {
             .all_findings()
             .map(|finding| (key(&finding.check, &finding.subject), finding))
             .collect::<BTreeMap<_, _>>();
-        let missing =
-            diagnosis.not_examined().map(|(node, _)| key(NOT_EXAMINED, node)).collect::<BTreeSet<_>>();
+        let missing = diagnosis
+            .not_examined()
+            .map(|(node, _)| key(NOT_EXAMINED, node))
+            .collect::<BTreeSet<_>>();
         for (key, tracked) in &mut self.0 {
             if let Some(finding) = found.get(key) {
                 tracked.sighting = Some(Sighting::of(finding, diagnosis));
@@ -112,8 +130,9 @@ impl Tracker {
                 });
             }
         }
-        self.0
-            .retain(|_, tracked| tracked.is_announced || age(tracked.last_seen) < MAX_RESOLVED_AGE.as_secs());
+        self.0.retain(|_, tracked| {
+            tracked.is_announced || age(tracked.last_seen) < MAX_RESOLVED_AGE.as_secs()
+        });
         events
     }
 }
@@ -121,7 +140,9 @@ impl Tracker {
 /// A node that cannot be examined is worth a message, because its problems would get none.
 fn missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
     let host = &diagnosis.header.host;
-    let nodes = diagnosis.not_examined().filter(|(subject, _)| matches!(subject, Subject::Node(_)));
+    let nodes = diagnosis
+        .not_examined()
+        .filter(|(subject, _)| matches!(subject, Subject::Node(_)));
     nodes.map(move |(node, gap)| Event {
         resolved: false,
         at: diagnosis.header.taken,
@@ -129,7 +150,10 @@ fn missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
         check: NOT_EXAMINED.to_owned(),
         subject: node.to_string(),
         summary: shortened(&format!("{node} cannot be examined ({})", gap.why)),
-        next: format!("Check that {node} is up and that {} works", gap.source.origin),
+        next: format!(
+            "Check that {node} is up and that {} works",
+            gap.source.origin
+        ),
     })
 }
 
@@ -139,9 +163,15 @@ fn shortened(summary: &str) -> String {
 
 /// Describes a finding in the doctor's own fixed words.
 fn without_quotes(finding: &Finding, diagnosis: &Diagnosis) -> String {
-    let verdict = diagnosis.verdicts.iter().find(|verdict| verdict.check == finding.check);
+    let verdict = diagnosis
+        .verdicts
+        .iter()
+        .find(|verdict| verdict.check == finding.check);
     let title = verdict.map_or(&finding.check, |verdict| &verdict.title);
-    let known = finding.known_error.map(|id| format!(" (known error {id})")).unwrap_or_default();
+    let known = finding
+        .known_error
+        .map(|id| format!(" (known error {id})"))
+        .unwrap_or_default();
     format!("{title}{known}. The details are left out because they may contain a mounted secret.")
 }
 
@@ -156,18 +186,29 @@ fn event(finding: &Finding, diagnosis: &Diagnosis) -> Event {
             format!(
                 "{}{}. ",
                 remedy.title,
-                if remedy.risk() == Risk::Destructive { " (destructive)" } else { "" }
+                if remedy.risk() == Risk::Destructive {
+                    " (destructive)"
+                } else {
+                    ""
+                }
             )
         })
     };
-    let nodes = if diagnosis.header.members.is_empty() { "" } else { " --all-nodes" };
+    let nodes = if diagnosis.header.members.is_empty() {
+        ""
+    } else {
+        " --all-nodes"
+    };
     let next = format!(
         "{}For the commands, run on {}: sudo swarm-doctor run{nodes}",
         remedy.unwrap_or_default(),
         shell_quote(&host)
     );
-    let summary =
-        if may_have_secret { without_quotes(finding, diagnosis) } else { shortened(&finding.summary) };
+    let summary = if may_have_secret {
+        without_quotes(finding, diagnosis)
+    } else {
+        shortened(&finding.summary)
+    };
     Event {
         resolved: false,
         at: diagnosis.header.taken,
@@ -185,7 +226,10 @@ mod tests {
 
     /// The messages for runs half a minute apart, of which `x` finds the cause, `.` does not, and `?` cannot check.
     fn messages(runs: &str) -> String {
-        let (broken, mut tracker) = (swarm_diagnosis::demo::diagnosis().unwrap(), Tracker::default());
+        let (broken, mut tracker) = (
+            swarm_diagnosis::demo::diagnosis().unwrap(),
+            Tracker::default(),
+        );
         let mut sent = String::new();
         for (number, run) in (0..).zip(runs.chars()) {
             let mut diagnosis = broken.clone();
@@ -202,12 +246,25 @@ mod tests {
                     };
                     verdict.unknown.push((
                         swarm_model::Subject::Cluster,
-                        swarm_facts::Gap { source, why: swarm_facts::GapReason::TimedOut { after_ms: 1 } },
+                        swarm_facts::Gap {
+                            source,
+                            why: swarm_facts::GapReason::TimedOut { after_ms: 1 },
+                        },
                     ));
                 }
             }
-            let events = tracker.observe(&diagnosis, Rules { lowest: Severity::Error, seconds: 60 });
-            sent.extend(events.iter().map(|event| if event.resolved { '-' } else { '+' }));
+            let events = tracker.observe(
+                &diagnosis,
+                Rules {
+                    lowest: Severity::Error,
+                    seconds: 60,
+                },
+            );
+            sent.extend(
+                events
+                    .iter()
+                    .map(|event| if event.resolved { '-' } else { '+' }),
+            );
         }
         sent
     }

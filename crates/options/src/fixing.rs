@@ -21,7 +21,9 @@ pub enum Level {
 impl Default for Receipts {
     /// The standard directory, whatever the environment says.
     fn default() -> Self {
-        Self { state_dir: Self::DEFAULT.into() }
+        Self {
+            state_dir: Self::DEFAULT.into(),
+        }
     }
 }
 
@@ -43,7 +45,11 @@ impl Receipts {
 
     /// For a command without `--state-dir`.
     pub fn from_environment() -> Self {
-        Self { state_dir: std::env::var_os(Self::VARIABLE).unwrap_or_else(|| Self::DEFAULT.into()).into() }
+        Self {
+            state_dir: std::env::var_os(Self::VARIABLE)
+                .unwrap_or_else(|| Self::DEFAULT.into())
+                .into(),
+        }
     }
 }
 
@@ -91,8 +97,22 @@ pub struct Fix {
 impl From<Fix> for Run {
     /// A fix examines what every run examines.
     fn from(fix: Fix) -> Self {
-        let Fix { level, source, output, fixing, stack_file, .. } = fix;
-        Self { source, output, fix: Some(level), fixing, stack_file, ..Self::default() }
+        let Fix {
+            level,
+            source,
+            output,
+            fixing,
+            stack_file,
+            ..
+        } = fix;
+        Self {
+            source,
+            output,
+            fix: Some(level),
+            fixing,
+            stack_file,
+            ..Self::default()
+        }
     }
 }
 

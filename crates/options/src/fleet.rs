@@ -17,7 +17,13 @@ pub struct Fleet {
     #[arg(long, conflicts_with = "root", help_heading = "Source options")]
     pub all_nodes: bool,
     /// How the other nodes are reached
-    #[arg(long, value_name = "WAY", default_value = "auto", hide_short_help = true, requires = "all_nodes")]
+    #[arg(
+        long,
+        value_name = "WAY",
+        default_value = "auto",
+        hide_short_help = true,
+        requires = "all_nodes"
+    )]
     pub via: Via,
     /// Only nodes whose name or address matches (repeatable)
     ///
@@ -51,10 +57,20 @@ pub struct Fleet {
     )]
     pub ssh: Option<SshArguments>,
     /// File with the hosts, one per line, instead of the node list
-    #[arg(long, value_name = "PATH", hide_short_help = true, requires = "all_nodes")]
+    #[arg(
+        long,
+        value_name = "PATH",
+        hide_short_help = true,
+        requires = "all_nodes"
+    )]
     pub hosts: Option<PathBuf>,
     /// Image with this version as its entrypoint, for --via swarm
-    #[arg(long, value_name = "IMAGE", hide_short_help = true, requires = "all_nodes")]
+    #[arg(
+        long,
+        value_name = "IMAGE",
+        hide_short_help = true,
+        requires = "all_nodes"
+    )]
     pub image: Option<String>,
     /// Send the registry login for --image to the nodes
     #[arg(long, hide_short_help = true, requires = "image")]

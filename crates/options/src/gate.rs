@@ -11,7 +11,12 @@ use swarm_terminal::exit::FailOn;
 #[command(next_help_heading = "Gate options")]
 pub struct Gate {
     /// Minimum severity that fails the run [default: error]
-    #[arg(long, value_name = "SEVERITY", env = "SWARM_DOCTOR_FAIL_ON", hide_env = true)]
+    #[arg(
+        long,
+        value_name = "SEVERITY",
+        env = "SWARM_DOCTOR_FAIL_ON",
+        hide_env = true
+    )]
     pub fail_on: Option<FailOn>,
     /// Exit with 0 even if checks are incomplete
     #[arg(
@@ -21,7 +26,13 @@ pub struct Gate {
         value_parser = BoolishValueParser::new(), hide_short_help = true)]
     pub allow_unknown: bool,
     /// Ignore findings that are in this JSON report
-    #[arg(long, value_name = "PATH", env = "SWARM_DOCTOR_BASELINE", hide_env = true, hide_short_help = true)]
+    #[arg(
+        long,
+        value_name = "PATH",
+        env = "SWARM_DOCTOR_BASELINE",
+        hide_env = true,
+        hide_short_help = true
+    )]
     pub baseline: Option<PathBuf>,
     /// Ignore a finding, with the reason (repeatable)
     ///
@@ -44,6 +55,11 @@ pub struct Gate {
     /// Configuration file
     ///
     /// The default is /etc/swarm-doctor.toml, if it exists.
-    #[arg(long, value_name = "PATH", env = "SWARM_DOCTOR_CONFIG", hide_env = true)]
+    #[arg(
+        long,
+        value_name = "PATH",
+        env = "SWARM_DOCTOR_CONFIG",
+        hide_env = true
+    )]
     pub config: Option<PathBuf>,
 }

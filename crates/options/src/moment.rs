@@ -51,20 +51,37 @@ impl FromStr for Moment {
         }
         // systemctl starts with the weekday, and nginx writes dates with slashes.
         let weekdays = ["mon ", "tue ", "wed ", "thu ", "fri ", "sat ", "sun "];
-        let text = weekdays.iter().find_map(|day| text.strip_prefix(day)).unwrap_or(&text).replace('/', "-");
-        let span = text.trim_start_matches('-').trim_end_matches(" ago").parse::<jiff::Span>();
-        if let Ok(ago) = span.and_then(|span| span.to_duration(jiff::SpanRelativeTo::days_are_24_hours())) {
+        let text = weekdays
+            .iter()
+            .find_map(|day| text.strip_prefix(day))
+            .unwrap_or(&text)
+            .replace('/', "-");
+        let span = text
+            .trim_start_matches('-')
+            .trim_end_matches(" ago")
+            .parse::<jiff::Span>();
+        if let Ok(ago) =
+            span.and_then(|span| span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()))
+        {
             // To the parser of spans, 03:00:00 is three hours.
             if !text.contains(':') {
                 return Ok(Self::Ago(ago.abs()));
             }
         }
-        let local = text.strip_suffix("utc").or(text.strip_suffix('z')).map(str::trim_end);
+        let local = text
+            .strip_suffix("utc")
+            .or(text.strip_suffix('z'))
+            .map(str::trim_end);
         let (text, utc) = (local.unwrap_or(&text), local.is_some());
         if let Ok(logged) = jiff::fmt::strtime::parse("%b %e %H:%M:%S", text)
-            && let (Some(month), Some(day), Ok(time)) = (logged.month(), logged.day(), logged.to_time())
+            && let (Some(month), Some(day), Ok(time)) =
+                (logged.month(), logged.day(), logged.to_time())
         {
-            return Ok(Self::Clock { day: Day::OfYear(month, day), time, utc });
+            return Ok(Self::Clock {
+                day: Day::OfYear(month, day),
+                time,
+                utc,
+            });
         }
         let (day, time) = match text.split_once(' ').unwrap_or((text, "0:00")) {
             ("today", time) => (Day::Before(0), clock(time)),
@@ -73,11 +90,17 @@ impl FromStr for Moment {
                 (Day::On(date.parse().map_err(|_| FORMS)?), clock(time))
             }
             _ => match text.parse::<DateTime>() {
-                Ok(at) if text.matches(['-', '+']).count() == 2 => (Day::On(at.date()), Some(at.time())),
+                Ok(at) if text.matches(['-', '+']).count() == 2 => {
+                    (Day::On(at.date()), Some(at.time()))
+                }
                 _ => (Day::Last, clock(text)),
             },
         };
-        Ok(Self::Clock { day, time: time.ok_or(FORMS)?, utc })
+        Ok(Self::Clock {
+            day,
+            time: time.ok_or(FORMS)?,
+            utc,
+        })
     }
 }
 
@@ -99,7 +122,12 @@ fn clock(text: &str) -> Option<Time> {
     if let Ok(time) = Time::strptime("%I:%M %p", text) {
         return Some(time);
     }
-    match text.trim().split(':').map(|part| part.parse().ok()).collect::<Option<Vec<i8>>>()?[..] {
+    match text
+        .trim()
+        .split(':')
+        .map(|part| part.parse().ok())
+        .collect::<Option<Vec<i8>>>()?[..]
+    {
         [hour, minute] => Time::new(hour, minute, 0, 0).ok(),
         [hour, minute, second] => Time::new(hour, minute, second, 0).ok(),
         _ => None,
@@ -108,7 +136,12 @@ fn clock(text: &str) -> Option<Time> {
 
 impl Moment {
     /// The point in time. A time without a day is the first one after `since` where that is given, else the last one.
-    pub fn resolve(self, now: Timestamp, zone: &TimeZone, since: Option<Timestamp>) -> Option<Timestamp> {
+    pub fn resolve(
+        self,
+        now: Timestamp,
+        zone: &TimeZone,
+        since: Option<Timestamp>,
+    ) -> Option<Timestamp> {
         let (day, time, zone) = match self {
             Self::Ago(ago) => return now.checked_sub(ago).ok(),
             Self::Exact(at) => return Some(at),
@@ -116,14 +149,22 @@ impl Moment {
         };
         let on = |date: Date| zone.to_timestamp(date.to_datetime(time)).ok();
         let near = |at: Timestamp, days: i64| {
-            on(zone.to_datetime(at).date().checked_add(jiff::Span::new().days(days)).ok()?)
+            on(zone
+                .to_datetime(at)
+                .date()
+                .checked_add(jiff::Span::new().days(days))
+                .ok()?)
         };
         match (day, since) {
             (Day::On(date), _) => on(date),
             (Day::OfYear(month, day), _) => {
                 let year = zone.to_datetime(now).year();
-                let dates = [year, year - 1].into_iter().filter_map(|year| Date::new(year, month, day).ok());
-                dates.filter(|date| *date <= zone.to_datetime(now).date()).find_map(on)
+                let dates = [year, year - 1]
+                    .into_iter()
+                    .filter_map(|year| Date::new(year, month, day).ok());
+                dates
+                    .filter(|date| *date <= zone.to_datetime(now).date())
+                    .find_map(on)
             }
             (Day::Before(days), _) => near(now, -days),
             (Day::Last, Some(since)) => {
@@ -133,20 +174,28 @@ impl Moment {
                     None
                 };
                 // An end that would be tomorrow stays before the start, and is refused: the two were probably swapped.
-                near(since, 0).filter(|at| *at > since || next_day.is_none()).or(next_day)
+                near(since, 0)
+                    .filter(|at| *at > since || next_day.is_none())
+                    .or(next_day)
             }
-            (Day::Last, None) => near(now, 0).filter(|at| *at <= now).or_else(|| near(now, -1)),
+            (Day::Last, None) => near(now, 0)
+                .filter(|at| *at <= now)
+                .or_else(|| near(now, -1)),
         }
     }
 }
 
 /// The zone of this host: that of `TZ`, else of `/etc/localtime`, else UTC.
 pub fn local_zone() -> TimeZone {
-    let file =
-        |path: &std::path::Path| TimeZone::tzif("local", &swarm_os::input::ZONE.bytes(path).ok()?).ok();
+    let file = |path: &std::path::Path| {
+        TimeZone::tzif("local", &swarm_os::input::ZONE.bytes(path).ok()?).ok()
+    };
     let named = std::env::var("TZ").ok().and_then(|name| {
         let name = name.trim_start_matches(':');
-        file(&std::path::Path::new("/usr/share/zoneinfo").join(name)).or_else(|| TimeZone::posix(name).ok())
+        file(&std::path::Path::new("/usr/share/zoneinfo").join(name))
+            .or_else(|| TimeZone::posix(name).ok())
     });
-    named.or_else(|| file("/etc/localtime".as_ref())).unwrap_or(TimeZone::UTC)
+    named
+        .or_else(|| file("/etc/localtime".as_ref()))
+        .unwrap_or(TimeZone::UTC)
 }

@@ -11,7 +11,12 @@ pub struct Notify {
     /// Send changes to ntfy, Slack, Discord or a webhook
     ///
     /// Repeatable. SWARM_DOCTOR_NOTIFY keeps a URL out of the process list. For your own ntfy server, write ntfy+https://HOST/TOPIC.
-    #[arg(id = "notify", long = "notify", value_name = "URL", hide_short_help = true)]
+    #[arg(
+        id = "notify",
+        long = "notify",
+        value_name = "URL",
+        hide_short_help = true
+    )]
     pub urls: Vec<String>,
     /// How long a root cause has to last before it is sent
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = values::duration, hide_short_help = true)]
@@ -24,6 +29,10 @@ pub struct Notify {
 impl Default for Notify {
     /// No notifications.
     fn default() -> Self {
-        Self { urls: Vec::new(), notify_after: Duration::from_secs(60), notify_test: false }
+        Self {
+            urls: Vec::new(),
+            notify_after: Duration::from_secs(60),
+            notify_test: false,
+        }
     }
 }

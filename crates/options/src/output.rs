@@ -46,7 +46,13 @@ pub struct Output {
 impl Default for Output {
     /// A report for people.
     fn default() -> Self {
-        Self { format: Format::Human, reports: Vec::new(), verbose: false, quiet: false, color: When::Auto }
+        Self {
+            format: Format::Human,
+            reports: Vec::new(),
+            verbose: false,
+            quiet: false,
+            color: When::Auto,
+        }
     }
 }
 
@@ -116,16 +122,30 @@ pub enum Layout {
 #[command(next_help_heading = "Output options")]
 pub struct TableOutput {
     /// Format of the table
-    #[arg(short = 'o', long = "output", value_name = "FORMAT", default_value = "table")]
+    #[arg(
+        short = 'o',
+        long = "output",
+        value_name = "FORMAT",
+        default_value = "table"
+    )]
     pub format: Layout,
     /// When to use colour
-    #[arg(long, value_name = "WHEN", default_value = "auto", env = "SWARM_DOCTOR_COLOR", hide_env = true)]
+    #[arg(
+        long,
+        value_name = "WHEN",
+        default_value = "auto",
+        env = "SWARM_DOCTOR_COLOR",
+        hide_env = true
+    )]
     pub color: When,
 }
 
 impl Default for TableOutput {
     /// A table for people.
     fn default() -> Self {
-        Self { format: Layout::Table, color: When::Auto }
+        Self {
+            format: Layout::Table,
+            color: When::Auto,
+        }
     }
 }

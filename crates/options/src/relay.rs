@@ -25,9 +25,11 @@ pub struct Relay {
 impl Relay {
     /// The arguments of the collecting, parsed.
     pub fn collect(&self) -> Result<Collect, ExpectedError> {
-        let command = Collect::augment_args(clap::Command::new("collect-host").no_binary_name(true));
-        let collect =
-            command.try_get_matches_from(&self.words).and_then(|given| Collect::from_arg_matches(&given));
+        let command =
+            Collect::augment_args(clap::Command::new("collect-host").no_binary_name(true));
+        let collect = command
+            .try_get_matches_from(&self.words)
+            .and_then(|given| Collect::from_arg_matches(&given));
         collect.map_err(|error| ExpectedError::usage(error.to_string()))
     }
 }

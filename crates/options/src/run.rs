@@ -171,7 +171,12 @@ fn hide_fix_option(option: Arg) -> Arg {
 #[command(next_help_heading = "Join options")]
 pub struct Join {
     /// Check whether this host can join this manager's swarm
-    #[arg(id = "join", long = "join", value_name = "MANAGER[:PORT]", conflicts_with = "stack")]
+    #[arg(
+        id = "join",
+        long = "join",
+        value_name = "MANAGER[:PORT]",
+        conflicts_with = "stack"
+    )]
     pub manager: Option<String>,
     /// Join token [env: SWARM_JOIN_TOKEN]
     ///

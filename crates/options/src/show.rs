@@ -26,10 +26,21 @@ pub struct Show {
     /// `web` is enough for shop_web, and `volume/db` says which kind is meant. Without a name it lists the nodes and services.
     pub name: Option<String>,
     /// Format
-    #[arg(short = 'o', long = "output", value_name = "FORMAT", default_value = "table")]
+    #[arg(
+        short = 'o',
+        long = "output",
+        value_name = "FORMAT",
+        default_value = "table"
+    )]
     pub format: SheetFormat,
     /// When to use colour
-    #[arg(long, value_name = "WHEN", default_value = "auto", env = "SWARM_DOCTOR_COLOR", hide_env = true)]
+    #[arg(
+        long,
+        value_name = "WHEN",
+        default_value = "auto",
+        env = "SWARM_DOCTOR_COLOR",
+        hide_env = true
+    )]
     pub color: When,
     /// What is examined.
     #[command(flatten)]

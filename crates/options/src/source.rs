@@ -70,7 +70,11 @@ pub struct Source {
     /// Also probe this connection, such as web=db:5432
     ///
     /// For a bundle that `why` is to answer from. Repeatable.
-    #[arg(long = "connect", value_name = "CLIENT=NAME:PORT", hide_short_help = true)]
+    #[arg(
+        long = "connect",
+        value_name = "CLIENT=NAME:PORT",
+        hide_short_help = true
+    )]
     pub connections: Vec<swarm_facts::connection::Connection>,
     /// The URL for which `why` has each node send a request
     #[arg(long, value_name = "URL", hide = true)]

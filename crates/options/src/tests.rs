@@ -5,7 +5,8 @@ use clap::{Args, Command};
 use std::fmt::Debug;
 
 fn assert_default_is_an_empty_command_line<T: Args + Debug + Default>() {
-    let without_environment = T::augment_args(Command::new("test")).mut_args(|option| option.env(None));
+    let without_environment =
+        T::augment_args(Command::new("test")).mut_args(|option| option.env(None));
     let parsed = T::from_arg_matches(&without_environment.get_matches_from(["test"])).unwrap();
     assert_eq!(format!("{:#?}", T::default()), format!("{parsed:#?}"));
 }

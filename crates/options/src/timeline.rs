@@ -30,7 +30,12 @@ pub struct Timeline {
     #[arg(long, value_name = "PATH", conflicts_with_all = ["host", "context", "root", "all_nodes"], help_heading = "Source options")]
     pub bundle: Vec<PathBuf>,
     /// Also save the collected facts as a bundle
-    #[arg(long, value_name = "PATH", conflicts_with = "bundle", help_heading = "Source options")]
+    #[arg(
+        long,
+        value_name = "PATH",
+        conflicts_with = "bundle",
+        help_heading = "Source options"
+    )]
     pub save: Option<PathBuf>,
     /// How the timeline is written.
     #[command(flatten)]

@@ -8,13 +8,22 @@ use std::time::Duration;
 
 /// Parses `PROGRAM=SERVICE`.
 pub(super) fn app(text: &str) -> Result<App, String> {
-    let Some((program, service)) = text.split_once('=').filter(|(_, service)| !service.is_empty()) else {
+    let Some((program, service)) = text
+        .split_once('=')
+        .filter(|(_, service)| !service.is_empty())
+    else {
         return Err("PROGRAM=SERVICE is expected, such as nifi=stack1_ingest".into());
     };
     match swarm_facts::app::Program::named(program) {
-        Some(program) => Ok(App { program: program.name.to_owned(), service: service.to_owned() }),
+        Some(program) => Ok(App {
+            program: program.name.to_owned(),
+            service: service.to_owned(),
+        }),
         None => {
-            let known: Vec<_> = swarm_facts::app::PROGRAMS.iter().map(|program| program.name).collect();
+            let known: Vec<_> = swarm_facts::app::PROGRAMS
+                .iter()
+                .map(|program| program.name)
+                .collect();
             Err(format!("{program:?} is not one of {}", known.join(", ")))
         }
     }
@@ -25,12 +34,19 @@ pub(super) fn wanted(text: &str) -> Result<Wanted, String> {
     let Some((format, path)) = text.split_once('=').filter(|(_, path)| !path.is_empty()) else {
         return Err("FORMAT=PATH is expected, such as sarif=swarm.sarif".into());
     };
-    let known = || Format::value_variants().iter().filter_map(clap::ValueEnum::to_possible_value);
+    let known = || {
+        Format::value_variants()
+            .iter()
+            .filter_map(clap::ValueEnum::to_possible_value)
+    };
     let format = Format::from_str(format, false).map_err(|_| {
         let names: Vec<_> = known().map(|value| value.get_name().to_owned()).collect();
         format!("{format:?} is not one of {}", names.join(", "))
     })?;
-    Ok(Wanted { format, path: path.into() })
+    Ok(Wanted {
+        format,
+        path: path.into(),
+    })
 }
 
 /// Parses the arguments of ssh, split as a shell does it.
@@ -45,7 +61,9 @@ pub(super) fn ssh(text: &str) -> Result<SshArguments, String> {
 
 /// Parses a duration such as `250ms`, `2s`, `90m`, `24h` or `7d`.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let digits = text.find(|char: char| !char.is_ascii_digit()).unwrap_or(text.len());
+    let digits = text
+        .find(|char: char| !char.is_ascii_digit())
+        .unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let millis: u64 = match unit {
         "ms" => 1,
@@ -55,7 +73,11 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         "d" => 86_400_000,
         _ => return Err("a number with ms, s, m, h or d is expected, such as 24h".into()),
     };
-    let number: u64 = number.parse().map_err(|_| "a whole number is expected before the unit".to_owned())?;
+    let number: u64 = number
+        .parse()
+        .map_err(|_| "a whole number is expected before the unit".to_owned())?;
     let millis = number.checked_mul(millis).filter(|millis| *millis > 0);
-    millis.map(Duration::from_millis).ok_or_else(|| "a duration above zero is expected".into())
+    millis
+        .map(Duration::from_millis)
+        .ok_or_else(|| "a duration above zero is expected".into())
 }

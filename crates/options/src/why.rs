@@ -32,7 +32,12 @@ pub struct WhyArgs {
     #[command(flatten)]
     pub scope: Scope,
     /// Also save the collected facts as a bundle
-    #[arg(long, value_name = "PATH", conflicts_with = "bundle", help_heading = "Source options")]
+    #[arg(
+        long,
+        value_name = "PATH",
+        conflicts_with = "bundle",
+        help_heading = "Source options"
+    )]
     pub save: Option<PathBuf>,
     /// Configuration file
     ///

@@ -6,7 +6,10 @@ use std::path::Path;
 use tempfile::NamedTempFile;
 
 /// Writes a file beside its path and renames it, so that a reader finds the old or the new content.
-pub fn write(path: &Path, content: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<()> {
+pub fn write(
+    path: &Path,
+    content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> io::Result<()> {
     // The target of a link is replaced, and not the link.
     let place = match fs::canonicalize(path) {
         Ok(place) => place,
@@ -14,7 +17,10 @@ pub fn write(path: &Path, content: impl FnOnce(&mut dyn Write) -> io::Result<()>
         Err(error) => return Err(error),
     };
     let old = fs::metadata(&place).ok();
-    if old.as_ref().is_some_and(|old| !old.is_file() && !old.is_dir()) {
+    if old
+        .as_ref()
+        .is_some_and(|old| !old.is_file() && !old.is_dir())
+    {
         // A device or a pipe is written to. Renaming a file over it would destroy it.
         let mut out = BufWriter::new(File::options().write(true).open(&place)?);
         content(&mut out)?;
@@ -28,13 +34,18 @@ pub fn write(path: &Path, content: impl FnOnce(&mut dyn Write) -> io::Result<()>
 }
 
 fn folder(place: &Path) -> &Path {
-    place.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    place
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."))
 }
 
 /// A new file in the same folder, which is on the same file system. Its name does not end like a report's: collectors
 /// read `*.prom`.
 fn beside(place: &Path) -> io::Result<NamedTempFile> {
-    let name = place.file_name().ok_or_else(|| io::Error::other("not a file name"))?;
+    let name = place
+        .file_name()
+        .ok_or_else(|| io::Error::other("not a file name"))?;
     let prefix = format!(".{}.", name.to_string_lossy());
     // Created here for the usual permissions; those of a temporary file are for its owner alone.
     tempfile::Builder::new()
@@ -53,7 +64,9 @@ fn fill(
     }
     let mut out = BufWriter::new(file);
     content(&mut out)?;
-    out.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()
+    out.into_inner()
+        .map_err(io::IntoInnerError::into_error)?
+        .sync_all()
 }
 
 #[cfg(test)]
@@ -66,7 +79,9 @@ mod tests {
     }
 
     fn names(folder: &Path) -> Vec<String> {
-        let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name());
+        let entries = fs::read_dir(folder)
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name());
         let mut names: Vec<String> = entries.map(|name| name.into_string().unwrap()).collect();
         names.sort();
         names
@@ -80,7 +95,10 @@ mod tests {
         fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
         write(&path, text("two")).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "two");
-        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o640);
+        assert_eq!(
+            fs::metadata(&path).unwrap().permissions().mode() & 0o777,
+            0o640
+        );
         assert_eq!(names(folder.path()), ["swarm.prom"]);
     }
 
@@ -115,7 +133,12 @@ mod tests {
     fn a_device_is_written_to_and_not_replaced() {
         use std::os::unix::fs::FileTypeExt;
         write(Path::new("/dev/null"), text("gone")).unwrap();
-        assert!(fs::metadata("/dev/null").unwrap().file_type().is_char_device());
+        assert!(
+            fs::metadata("/dev/null")
+                .unwrap()
+                .file_type()
+                .is_char_device()
+        );
     }
 
     #[test]

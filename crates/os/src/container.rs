@@ -30,9 +30,13 @@ pub fn use_host() {
     }
     let Err(denied) = enter_host() else { return };
     // If that is denied as well, what the container does not show is unknown.
-    if Path::new(HOST_FILES).join("proc/1").exists() && chroot(HOST_FILES).and_then(|()| chdir("/")).is_ok() {
+    if Path::new(HOST_FILES).join("proc/1").exists()
+        && chroot(HOST_FILES).and_then(|()| chdir("/")).is_ok()
+    {
         USES_HOST_FILES.store(true, Ordering::Relaxed);
-        notice(&format!("{denied}; use docker run --privileged to complete all checks"));
+        notice(&format!(
+            "{denied}; use docker run --privileged to complete all checks"
+        ));
     }
 }
 
@@ -53,8 +57,9 @@ pub fn enter_host() -> Result<(), ExpectedError> {
     ];
     for (name, kind) in kinds {
         let path = format!("/proc/1/ns/{name}");
-        let failed =
-            |error: &dyn std::fmt::Display| ExpectedError::usage(format!("cannot enter {path}: {error}"));
+        let failed = |error: &dyn std::fmt::Display| {
+            ExpectedError::usage(format!("cannot enter {path}: {error}"))
+        };
         let namespace = File::open(&path).map_err(|error| failed(&error))?;
         setns(namespace, kind).map_err(|error| failed(&error))?;
     }

@@ -38,7 +38,10 @@ impl Limit {
         from.take(self.0 + 1).read_to_end(&mut content)?;
         match self.0 >> 20 {
             _ if content.len() as u64 <= self.0 => Ok(content),
-            0 => Err(io::Error::other(format!("larger than {} KiB", self.0 >> 10))),
+            0 => Err(io::Error::other(format!(
+                "larger than {} KiB",
+                self.0 >> 10
+            ))),
             mebibytes => Err(io::Error::other(format!("larger than {mebibytes} MiB"))),
         }
     }

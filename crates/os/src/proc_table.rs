@@ -37,7 +37,11 @@ mod tests {
 
     impl Read for Pages {
         fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-            let length = if self.0 == 0 { 0 } else { buffer.len().min(4096) };
+            let length = if self.0 == 0 {
+                0
+            } else {
+                buffer.len().min(4096)
+            };
             self.0 = self.0.saturating_sub(1);
             Ok(length)
         }

@@ -65,7 +65,9 @@ pub fn exit_as_plugin() {
 pub fn signalled() -> io::Result<impl Future<Output = ExitCode> + Send> {
     let mut interrupted = signal(SignalKind::interrupt())?;
     let mut terminated = signal(SignalKind::terminate())?;
-    let mut hung_up = (!ignores_hangup()).then(|| signal(SignalKind::hangup())).transpose()?;
+    let mut hung_up = (!ignores_hangup())
+        .then(|| signal(SignalKind::hangup()))
+        .transpose()?;
     Ok(async move {
         tokio::select! {
             _ = interrupted.recv() => ExitCode::Interrupted,
@@ -78,14 +80,17 @@ pub fn signalled() -> io::Result<impl Future<Output = ExitCode> + Send> {
 /// Whether the process is meant to outlive its terminal, as under `nohup`.
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask =
-        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let mask = status
+        .lines()
+        .find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
     mask.is_some_and(|mask| mask & (1 << (libc::SIGHUP - 1)) != 0)
 }
 
 /// Starts the watchdog; `terminated` is its exit code after SIGTERM.
 pub fn start(terminated: ExitCode) -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_io()
+        .build()?;
     let signalled = {
         let _entered = runtime.enter();
         signalled()?
@@ -107,11 +112,19 @@ pub fn start(terminated: ExitCode) -> io::Result<()> {
                     drop(std::fs::remove_file(path));
                 }
             }
-            let code = if IS_PLUGIN.load(Ordering::Relaxed) { code.of_plugin() } else { code.number() };
+            let code = if IS_PLUGIN.load(Ordering::Relaxed) {
+                code.of_plugin()
+            } else {
+                code.number()
+            };
             std::process::exit(code.into());
         }
     };
     // On a host that starts no more threads, signals are still handled between the steps of the work.
-    drop(std::thread::Builder::new().name("watchdog".into()).spawn(watch));
+    drop(
+        std::thread::Builder::new()
+            .name("watchdog".into())
+            .spawn(watch),
+    );
     Ok(())
 }

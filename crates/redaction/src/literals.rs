@@ -36,8 +36,12 @@ impl Literals {
             return Vec::new();
         }
         // A DFA would take longer to build than all searches of a run.
-        let build =
-            || AhoCorasick::builder().kind(Some(AhoCorasickKind::ContiguousNFA)).build(&self.texts).ok();
+        let build = || {
+            AhoCorasick::builder()
+                .kind(Some(AhoCorasickKind::ContiguousNFA))
+                .build(&self.texts)
+                .ok()
+        };
         let Some(automaton) = self.automaton.get_or_init(build) else {
             // There are too many to search for, so any part of the text may be one.
             return std::iter::once(0..text.len()).collect();
@@ -64,7 +68,9 @@ impl Eq for Literals {}
 fn is_edge(text: &str, at: usize) -> bool {
     match text.as_bytes().split_at(at) {
         ([.., b'\\', _] | [.., b'%', _, _], _) => true,
-        ([.., before], [after, ..]) => !before.is_ascii_alphanumeric() || !after.is_ascii_alphanumeric(),
+        ([.., before], [after, ..]) => {
+            !before.is_ascii_alphanumeric() || !after.is_ascii_alphanumeric()
+        }
         _ => true,
     }
 }
@@ -76,7 +82,9 @@ pub(crate) fn is_distinctive(word: &str) -> bool {
         // Dates and addresses have separators.
         return word.len() >= 8 && word.chars().all(char::is_numeric);
     }
-    let has_symbol = word.trim_end_matches('!').contains(['!', '@', '#', '^', '+', '~']);
+    let has_symbol = word
+        .trim_end_matches('!')
+        .contains(['!', '@', '#', '^', '+', '~']);
     let is_compound = word.trim_matches('-').matches(['-', '_']).count() >= 2;
     let is_long = word.len() >= 20 && !word.contains(['.', '/']);
     word.len() >= 6 && (has_digit || has_symbol || is_compound || is_long)

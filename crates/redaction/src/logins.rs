@@ -72,13 +72,18 @@ pub(super) fn login(here: &Cursor<'_>) -> Option<Range<usize>> {
         (letter == *flag || is_last) && runs(text, at, program)
     });
     let Some((_, flag, form)) = flag else {
-        return if name == "p" { unknown(here, end) } else { None };
+        return if name == "p" {
+            unknown(here, end)
+        } else {
+            None
+        };
     };
     // It may stand at the flag itself, too.
-    let is_beside =
-        letter == *flag && (name.len() > 1 || !text[end..].starts_with([' ', ',', '"', '\'', '\\', '\n']));
+    let is_beside = letter == *flag
+        && (name.len() > 1 || !text[end..].starts_with([' ', ',', '"', '\'', '\\', '\n']));
     let is_quoted = name.len() == 1 && text[end..].starts_with('\'');
-    let is_escaped = name.len() == 1 && Quote::after(text, end).is_some_and(|quote| !quote.closes(here, end));
+    let is_escaped =
+        name.len() == 1 && Quote::after(text, end).is_some_and(|quote| !quote.closes(here, end));
     let found = if is_beside || is_quoted || is_escaped {
         value(here, start + 1, |b| b.is_ascii_whitespace())
     } else {
@@ -97,7 +102,9 @@ pub(super) fn argument(here: &Cursor<'_>) -> Option<Range<usize>> {
     let (text, at) = (here.text, here.at);
     let word = |from: usize| {
         let start = run(text, from, |b| b == b' ');
-        start..run(text, start, |b| b.is_ascii_graphic() && !b"\"'\\|;&".contains(&b))
+        start..run(text, start, |b| {
+            b.is_ascii_graphic() && !b"\"'\\|;&".contains(&b)
+        })
     };
     let rest = &text[at..];
     if let Some(verb) = USERS.iter().find(|verb| begins(rest, verb)) {
@@ -114,31 +121,52 @@ pub(super) fn argument(here: &Cursor<'_>) -> Option<Range<usize>> {
         .find(['\n', '"', '\\', '|', ';', '&', '>'])
         .or((near.len() == rest.len()).then_some(rest.len()))?;
     let (command, behind) = near.split_at(end);
-    let has_flag = || command.split(' ').any(|flag| flag.starts_with('-') && flag.contains('b'));
+    let has_flag = || {
+        command
+            .split(' ')
+            .any(|flag| flag.starts_with('-') && flag.contains('b'))
+    };
     if command.starts_with("echo ") {
         let is_read = behind.starts_with('|') && behind.contains("-stdin");
         return Some(word(at + "echo ".len()))
             .filter(|value| is_read && !text[value.clone()].starts_with('$'));
     }
     let command = command.trim_end();
-    if has_flag() { command.rfind(' ').map(|space| at + space + 1..at + command.len()) } else { None }
+    if has_flag() {
+        command
+            .rfind(' ')
+            .map(|space| at + space + 1..at + command.len())
+    } else {
+        None
+    }
 }
 
 /// `-p value` of an unknown program: no port, protocol, path or project of its own says what else it may be.
 fn unknown(here: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
     let text = here.text;
-    const PROTOCOLS: [&str; 8] = ["tcp", "udp", "icmp", "icmpv6", "ipv6-icmp", "esp", "sctp", "all"];
+    const PROTOCOLS: [&str; 8] = [
+        "tcp",
+        "udp",
+        "icmp",
+        "icmpv6",
+        "ipv6-icmp",
+        "esp",
+        "sctp",
+        "all",
+    ];
     const REACH: usize = 400;
     let reach = super::scan::floor(text, end + REACH);
-    let line = text[end..reach].find('\n').map_or(reach, |length| end + length);
+    let line = text[end..reach]
+        .find('\n')
+        .map_or(reach, |length| end + length);
     // A rule of iptables names its target behind.
     if text[end..line].contains(" -j ") {
         return None;
     }
     let found = behind(here, end)?;
     let shown = &text[found.clone()];
-    let is_plain =
-        shown.bytes().any(|b| b.is_ascii_alphabetic()) && !shown.starts_with(['-', '$', '{', '%', '!']);
+    let is_plain = shown.bytes().any(|b| b.is_ascii_alphabetic())
+        && !shown.starts_with(['-', '$', '{', '%', '!']);
     (is_plain && !shown.contains(['/', ':']) && !PROTOCOLS.contains(&shown)).then_some(found)
 }
 
@@ -150,25 +178,36 @@ fn behind(here: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
         return Some(opened.start..opened.end(text, opened.start));
     }
     if text[end..].starts_with([' ', '=']) {
-        return Some(value(here, run(text, end, |b| matches!(b, b' ' | b'=')), |b| b.is_ascii_whitespace()));
+        return Some(value(
+            here,
+            run(text, end, |b| matches!(b, b' ' | b'=')),
+            |b| b.is_ascii_whitespace(),
+        ));
     }
     let closed = end + usize::from(text[end..].starts_with('\''));
-    Some(value(here, next_item(text, closed)?, |b| b.is_ascii_whitespace() || b",]".contains(&b)))
+    Some(value(here, next_item(text, closed)?, |b| {
+        b.is_ascii_whitespace() || b",]".contains(&b)
+    }))
 }
 
 /// Whether `--user name:value` of any program has a password: a user and a group look the same.
 fn is_password(text: &str, at: usize, found: &Range<usize>) -> bool {
-    const GROUPS: [&str; 8] =
-        ["docker", "podman", "chown", "install", "gosu", "su-exec", "setpriv", "nerdctl"];
+    const GROUPS: [&str; 8] = [
+        "docker", "podman", "chown", "install", "gosu", "su-exec", "setpriv", "nerdctl",
+    ];
     let shown = &text[found.clone()];
-    let user = text[..found.start - 1].rsplit(|c: char| !c.is_ascii_alphanumeric()).next();
+    let user = text[..found.start - 1]
+        .rsplit(|c: char| !c.is_ascii_alphanumeric())
+        .next();
     shown.bytes().any(|b| !b.is_ascii_digit())
         && user != Some(shown)
         && !GROUPS.iter().any(|program| runs(text, at, program))
 }
 
 fn password_of(text: &str, login: Range<usize>) -> Option<Range<usize>> {
-    text[login.clone()].find([':', '%']).map(|colon| login.start + colon + 1..login.end)
+    text[login.clone()]
+        .find([':', '%'])
+        .map(|colon| login.start + colon + 1..login.end)
 }
 
 /// Whether the line that leads here, or the list that the line is an item of, names a program that is called so, or begins
@@ -180,9 +219,15 @@ fn runs(text: &str, at: usize, program: &str) -> bool {
     }
     let before = &text[from..at];
     let line = before.rfind('\n').map_or(0, |end| end + 1);
-    let before = if before[line..].trim_start().starts_with("- ") { before } else { &before[line..] };
+    let before = if before[line..].trim_start().starts_with("- ") {
+        before
+    } else {
+        &before[line..]
+    };
     let begins = |start: usize| !before[..start].ends_with(|c: char| c.is_ascii_alphanumeric());
-    before.match_indices(program).any(|(start, _)| begins(start))
+    before
+        .match_indices(program)
+        .any(|(start, _)| begins(start))
 }
 
 #[cfg(test)]
@@ -197,17 +242,38 @@ mod tests {
 
     #[test]
     fn takes_out_what_clients_are_told() {
-        redacts("mysql -u root -phunter2 -e 'select 1'", "mysql -u root -p*** -e 'select 1'");
+        redacts(
+            "mysql -u root -phunter2 -e 'select 1'",
+            "mysql -u root -p*** -e 'select 1'",
+        );
         redacts(
             r#"["CMD-SHELL","mysqladmin ping -uroot -phunter2"]"#,
             r#"["CMD-SHELL","mysqladmin ping -uroot -p***"]"#,
         );
-        redacts(r#"["mysqladmin","ping","-uroot","-phunter2"]"#, r#"["mysqladmin","ping","-uroot","-p***"]"#);
-        redacts(r#"{"c":"mysql -u root -p\"hunter2\" -e x"}"#, r#"{"c":"mysql -u root -p\"***\" -e x"}"#);
-        redacts("mysql -u root -p'hunter 2' -e x", "mysql -u root -p'***' -e x");
-        redacts("redis-cli -h db -a 'hunter 2' ping", "redis-cli -h db -a '***' ping");
-        redacts(r#"["CMD","redis-cli","-a","hunter2","ping"]"#, r#"["CMD","redis-cli","-a","***","ping"]"#);
-        redacts("- redis-cli\n  - -a\n  - hunter2", "- redis-cli\n  - -a\n  - ***");
+        redacts(
+            r#"["mysqladmin","ping","-uroot","-phunter2"]"#,
+            r#"["mysqladmin","ping","-uroot","-p***"]"#,
+        );
+        redacts(
+            r#"{"c":"mysql -u root -p\"hunter2\" -e x"}"#,
+            r#"{"c":"mysql -u root -p\"***\" -e x"}"#,
+        );
+        redacts(
+            "mysql -u root -p'hunter 2' -e x",
+            "mysql -u root -p'***' -e x",
+        );
+        redacts(
+            "redis-cli -h db -a 'hunter 2' ping",
+            "redis-cli -h db -a '***' ping",
+        );
+        redacts(
+            r#"["CMD","redis-cli","-a","hunter2","ping"]"#,
+            r#"["CMD","redis-cli","-a","***","ping"]"#,
+        );
+        redacts(
+            "- redis-cli\n  - -a\n  - hunter2",
+            "- redis-cli\n  - -a\n  - ***",
+        );
         redacts(
             "docker login -u bob -p hunter2 registry.example.com",
             "docker login -u bob -p *** registry.example.com",
@@ -221,12 +287,30 @@ mod tests {
 
     #[test]
     fn takes_the_password_from_a_login() {
-        redacts("curl -u admin:hunter2 http://a/", "curl -u admin:*** http://a/");
-        redacts("curl -fsSu admin:hunter2 http://a/", "curl -fsSu admin:*** http://a/");
-        redacts("curl -uadmin:hunter2 http://a/", "curl -uadmin:*** http://a/");
-        redacts("curl --user=admin:hunter2 http://a/", "curl --user=admin:*** http://a/");
-        redacts("curl --proxy-user admin:hunter2 http://a/", "curl --proxy-user admin:*** http://a/");
-        redacts(r#"["CMD","curl","-u","admin:hunter2","x"]"#, r#"["CMD","curl","-u","admin:***","x"]"#);
+        redacts(
+            "curl -u admin:hunter2 http://a/",
+            "curl -u admin:*** http://a/",
+        );
+        redacts(
+            "curl -fsSu admin:hunter2 http://a/",
+            "curl -fsSu admin:*** http://a/",
+        );
+        redacts(
+            "curl -uadmin:hunter2 http://a/",
+            "curl -uadmin:*** http://a/",
+        );
+        redacts(
+            "curl --user=admin:hunter2 http://a/",
+            "curl --user=admin:*** http://a/",
+        );
+        redacts(
+            "curl --proxy-user admin:hunter2 http://a/",
+            "curl --proxy-user admin:*** http://a/",
+        );
+        redacts(
+            r#"["CMD","curl","-u","admin:hunter2","x"]"#,
+            r#"["CMD","curl","-u","admin:***","x"]"#,
+        );
     }
 
     #[test]

@@ -21,13 +21,17 @@ pub(crate) fn removed(whole: &str, kept: &str) -> Vec<Range<usize>> {
     let mut pieces = kept.split("***");
     let first = pieces.next().filter(|first| whole.starts_with(first));
     let mut pieces: Vec<&str> = pieces.map(|piece| piece.trim_start_matches('*')).collect();
-    let Some(last) = pieces.pop() else { return Vec::new() };
+    let Some(last) = pieces.pop() else {
+        return Vec::new();
+    };
     let mut at = first.map_or(0, str::len);
     let end = at + whole[at..].strip_suffix(last).unwrap_or(&whole[at..]).len();
     let mut places = Vec::new();
     for piece in pieces {
         // Where the two texts no longer line up, all the rest counts as removed.
-        let Some(length) = whole[at..end].find(piece) else { break };
+        let Some(length) = whole[at..end].find(piece) else {
+            break;
+        };
         places.push(at..at + length);
         at += length + piece.len();
     }

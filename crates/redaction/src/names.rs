@@ -65,8 +65,15 @@ pub(super) const STEMS: &[&str] = &[
 ];
 
 /// Words that end in `pass` and are none.
-const NO_PASSWORDS: &[&str] =
-    &["bypass", "compass", "encompass", "overpass", "surpass", "trespass", "underpass"];
+const NO_PASSWORDS: &[&str] = &[
+    "bypass",
+    "compass",
+    "encompass",
+    "overpass",
+    "surpass",
+    "trespass",
+    "underpass",
+];
 
 /// Last words that make a name that of an address or a route: `AUTH_HOST`, `routers.auth.rule`.
 const ADDRESSES: &str = "addr address certresolver domain endpoint entrypoints host hostname hosts issuer method middlewares port rule \
@@ -84,13 +91,17 @@ pub fn is_secret(name: &str) -> bool {
     }
     let words: Vec<String> = words(name);
     let has = |word: &str| words.iter().any(|w| w == word);
-    let Some(last) = words.last() else { return false };
+    let Some(last) = words.last() else {
+        return false;
+    };
     // `DB_PASSWORD_FILE` says where the secret is: that is no secret and good to know.
     if matches!(last.as_str(), "file" | "path" | "dir") {
         return false;
     }
     let ends_in = |list: &str| list.split_whitespace().any(|word| word == last);
-    let is_credential = ["pass", "secret", "key", "token"].iter().any(|stem| has_stem(name, stem));
+    let is_credential = ["pass", "secret", "key", "token"]
+        .iter()
+        .any(|stem| has_stem(name, stem));
     if ends_in(ADDRESSES) || ends_in(SETTINGS) && !is_credential {
         return false;
     }
@@ -117,7 +128,9 @@ pub fn is_secret(name: &str) -> bool {
 
 /// Whether the name has a stem, in whichever case.
 fn has_stem(name: &str, stem: &str) -> bool {
-    name.as_bytes().windows(stem.len()).any(|part| part.eq_ignore_ascii_case(stem.as_bytes()))
+    name.as_bytes()
+        .windows(stem.len())
+        .any(|part| part.eq_ignore_ascii_case(stem.as_bytes()))
 }
 
 /// Whether the name is written as Go writes its fields or swarmkit those of its log.
@@ -136,7 +149,8 @@ pub(crate) fn words(name: &str) -> Vec<String> {
     let mut before = '_';
     while let Some(char) = chars.next() {
         let next_is_small = chars.peek().is_some_and(char::is_ascii_lowercase);
-        let starts_word = char.is_ascii_uppercase() && (!before.is_ascii_uppercase() || next_is_small)
+        let starts_word = char.is_ascii_uppercase()
+            && (!before.is_ascii_uppercase() || next_is_small)
             || char.is_ascii_alphabetic() && before.is_ascii_digit();
         if (starts_word || !char.is_ascii_alphanumeric()) && !word.is_empty() {
             words.push(std::mem::take(&mut word));
@@ -158,7 +172,11 @@ mod tests {
 
     #[test]
     fn every_secret_word_has_a_stem() {
-        for word in SECRET.iter().chain(ENDINGS).chain(&["key", "pwd", "encrypt"]) {
+        for word in SECRET
+            .iter()
+            .chain(ENDINGS)
+            .chain(&["key", "pwd", "encrypt"])
+        {
             assert!(STEMS.iter().any(|stem| word.contains(stem)), "{word}");
         }
     }

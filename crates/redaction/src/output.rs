@@ -26,8 +26,12 @@ pub fn redact_tokens(text: &str) -> Cow<'_, str> {
     /// `X509v3SubjectKeyIdentifier` has two numbers.
     const MIN_NUMBERS: usize = 3;
     replaced(text, "***", |run| {
-        let numbers = run.split(char::is_alphabetic).filter(|digits| !digits.is_empty());
-        run.len() >= SHORTEST_TOKEN && !ID_LENGTHS.contains(&run.len()) && numbers.count() >= MIN_NUMBERS
+        let numbers = run
+            .split(char::is_alphabetic)
+            .filter(|digits| !digits.is_empty());
+        run.len() >= SHORTEST_TOKEN
+            && !ID_LENGTHS.contains(&run.len())
+            && numbers.count() >= MIN_NUMBERS
     })
 }
 
@@ -42,7 +46,9 @@ fn replaced<'t>(text: &'t str, mark: &str, is_secret: impl Fn(&str) -> bool) -> 
         }
         if at == start {
             at += match bytes[at..] {
-                [b'\\', b'u', a, b, c, d, ..] if [a, b, c, d].iter().all(u8::is_ascii_hexdigit) => 6,
+                [b'\\', b'u', a, b, c, d, ..] if [a, b, c, d].iter().all(u8::is_ascii_hexdigit) => {
+                    6
+                }
                 [b'\\', b'\\' | b'b' | b'f' | b'n' | b'r' | b't', ..] => 2,
                 _ => 1,
             };
@@ -52,5 +58,9 @@ fn replaced<'t>(text: &'t str, mark: &str, is_secret: impl Fn(&str) -> bool) -> 
             copied = at;
         }
     }
-    if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(clean + &text[copied..]) }
+    if copied == 0 {
+        Cow::Borrowed(text)
+    } else {
+        Cow::Owned(clean + &text[copied..])
+    }
 }

@@ -27,10 +27,14 @@ const MARK: &str = "***";
 /// linear in the length of the text.
 pub fn redact(text: &str) -> Cow<'_, str> {
     const MAX_ROUNDS: usize = 16;
-    let Cow::Owned(mut clean) = redact_once(text) else { return Cow::Borrowed(text) };
+    let Cow::Owned(mut clean) = redact_once(text) else {
+        return Cow::Borrowed(text);
+    };
     // What is shorter may read differently: two lines are one without the private key between them.
     for _ in 1..MAX_ROUNDS {
-        let Cow::Owned(again) = redact_once(&clean) else { break };
+        let Cow::Owned(again) = redact_once(&clean) else {
+            break;
+        };
         clean = again;
     }
     Cow::Owned(clean)
@@ -76,20 +80,31 @@ fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_
 /// The parts of a secret that are replaced. Of a URL these are its login and its path: checks need the server.
 fn around_server(text: &str, secret: Range<usize>) -> Vec<Range<usize>> {
     let value = &text[secret.clone()];
-    let is_scheme =
-        |scheme: &str| (2..12).contains(&scheme.len()) && scheme.bytes().all(|b| b.is_ascii_lowercase());
-    let Some((_, rest)) = value.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
+    let is_scheme = |scheme: &str| {
+        (2..12).contains(&scheme.len()) && scheme.bytes().all(|b| b.is_ascii_lowercase())
+    };
+    let Some((_, rest)) = value
+        .split_once("://")
+        .filter(|(scheme, _)| is_scheme(scheme))
+    else {
         return vec![secret];
     };
     let start = secret.end - rest.len();
     let server = rest.rfind('@').map_or(start, |at| start + at + 1);
-    let end = text[server..secret.end].find('/').map_or(secret.end, |at| server + at);
-    let (host, port) = text[server..end].split_once(':').unwrap_or((&text[server..end], "0"));
+    let end = text[server..secret.end]
+        .find('/')
+        .map_or(secret.end, |at| server + at);
+    let (host, port) = text[server..end]
+        .split_once(':')
+        .unwrap_or((&text[server..end], "0"));
     if !crate::is_plain(host) || port.parse::<u16>().is_err() {
         return vec![secret];
     }
     let parts = [start..server.saturating_sub(1), end + 1..secret.end];
-    parts.into_iter().filter(|part| !part.is_empty() && text[part.clone()] != *MARK).collect()
+    parts
+        .into_iter()
+        .filter(|part| !part.is_empty() && text[part.clone()] != *MARK)
+        .collect()
 }
 
 /// The secret that is recognised here: it may begin further on.
@@ -97,7 +112,9 @@ fn secret(here: &Cursor<'_>) -> Option<Range<usize>> {
     let (text, at) = (here.text, here.at);
     match text.as_bytes().get(at)? {
         b'S' => swarm_secret(text, at).or_else(|| token(text, at)),
-        b'-' => private_key(text, at).or_else(|| flag_value(here)).or_else(|| login(here)),
+        b'-' => private_key(text, at)
+            .or_else(|| flag_value(here))
+            .or_else(|| login(here)),
         b'=' => assigned(here),
         b':' => userinfo(text, at)
             .or_else(|| gossip_keys(text, at))
@@ -127,15 +144,23 @@ fn next_candidate(text: &str, after: usize) -> usize {
         b'0'..=b'9' | b' ' | b'"' | b',' | b'{' | b'}' | b'/' => false,
         _ => true,
     };
-    (after + 1..text.len()).find(is_candidate).unwrap_or(text.len())
+    (after + 1..text.len())
+        .find(is_candidate)
+        .unwrap_or(text.len())
 }
 
 /// A value that holds no secret: a switch, a reference to a variable or to a secret, or a value that is redacted already.
 fn is_no_secret(value: &str) -> bool {
-    matches!(value, "" | MARK | "true" | "false" | "null" | "none" | "yes" | "no" | "0" | "1" | "<nil>")
-        || value.strip_prefix("/run/secrets/").is_some_and(crate::is_plain)
+    matches!(
+        value,
+        "" | MARK | "true" | "false" | "null" | "none" | "yes" | "no" | "0" | "1" | "<nil>"
+    ) || value
+        .strip_prefix("/run/secrets/")
+        .is_some_and(crate::is_plain)
         || value.strip_prefix("${").is_some_and(|name| {
-            name.trim_end_matches('}').bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
+            name.trim_end_matches('}')
+                .bytes()
+                .all(|b| b.is_ascii_alphanumeric() || b == b'_')
         })
 }
 

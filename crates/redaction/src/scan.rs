@@ -68,7 +68,11 @@ impl<'t> Cursor<'t> {
                 b':' => self.colons += 1,
                 _ => {}
             }
-            self.backslashes = if byte == b'\\' { self.backslashes + 1 } else { 0 };
+            self.backslashes = if byte == b'\\' {
+                self.backslashes + 1
+            } else {
+                0
+            };
         }
         self.at = to;
     }
@@ -99,14 +103,17 @@ fn level(depth: usize) -> usize {
 
 /// The last character boundary that is not after `at`.
 pub(crate) fn floor(text: &str, at: usize) -> usize {
-    (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
+    (0..=at.min(text.len()))
+        .rev()
+        .find(|at| text.is_char_boundary(*at))
+        .unwrap_or(0)
 }
 
 /// Where the next item of a list begins: behind a comma, or as `- item` on the next line.
 pub(crate) fn next_item(text: &str, at: usize) -> Option<usize> {
     let mark = run(text, at, |b| b.is_ascii_whitespace());
-    let is_mark =
-        text[mark..].starts_with(',') || text[at..mark].contains('\n') && text[mark..].starts_with("- ");
+    let is_mark = text[mark..].starts_with(',')
+        || text[at..mark].contains('\n') && text[mark..].starts_with("- ");
     is_mark.then(|| run(text, mark + 1, |b| b.is_ascii_whitespace()))
 }
 
@@ -114,7 +121,11 @@ pub(crate) fn next_item(text: &str, at: usize) -> Option<usize> {
 pub(crate) fn value(here: &Cursor<'_>, start: usize, stop: impl Fn(u8) -> bool) -> Range<usize> {
     let text = here.text;
     if let Some(quote) = Quote::after(text, start) {
-        let end = if quote.closes(here, start) { quote.start } else { quote.end(text, quote.start) };
+        let end = if quote.closes(here, start) {
+            quote.start
+        } else {
+            quote.end(text, quote.start)
+        };
         return quote.start..end;
     }
     if text[start..].starts_with('\'') {
@@ -122,7 +133,11 @@ pub(crate) fn value(here: &Cursor<'_>, start: usize, stop: impl Fn(u8) -> bool) 
     }
     let end = bare_end(text, start, stop);
     // What closes a list or a sentence is hardly a part of it.
-    start..start + text[start..end].trim_end_matches([')', ']', '}', ',', ';', '\'', ' ']).len()
+    start
+        ..start
+            + text[start..end]
+                .trim_end_matches([')', ']', '}', ',', ';', '\'', ' '])
+                .len()
 }
 
 /// Where a value without quotes ends: at `stop`, at the line's end, or where a string ends that it is in.
@@ -155,13 +170,19 @@ impl Quote {
     pub(crate) fn before(text: &str, end: usize) -> Option<Self> {
         let before = text[..end].strip_suffix('"')?;
         let depth = depth(before.len() - before.trim_end_matches('\\').len());
-        Some(Self { depth, start: before.len() - depth })
+        Some(Self {
+            depth,
+            start: before.len() - depth,
+        })
     }
 
     /// The quote that begins here.
     pub(crate) fn after(text: &str, at: usize) -> Option<Self> {
         let quote = run(text, at, |b| b == b'\\');
-        text[quote..].starts_with('"').then(|| Self { depth: depth(quote - at), start: quote + 1 })
+        text[quote..].starts_with('"').then(|| Self {
+            depth: depth(quote - at),
+            start: quote + 1,
+        })
     }
 
     /// Whether this quote, at the start of a value, rather ends a string around it.
@@ -206,5 +227,7 @@ pub(crate) fn begins(text: &str, word: &str) -> bool {
 /// Where the bytes end that are alike from here on. They have to be ASCII.
 pub(crate) fn run(text: &str, from: usize, mut alike: impl FnMut(u8) -> bool) -> usize {
     let rest = text.as_bytes().get(from..).unwrap_or_default();
-    rest.iter().position(|b| !alike(*b)).map_or(text.len(), |length| from + length)
+    rest.iter()
+        .position(|b| !alike(*b))
+        .map_or(text.len(), |length| from + length)
 }

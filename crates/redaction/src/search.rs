@@ -20,12 +20,15 @@ impl Search {
         let groups: Vec<Vec<&str>> = words.chunks(size).map(<[_]>::to_vec).collect();
         let mut fitting = vec![[0; PREFIX]; 256];
         for (group, words) in groups.iter().enumerate() {
-            for (word, at) in words.iter().flat_map(|word| (0..PREFIX).map(move |at| (word, at))) {
+            for (word, at) in words
+                .iter()
+                .flat_map(|word| (0..PREFIX).map(move |at| (word, at)))
+            {
                 let fit = |byte: u8| fitting[usize::from(byte)][at] |= 1 << group;
                 match word.as_bytes().get(at) {
-                    Some(byte) => {
-                        [byte.to_ascii_lowercase(), byte.to_ascii_uppercase()].into_iter().for_each(fit)
-                    }
+                    Some(byte) => [byte.to_ascii_lowercase(), byte.to_ascii_uppercase()]
+                        .into_iter()
+                        .for_each(fit),
                     None => (0..=u8::MAX).for_each(fit),
                 }
             }
@@ -43,23 +46,28 @@ impl Search {
                 Some(first) => first.iter().enumerate().fold(u128::MAX, fit),
                 None => fitting[usize::from(rest[0])][0],
             };
-            (groups != 0).then(|| self.first_word(rest, groups))?.map(|word| start..start + word.len())
+            (groups != 0)
+                .then(|| self.first_word(rest, groups))?
+                .map(|word| start..start + word.len())
         })
     }
 
     /// Whether the text begins with one of the words.
     pub(super) fn begins(&self, text: &[u8]) -> bool {
         let first = text.iter().take(PREFIX).enumerate();
-        let groups =
-            first.fold(u128::MAX, |groups, (at, byte)| groups & self.fitting[usize::from(*byte)][at]);
+        let groups = first.fold(u128::MAX, |groups, (at, byte)| {
+            groups & self.fitting[usize::from(*byte)][at]
+        });
         groups != 0 && self.first_word(text, groups).is_some()
     }
 
     /// A word of these groups with which the text begins.
     #[cold]
     fn first_word(&self, text: &[u8], mut groups: u128) -> Option<&'static str> {
-        let begins =
-            |word: &&str| text.get(..word.len()).is_some_and(|it| it.eq_ignore_ascii_case(word.as_bytes()));
+        let begins = |word: &&str| {
+            text.get(..word.len())
+                .is_some_and(|it| it.eq_ignore_ascii_case(word.as_bytes()))
+        };
         while let Some(words) = self.groups.get(groups.trailing_zeros() as usize) {
             if let Some(word) = words.iter().copied().find(begins) {
                 return Some(word);
@@ -82,7 +90,11 @@ mod tests {
         for word in words {
             for end in ["", " ", " and more"] {
                 let text = format!("@ secre {}{end}", word.to_uppercase());
-                assert_eq!(search.find(text.as_bytes(), 1), Some(8..8 + word.len()), "{text}");
+                assert_eq!(
+                    search.find(text.as_bytes(), 1),
+                    Some(8..8 + word.len()),
+                    "{text}"
+                );
                 assert!(
                     search.begins(&text.as_bytes()[8..]) && !search.begins(&text.as_bytes()[7..]),
                     "{text}"

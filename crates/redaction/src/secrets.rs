@@ -7,7 +7,11 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 /// A shorter value would be found in any text.
 const SHORTEST: usize = 4;
 /// What is encoded in a URL (RFC 3986, section 2.3).
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 
 /// Values that are taken out of texts wherever they stand, also in a quoted string or in a URL.
 #[derive(Clone, Default)]
@@ -25,12 +29,18 @@ impl Secrets {
             self.add_forms(line);
             self.add_forms(line.trim_matches(['"', '\'']));
             // The password of `user:password`, and the token of `Bearer token`.
-            let last = line.strip_prefix("Bearer ").or(line.split_once(':').map(|(_, password)| password));
+            let last = line
+                .strip_prefix("Bearer ")
+                .or(line.split_once(':').map(|(_, password)| password));
             self.add_forms(last.filter(|last| !last.contains(' ')).unwrap_or_default());
             // A parser of URLs ends the password at one of these, and quotes that much as a wrong port.
-            let cut = last.unwrap_or(line).split_once(['#', '/', '?']).map(|(start, _)| start);
+            let cut = last
+                .unwrap_or(line)
+                .split_once(['#', '/', '?'])
+                .map(|(start, _)| start);
             self.add_forms(
-                cut.filter(|start| is_distinctive(start) && !start.contains([':', ' '])).unwrap_or_default(),
+                cut.filter(|start| is_distinctive(start) && !start.contains([':', ' ']))
+                    .unwrap_or_default(),
             );
         }
     }
@@ -54,7 +64,9 @@ impl Secrets {
 
     /// Forgets the values that a text may have by chance, where `is_forgotten` says so.
     pub fn forget_plain_words(&mut self, is_forgotten: impl Fn(&str) -> bool) {
-        self.0.texts_mut().retain(|value| is_distinctive(value) || !is_forgotten(value));
+        self.0
+            .texts_mut()
+            .retain(|value| is_distinctive(value) || !is_forgotten(value));
     }
 
     /// Whether a text has one of them.
@@ -79,11 +91,16 @@ impl Secrets {
             value.to_owned(),
             escape(value),
             // As Go writes JSON.
-            escape(value).replace('&', r"\u0026").replace('<', r"\u003c").replace('>', r"\u003e"),
+            escape(value)
+                .replace('&', r"\u0026")
+                .replace('<', r"\u003c")
+                .replace('>', r"\u003e"),
             utf8_percent_encode(value, RESERVED).to_string(),
             percent_decode_str(value).decode_utf8_lossy().into_owned(),
         ];
-        self.0.texts_mut().extend(forms.into_iter().filter(|form| form.len() >= SHORTEST));
+        self.0
+            .texts_mut()
+            .extend(forms.into_iter().filter(|form| form.len() >= SHORTEST));
     }
 }
 
@@ -94,16 +111,36 @@ mod tests {
     #[test]
     fn a_value_is_found_in_each_form_and_a_common_word_stays() {
         for (setting, line, masked) in [
-            ("A_PASSWORD=Made-up-2020!", "refused Made-up-2020!.", "refused ***."),
-            ("A_PASSWORD=tulip", "tulips, tulip and\\ntulip", "tulips, *** and\\n***"),
-            ("A_PASSWORD=tulip@noon", "GET /?p=tulip%40noon", "GET /?p=***"),
-            ("URL=pg://ann:tulip%40noon@db/x", "ann at db: tulip@noon", "ann at db: ***"),
+            (
+                "A_PASSWORD=Made-up-2020!",
+                "refused Made-up-2020!.",
+                "refused ***.",
+            ),
+            (
+                "A_PASSWORD=tulip",
+                "tulips, tulip and\\ntulip",
+                "tulips, *** and\\n***",
+            ),
+            (
+                "A_PASSWORD=tulip@noon",
+                "GET /?p=tulip%40noon",
+                "GET /?p=***",
+            ),
+            (
+                "URL=pg://ann:tulip%40noon@db/x",
+                "ann at db: tulip@noon",
+                "ann at db: ***",
+            ),
             (
                 "URL=pg://ann:plum41tart#q@db/x",
                 r#"invalid port ":plum41tart" after"#,
                 r#"invalid port ":***" after"#,
             ),
-            ("A_PASSWORD=password", "password authentication failed", "password authentication failed"),
+            (
+                "A_PASSWORD=password",
+                "password authentication failed",
+                "password authentication failed",
+            ),
             ("A_TOKEN=5432", "db:5432", "db:5432"),
         ] {
             let mut secrets = Secrets::default();

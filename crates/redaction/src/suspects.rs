@@ -42,7 +42,12 @@ const REACH: usize = 512;
 
 static MARKED: LazyLock<Search> = LazyLock::new(|| {
     let words = names::STEMS.iter().copied().chain(MARKS.iter().copied());
-    Search::new(words.chain(tokens::beginnings()).chain(logins::programs()).collect())
+    Search::new(
+        words
+            .chain(tokens::beginnings())
+            .chain(logins::programs())
+            .collect(),
+    )
 });
 
 /// The parts of a text that may hold secrets, in order. Each begins at the start of a line, or where the one before ends.
@@ -57,7 +62,11 @@ pub(super) struct Suspects<'t> {
 impl<'t> Suspects<'t> {
     pub(super) fn new(text: &'t str) -> Self {
         let text = text.as_bytes();
-        Self { text, mark: MARKED.find(text, 0), end: 0 }
+        Self {
+            text,
+            mark: MARKED.find(text, 0),
+            end: 0,
+        }
     }
 }
 
@@ -67,7 +76,10 @@ impl Iterator for Suspects<'_> {
     fn next(&mut self) -> Option<Range<usize>> {
         // An answer of the engine is one line, so its first mark makes all of it suspect.
         while self.end < self.text.len() {
-            let next = self.mark.as_ref().map_or(self.text.len(), |mark| mark.start);
+            let next = self
+                .mark
+                .as_ref()
+                .map_or(self.text.len(), |mark| mark.start);
             let before = self.text.get(self.end..next).unwrap_or_default();
             if let Some(login) = login_line(before) {
                 let part = self.end + login.start..self.end + login.end;
@@ -80,7 +92,8 @@ impl Iterator for Suspects<'_> {
             if reach > self.end {
                 // No byte is looked at twice, however long its line is.
                 let start = memrchr(b'\n', before).map_or(self.end, |at| self.end + at + 1);
-                self.end = memchr(b'\n', &self.text[reach..]).map_or(self.text.len(), |at| reach + at + 1);
+                self.end =
+                    memchr(b'\n', &self.text[reach..]).map_or(self.text.len(), |at| reach + at + 1);
                 return Some(start..self.end);
             }
         }
@@ -94,7 +107,10 @@ fn login_line(text: &[u8]) -> Option<Range<usize>> {
     while start < text.len() {
         let end = memchr(b'\n', &text[start..]).map_or(text.len(), |at| start + at + 1);
         let line = &text[start..end];
-        let host = line.iter().position(|b| b.is_ascii_whitespace() || b"\"'{}[]/:".contains(b)).unwrap_or(0);
+        let host = line
+            .iter()
+            .position(|b| b.is_ascii_whitespace() || b"\"'{}[]/:".contains(b))
+            .unwrap_or(0);
         let is_port = |b: Option<&u8>| b.is_some_and(|b| b.is_ascii_digit() || *b == b'*');
         if host > 0 && line[host] == b':' && is_port(line.get(host + 1)) {
             return Some(start..end);

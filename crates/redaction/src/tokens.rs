@@ -67,7 +67,10 @@ const WEBHOOKS: &[&str] = &[
 
 /// How each of these tokens and addresses begins.
 pub(super) fn beginnings() -> impl Iterator<Item = &'static str> {
-    TOKENS.iter().map(|(begin, _)| *begin).chain(WEBHOOKS.iter().copied())
+    TOKENS
+        .iter()
+        .map(|(begin, _)| *begin)
+        .chain(WEBHOOKS.iter().copied())
 }
 
 /// A token of a known kind, a JSON web token, or what bears one in a header.
@@ -75,7 +78,9 @@ pub(super) fn token(text: &str, at: usize) -> Option<Range<usize>> {
     static ANY: LazyLock<Search> =
         LazyLock::new(|| Search::new(beginnings().chain(["bearer ", "eyJ"]).collect()));
     let rest = &text[at..];
-    if !ANY.begins(rest.as_bytes()) || text[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_') {
+    if !ANY.begins(rest.as_bytes())
+        || text[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
+    {
         return None;
     }
     let of_token = |from: usize| {
@@ -84,10 +89,15 @@ pub(super) fn token(text: &str, at: usize) -> Option<Range<usize>> {
     };
     if let Some(address) = WEBHOOKS.iter().find(|address| begins(rest, address)) {
         let start = at + address.len();
-        let end = run(text, start, |b| b.is_ascii_alphanumeric() || b"-_/@.:".contains(&b));
+        let end = run(text, start, |b| {
+            b.is_ascii_alphanumeric() || b"-_/@.:".contains(&b)
+        });
         return (end - start >= 8).then_some(start..end);
     }
-    if let Some(word) = ["Bearer ", "bearer "].iter().find(|word| begins(rest, word)) {
+    if let Some(word) = ["Bearer ", "bearer "]
+        .iter()
+        .find(|word| begins(rest, word))
+    {
         let start = at + word.len();
         let end = of_token(start);
         let is_word = text[start..end].bytes().all(|b| b.is_ascii_lowercase());
@@ -95,7 +105,9 @@ pub(super) fn token(text: &str, at: usize) -> Option<Range<usize>> {
     }
     if rest.starts_with("eyJ") {
         // The head ends at the first dot; only where a body follows is the rest read.
-        let head = run(text, at, |b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
+        let head = run(text, at, |b| {
+            b.is_ascii_alphanumeric() || b"-_".contains(&b)
+        });
         if head - at <= 8 || !text[head..].starts_with(".eyJ") {
             return None;
         }
@@ -112,17 +124,35 @@ pub(super) fn token(text: &str, at: usize) -> Option<Range<usize>> {
 /// The token of a Telegram bot, from the colon behind its number.
 pub(super) fn bot_token(text: &str, at: usize) -> Option<Range<usize>> {
     const LENGTH: usize = 35;
-    let number = text.as_bytes()[..at].iter().rev().take_while(|b| b.is_ascii_digit()).take(LENGTH).count();
+    let number = text.as_bytes()[..at]
+        .iter()
+        .rev()
+        .take_while(|b| b.is_ascii_digit())
+        .take(LENGTH)
+        .count();
     if number < 8 || !text[at + 1..].starts_with("AA") {
         return None;
     }
-    let end = run(text, at + 1, |b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
+    let end = run(text, at + 1, |b| {
+        b.is_ascii_alphanumeric() || b"-_".contains(&b)
+    });
     (end - at > LENGTH - 1).then_some(at + 1..end)
 }
 
 /// The salt and hash behind `$6$`, `$apr1$` or `$2y$`, in a compose file with doubled dollars; a token behind `.atlasv1.`.
 pub(super) fn password_hash(text: &str, at: usize) -> Option<Range<usize>> {
-    const KINDS: [&str; 10] = ["1$", "5$", "6$", "y$", "apr1$", "2a$", "2b$", "2y$", "argon2id$", "argon2i$"];
+    const KINDS: [&str; 10] = [
+        "1$",
+        "5$",
+        "6$",
+        "y$",
+        "apr1$",
+        "2a$",
+        "2b$",
+        "2y$",
+        "argon2id$",
+        "argon2i$",
+    ];
     const SHORTEST: usize = 20;
     let rest = &text[at..];
     let start = match rest.strip_prefix(".atlasv1.") {
@@ -134,7 +164,9 @@ pub(super) fn password_hash(text: &str, at: usize) -> Option<Range<usize>> {
             start + usize::from(text[start..].starts_with('$'))
         }
     };
-    let end = run(text, start, |b| b.is_ascii_alphanumeric() || b"./$=,+-_".contains(&b));
+    let end = run(text, start, |b| {
+        b.is_ascii_alphanumeric() || b"./$=,+-_".contains(&b)
+    });
     (end - start >= SHORTEST).then_some(start..end)
 }
 
@@ -145,12 +177,27 @@ mod tests {
     #[test]
     fn knows_tokens_by_their_looks() {
         for (text, wanted) in [
-            ("the key AKIAIOSFODNN7EXAMPLE was used", "the key *** was used"),
-            ("cloned with ghp_0123456789abcdefghij0123456789abcdef", "cloned with ***"),
+            (
+                "the key AKIAIOSFODNN7EXAMPLE was used",
+                "the key *** was used",
+            ),
+            (
+                "cloned with ghp_0123456789abcdefghij0123456789abcdef",
+                "cloned with ***",
+            ),
             ("sent Bearer 0123456789abc to it", "sent Bearer *** to it"),
-            ("u:$$apr1$$H6uskkkW$$IgXLP6ewTrSuBkTrqE8wj/", "u:$$apr1$$***"),
-            ("u:$$2y$$10$$sMzJfirKC75x/hVpiINeZOiSm.Jkity9cn4Kw", "u:$$2y$$***"),
-            ("got eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJib2IifQ.c2lnbmF0dXJl.", "got ***"),
+            (
+                "u:$$apr1$$H6uskkkW$$IgXLP6ewTrSuBkTrqE8wj/",
+                "u:$$apr1$$***",
+            ),
+            (
+                "u:$$2y$$10$$sMzJfirKC75x/hVpiINeZOiSm.Jkity9cn4Kw",
+                "u:$$2y$$***",
+            ),
+            (
+                "got eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJib2IifQ.c2lnbmF0dXJl.",
+                "got ***",
+            ),
         ] {
             assert_eq!(redact(text), wanted);
             assert_eq!(redact(wanted), wanted);

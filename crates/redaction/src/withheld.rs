@@ -35,7 +35,9 @@ impl Withheld {
 
     /// Adds what was withheld elsewhere.
     pub fn extend(&mut self, other: &Self) {
-        self.words.texts_mut().extend(other.words.texts().iter().cloned());
+        self.words
+            .texts_mut()
+            .extend(other.words.texts().iter().cloned());
         for (phrase, withheld) in &other.phrases {
             self.add_phrase(phrase.clone(), withheld.iter().copied());
         }
@@ -70,7 +72,11 @@ impl Withheld {
     /// Where a text has withheld words. The places may overlap.
     pub fn places(&self, text: &str) -> Vec<Range<usize>> {
         let mut places = self.words.places(text);
-        places.extend(self.phrases_in(text).into_iter().flat_map(|(_, places)| places));
+        places.extend(
+            self.phrases_in(text)
+                .into_iter()
+                .flat_map(|(_, places)| places),
+        );
         // A line that was cut may end in the middle of a word.
         for (end, _) in text.match_indices('…') {
             let begun = text[..end]
@@ -95,21 +101,32 @@ impl Withheld {
             let mut start = place.start;
             for piece in whole[place].split_inclusive(ends_word) {
                 let word = piece.trim_end_matches(ends_word);
-                is_withheld[start..start + word.len()].fill(word.len() >= SHORTEST && !self.learn_word(word));
+                is_withheld[start..start + word.len()]
+                    .fill(word.len() >= SHORTEST && !self.learn_word(word));
                 start += piece.len();
             }
         }
         // One `name=word` of a longer value, such as an option of a mount, may be quoted alone.
         for pair in runs(whole).windows(2) {
             if is_withheld[pair[1].start] && &whole[pair[0].end..pair[1].start] == "=" {
-                self.add_phrase(whole[pair[0].start..pair[1].end].replace('=', " "), [false, true]);
+                self.add_phrase(
+                    whole[pair[0].start..pair[1].end].replace('=', " "),
+                    [false, true],
+                );
             }
         }
         let mut row: Vec<(&str, bool)> = Vec::new();
         row.extend(
-            runs(before).into_iter().map(|run| &before[run]).map(|run| (run, self.alone.contains(run))),
+            runs(before)
+                .into_iter()
+                .map(|run| &before[run])
+                .map(|run| (run, self.alone.contains(run))),
         );
-        row.extend(runs(whole).into_iter().map(|run| (&whole[run.clone()], is_withheld[run.start])));
+        row.extend(
+            runs(whole)
+                .into_iter()
+                .map(|run| (&whole[run.clone()], is_withheld[run.start])),
+        );
         if let [(only, true)] = row[..] {
             self.alone.insert(only.to_owned());
         }
@@ -132,8 +149,15 @@ impl Withheld {
     }
 
     fn add_phrase(&mut self, phrase: String, withheld: impl IntoIterator<Item = bool>) {
-        self.beginnings.extend(phrase.split(' ').next().map(str::to_owned));
-        for (known, new) in self.phrases.entry(phrase).or_default().iter_mut().zip(withheld) {
+        self.beginnings
+            .extend(phrase.split(' ').next().map(str::to_owned));
+        for (known, new) in self
+            .phrases
+            .entry(phrase)
+            .or_default()
+            .iter_mut()
+            .zip(withheld)
+        {
             *known |= new;
         }
     }
@@ -141,14 +165,25 @@ impl Withheld {
     /// The phrases in a text, each with the places of its withheld runs.
     fn phrases_in(&self, text: &str) -> Vec<(String, Vec<Range<usize>>)> {
         let mut found = Vec::new();
-        let runs = if self.phrases.is_empty() { Vec::new() } else { runs(text) };
+        let runs = if self.phrases.is_empty() {
+            Vec::new()
+        } else {
+            runs(text)
+        };
         for (at, first) in runs.iter().enumerate() {
-            let Some(mut phrase) = self.beginnings.get(&text[first.clone()]).cloned() else { continue };
+            let Some(mut phrase) = self.beginnings.get(&text[first.clone()]).cloned() else {
+                continue;
+            };
             for next in runs[at..].iter().take(PHRASE).skip(1) {
                 phrase.push(' ');
                 phrase.push_str(&text[next.clone()]);
-                let Some(withheld) = self.phrases.get(&phrase) else { continue };
-                let places = runs[at..].iter().zip(withheld).filter(|(_, is_withheld)| **is_withheld);
+                let Some(withheld) = self.phrases.get(&phrase) else {
+                    continue;
+                };
+                let places = runs[at..]
+                    .iter()
+                    .zip(withheld)
+                    .filter(|(_, is_withheld)| **is_withheld);
                 found.push((phrase.clone(), places.map(|(run, _)| run.clone()).collect()));
             }
         }
@@ -171,7 +206,10 @@ fn ends_word(char: char) -> bool {
 /// The places of the runs of letters and digits, without escapes such as `\n`.
 fn runs(text: &str) -> Vec<Range<usize>> {
     let mut runs: Vec<Range<usize>> = Vec::new();
-    for (at, char) in text.char_indices().filter(|(_, char)| char.is_alphanumeric()) {
+    for (at, char) in text
+        .char_indices()
+        .filter(|(_, char)| char.is_alphanumeric())
+    {
         match runs.last_mut() {
             Some(run) if run.end == at => run.end += char.len_utf8(),
             _ if "nrt".contains(char) && text[..at].ends_with('\\') => {}
@@ -196,7 +234,10 @@ mod tests {
         }
         for (text, masked) in [
             ("it has NOTE=\"tulip\"", "it has NOTE=\"****\""),
-            ("refused MADE-UP-WORD, and MADE-UP-W…", "refused ****, and ****…"),
+            (
+                "refused MADE-UP-WORD, and MADE-UP-W…",
+                "refused ****, and ****…",
+            ),
             ("'crocus' 'db:5433' 'daisy'", "'****' 'db:5433' '****'"),
             ("a tulip is no daisy", "a tulip is no daisy"),
         ] {

@@ -28,7 +28,13 @@ struct Document<'a> {
 /// Writes the difference for programs.
 pub fn json(difference: &Difference, out: &mut dyn Write) -> io::Result<()> {
     let (gone, still) = (&difference.resolved, &difference.unchanged);
-    let document = Document { schema: LAYOUT, version: env!("CARGO_PKG_VERSION"), difference, gone, still };
+    let document = Document {
+        schema: LAYOUT,
+        version: env!("CARGO_PKG_VERSION"),
+        difference,
+        gone,
+        still,
+    };
     super::json::write(&document, true, out)
 }
 
@@ -41,7 +47,10 @@ pub fn table(difference: &Difference, terminal: Terminal, out: &mut dyn Write) -
         let symbol = format!("{} ", writer.symbol(Symbol::Severity(Severity::Warning)));
         writer.flow(
             Indent(0, 2),
-            &[Span::new(Style::of(Severity::Warning), symbol), Span::plain(note.as_str())],
+            &[
+                Span::new(Style::of(Severity::Warning), symbol),
+                Span::plain(note.as_str()),
+            ],
         )?;
     }
     findings(&mut writer, "New findings:", &difference.new)?;
@@ -53,9 +62,14 @@ pub fn table(difference: &Difference, terminal: Terminal, out: &mut dyn Write) -
         (difference.resolved.len(), "resolved"),
         (difference.unchanged.len(), "unchanged"),
     ];
-    let mut tally: Vec<Span<'_>> =
-        tally.iter().map(|(number, word)| Span::plain(format!("{number} {word}"))).collect();
-    tally.push(Span::plain(format!("{} changed", count(difference.changes.len(), "fact"))));
+    let mut tally: Vec<Span<'_>> = tally
+        .iter()
+        .map(|(number, word)| Span::plain(format!("{number} {word}")))
+        .collect();
+    tally.push(Span::plain(format!(
+        "{} changed",
+        count(difference.changes.len(), "fact")
+    )));
     writer.items(Indent(0, 2), tally)
 }
 
@@ -67,11 +81,19 @@ fn side(writer: &mut ReportWriter<'_>, which: &str, side: &Side) -> io::Result<(
     };
     writer.items(
         Indent(0, 2),
-        vec![Span::new(Style::Bold, which.to_owned()), Span::plain(nodes), Span::plain(taken)],
+        vec![
+            Span::new(Style::Bold, which.to_owned()),
+            Span::plain(nodes),
+            Span::plain(taken),
+        ],
     )
 }
 
-fn findings(writer: &mut ReportWriter<'_>, title: &str, findings: &[KnownFinding]) -> io::Result<()> {
+fn findings(
+    writer: &mut ReportWriter<'_>,
+    title: &str,
+    findings: &[KnownFinding],
+) -> io::Result<()> {
     if findings.is_empty() {
         return Ok(());
     }
@@ -83,17 +105,33 @@ fn findings(writer: &mut ReportWriter<'_>, title: &str, findings: &[KnownFinding
             "warning" => Severity::Warning,
             _ => Severity::Info,
         };
-        let lead = Span::new(Style::of(severity), format!("{} ", writer.symbol(Symbol::Severity(severity))));
-        let follows = if one.consequence { " (consequence)" } else { "" };
+        let lead = Span::new(
+            Style::of(severity),
+            format!("{} ", writer.symbol(Symbol::Severity(severity))),
+        );
+        let follows = if one.consequence {
+            " (consequence)"
+        } else {
+            ""
+        };
         let text = format!(" on {}{follows}: {}", one.subject, one.summary);
-        writer.flow(Indent(2, 4), &[lead, super::linked(Style::Plain, &one.check), Span::plain(text)])?;
+        writer.flow(
+            Indent(2, 4),
+            &[
+                lead,
+                super::linked(Style::Plain, &one.check),
+                Span::plain(text),
+            ],
+        )?;
     }
     Ok(())
 }
 
 fn changes(writer: &mut ReportWriter<'_>, changes: &[Change]) -> io::Result<()> {
     for of_one in changes.chunk_by(|one, next| (one.area, &one.node) == (next.area, &next.node)) {
-        let Some(first) = of_one.first() else { continue };
+        let Some(first) = of_one.first() else {
+            continue;
+        };
         writer.blank()?;
         let title = format!("{} of {}:", first.area.name(), first.node);
         writer.flow(Indent(0, 2), &[Span::new(Style::Bold, title)])?;
@@ -107,14 +145,18 @@ fn changes(writer: &mut ReportWriter<'_>, changes: &[Change]) -> io::Result<()> 
                 (Some(was), None) if bare(was) => (Style::Red, "-", String::new()),
                 (Some(was), None) => (Style::Red, "-", format!(": {}", shown(was))),
                 (was, is) => {
-                    let of = |value: &Option<String>| value.as_deref().map(shown).unwrap_or_default();
+                    let of =
+                        |value: &Option<String>| value.as_deref().map(shown).unwrap_or_default();
                     (Style::Yellow, "~", format!(": {} -> {}", of(was), of(is)))
                 }
             };
             let key = shown(&change.key);
             writer.flow(
                 Indent(2, 6),
-                &[Span::new(style, format!("{sign} ")), Span::plain(format!("{key}{text}"))],
+                &[
+                    Span::new(style, format!("{sign} ")),
+                    Span::plain(format!("{key}{text}")),
+                ],
             )?;
         }
     }

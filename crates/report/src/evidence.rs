@@ -22,14 +22,21 @@ pub(super) fn write(
     evidence: &[Evidence],
     detail: Detail,
 ) -> io::Result<()> {
-    let shown = if detail.verbose { evidence.len() } else { MAX_SHOWN };
+    let shown = if detail.verbose {
+        evidence.len()
+    } else {
+        MAX_SHOWN
+    };
     for piece in evidence.iter().take(shown) {
         one(writer, indent, piece, detail)?;
     }
     match evidence.len().saturating_sub(shown) {
         0 => Ok(()),
         more => {
-            let text = format!("and {} of evidence (-v shows all)", count(more, "more piece"));
+            let text = format!(
+                "and {} of evidence (-v shows all)",
+                count(more, "more piece")
+            );
             writer.flow(Indent(indent, indent), &[Span::new(Style::Faint, text)])
         }
     }
@@ -42,7 +49,9 @@ pub(super) fn write_beside(
     piece: &Evidence,
 ) -> io::Result<()> {
     let text = match piece {
-        Evidence::Line { source, line, text, .. } => format!(" {}:{line}: {text}", source.origin),
+        Evidence::Line {
+            source, line, text, ..
+        } => format!(" {}:{line}: {text}", source.origin),
         Evidence::Value { shown, .. } => format!(" {}", without_ids(shown)),
         Evidence::Absent { source, what, .. } => format!(" {}: {what}", plain_name(source)),
     };
@@ -53,8 +62,12 @@ pub(super) fn write_beside(
 /// Where a piece was read; of a line of a log also when it was logged, and how long before the run.
 pub(super) fn origin(evidence: &Evidence, taken: Timestamp) -> String {
     match evidence {
-        Evidence::Line { source, line, at, .. } => {
-            let logged = at.map(|at| format!(" at {}{}", utc(at), age(at, taken))).unwrap_or_default();
+        Evidence::Line {
+            source, line, at, ..
+        } => {
+            let logged = at
+                .map(|at| format!(" at {}{}", utc(at), age(at, taken)))
+                .unwrap_or_default();
             format!("{}:{line}{logged}", source.origin)
         }
         Evidence::Value { source, .. } | Evidence::Absent { source, .. } => source.origin.clone(),
@@ -90,9 +103,17 @@ fn age(at: Timestamp, taken: Timestamp) -> String {
     }
 }
 
-fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail: Detail) -> io::Result<()> {
+fn one(
+    writer: &mut ReportWriter<'_>,
+    indent: usize,
+    evidence: &Evidence,
+    detail: Detail,
+) -> io::Result<()> {
     let (origin, text) = if detail.verbose {
-        (format!("{}: ", origin(evidence, detail.taken)), text(evidence).to_owned())
+        (
+            format!("{}: ", origin(evidence, detail.taken)),
+            text(evidence).to_owned(),
+        )
     } else {
         (place(evidence, detail.taken), without_ids(text(evidence)))
     };
@@ -107,14 +128,26 @@ fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail
         return writer.flow(Indent(indent, indent + 2), &spans);
     }
     // A long text starts on a new line.
-    writer.flow(Indent(indent, indent + 2), &[Span::new(Style::Faint, origin.trim_end())])?;
-    let text = if detail.verbose { text } else { shortened(&text, indent + 2, writer) };
+    writer.flow(
+        Indent(indent, indent + 2),
+        &[Span::new(Style::Faint, origin.trim_end())],
+    )?;
+    let text = if detail.verbose {
+        text
+    } else {
+        shortened(&text, indent + 2, writer)
+    };
     writer.flow(Indent(indent + 2, indent + 2), &[Span::plain(text)])
 }
 
 /// As much of a piece as fits into its lines of the page.
 fn shortened(text: &str, indent: usize, writer: &ReportWriter<'_>) -> String {
-    cut(&writer.clean(text), writer.room(indent) * LINES, writer.ascii).into_owned()
+    cut(
+        &writer.clean(text),
+        writer.room(indent) * LINES,
+        writer.ascii,
+    )
+    .into_owned()
 }
 
 /// Where a piece was seen, with a colon. How it was read from the engine or the kernel is left to `-v`.
@@ -124,7 +157,11 @@ fn place(evidence: &Evidence, taken: Timestamp) -> String {
         Evidence::Line { .. } => format!("{}: ", origin(evidence, taken)),
         // These name their service or node themselves.
         Evidence::Value {
-            source: Source { need: Apps | Connections | Nodes | Services | Tasks, .. },
+            source:
+                Source {
+                    need: Apps | Connections | Nodes | Services | Tasks,
+                    ..
+                },
             ..
         } => String::new(),
         Evidence::Value { source, .. } | Evidence::Absent { source, .. } => {
@@ -136,12 +173,14 @@ fn place(evidence: &Evidence, taken: Timestamp) -> String {
 /// A file goes by its path, and an answer of the engine or the kernel by what it is about.
 fn plain_name(source: &Source) -> String {
     use FactGroup::{
-        Conntrack, Containers, Disk, Firewall, Info, Interfaces, Neighbours, Networks, Nodes, Overlays, Ping,
-        Routes, Services, Sockets, Swarm, Tasks, Version,
+        Conntrack, Containers, Disk, Firewall, Info, Interfaces, Neighbours, Networks, Nodes,
+        Overlays, Ping, Routes, Services, Sockets, Swarm, Tasks, Version,
     };
     let what = match source.need {
-        Conntrack | Containers | Disk | Firewall | Info | Interfaces | Neighbours | Networks | Nodes
-        | Overlays | Ping | Routes | Services | Sockets | Swarm | Tasks | Version => source.need.name(),
+        Conntrack | Containers | Disk | Firewall | Info | Interfaces | Neighbours | Networks
+        | Nodes | Overlays | Ping | Routes | Services | Sockets | Swarm | Tasks | Version => {
+            source.need.name()
+        }
         _ => return source.origin.clone(),
     };
     match source.node() {
@@ -152,9 +191,13 @@ fn plain_name(source: &Source) -> String {
 
 /// A text without the IDs of tasks and the handles of firewall rules.
 pub(super) fn without_ids(text: &str) -> String {
-    static IDS: LazyLock<Result<Regex, regex::Error>> =
-        LazyLock::new(|| Regex::new(r"(?-u)(task) [a-z0-9]{25}\b|(\.\d+)\.[a-z0-9]{25}\b| # handle \d+"));
-    IDS.as_ref().map_or_else(|_| text.to_owned(), |ids| ids.replace_all(text, "$1$2").into_owned())
+    static IDS: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
+        Regex::new(r"(?-u)(task) [a-z0-9]{25}\b|(\.\d+)\.[a-z0-9]{25}\b| # handle \d+")
+    });
+    IDS.as_ref().map_or_else(
+        |_| text.to_owned(),
+        |ids| ids.replace_all(text, "$1$2").into_owned(),
+    )
 }
 
 #[cfg(test)]
@@ -164,14 +207,21 @@ mod tests {
     #[test]
     fn ids_and_handles_are_left_out() {
         let id = "9dlsyb8ukm07yzcyl4h1c9o2w";
-        assert_eq!(without_ids(&format!("task {id} in web.1.{id}: drop # handle 49")), "task in web.1: drop");
+        assert_eq!(
+            without_ids(&format!("task {id} in web.1.{id}: drop # handle 49")),
+            "task in web.1: drop"
+        );
     }
 
     #[test]
     fn a_line_of_a_log_comes_with_its_time_and_age() {
         let at = |text: &str| text.parse::<Timestamp>().unwrap();
         let line = |at| Evidence::Line {
-            source: Source { need: FactGroup::EngineLog, artifact: "a".into(), origin: "journal".into() },
+            source: Source {
+                need: FactGroup::EngineLog,
+                artifact: "a".into(),
+                origin: "journal".into(),
+            },
             line: 7,
             at,
             text: "x".into(),

@@ -25,13 +25,19 @@ pub(super) fn write(
     let finding = &cause.finding;
     let symbol = writer.symbol(Symbol::Severity(finding.severity));
     let head = vec![
-        Span::new(Style::of(finding.severity), format!("{number}{symbol} {}", finding.severity.as_str())),
+        Span::new(
+            Style::of(finding.severity),
+            format!("{number}{symbol} {}", finding.severity.as_str()),
+        ),
         super::linked(Style::Bold, &finding.check),
         Span::plain(finding.subject.to_string()),
         Span::plain(confidence(finding.confidence)),
     ];
     writer.items(Indent(0, 2), head)?;
-    writer.flow(Indent(2, 2), &[Span::new(Style::Bold, finding.summary.as_str())])?;
+    writer.flow(
+        Indent(2, 2),
+        &[Span::new(Style::Bold, finding.summary.as_str())],
+    )?;
     writer.blank()?;
     writer.flow(Indent(2, 2), &[Span::new(Style::Bold, "Evidence:")])?;
     evidence::write(writer, 4, finding.evidence(), detail)?;
@@ -53,18 +59,44 @@ pub(super) fn write(
 /// An info in one line, for a report that has worse findings.
 pub(super) fn brief(writer: &mut ReportWriter<'_>, finding: &Finding) -> io::Result<()> {
     let symbol = format!("{} ", writer.symbol(Symbol::Severity(finding.severity)));
-    let text = format!(" {} {}: {}", writer.symbol(Symbol::Between), finding.subject, finding.summary);
+    let text = format!(
+        " {} {}: {}",
+        writer.symbol(Symbol::Between),
+        finding.subject,
+        finding.summary
+    );
     let check = super::linked(Style::Plain, &finding.check);
-    writer.flow(Indent(0, 2), &[Span::new(Style::of(finding.severity), symbol), check, Span::plain(text)])
+    writer.flow(
+        Indent(0, 2),
+        &[
+            Span::new(Style::of(finding.severity), symbol),
+            check,
+            Span::plain(text),
+        ],
+    )
 }
 
 /// A cause and all that belongs to it, as clean lines of text for formats that hold text.
 pub(super) fn plain(cause: &Cause, taken: Timestamp) -> io::Result<Vec<String>> {
     let mut text = Vec::new();
-    let terminal = Terminal { width: PLAIN_WIDTH, ..Terminal::PLAIN };
-    let detail = Detail { verbose: false, taken };
-    write(&mut ReportWriter::new(&mut text, terminal), "", cause, detail)?;
-    Ok(String::from_utf8_lossy(&text).lines().map(str::to_owned).collect())
+    let terminal = Terminal {
+        width: PLAIN_WIDTH,
+        ..Terminal::PLAIN
+    };
+    let detail = Detail {
+        verbose: false,
+        taken,
+    };
+    write(
+        &mut ReportWriter::new(&mut text, terminal),
+        "",
+        cause,
+        detail,
+    )?;
+    Ok(String::from_utf8_lossy(&text)
+        .lines()
+        .map(str::to_owned)
+        .collect())
 }
 
 /// The confidence of a finding.
@@ -74,14 +106,26 @@ pub(super) fn confidence(confidence: Confidence) -> String {
 
 /// The finding that a consequence follows from.
 pub(super) fn caused_by(cause: &Cause) -> String {
-    format!("caused by {} on {}", cause.finding.check, cause.finding.subject)
+    format!(
+        "caused by {} on {}",
+        cause.finding.check, cause.finding.subject
+    )
 }
 
-fn consequences(writer: &mut ReportWriter<'_>, found: &[Finding], detail: Detail) -> io::Result<()> {
+fn consequences(
+    writer: &mut ReportWriter<'_>,
+    found: &[Finding],
+    detail: Detail,
+) -> io::Result<()> {
     writer.flow(Indent(2, 2), &[Span::new(Style::Bold, "Consequences:")])?;
-    for same in found.chunk_by(|one, next| one.check == next.check && one.severity == next.severity) {
+    for same in found.chunk_by(|one, next| one.check == next.check && one.severity == next.severity)
+    {
         // A line that says "1 more" takes as much room as the one it stands for.
-        let shown = if detail.verbose || same.len() <= MAX_SHOWN + 1 { same.len() } else { MAX_SHOWN };
+        let shown = if detail.verbose || same.len() <= MAX_SHOWN + 1 {
+            same.len()
+        } else {
+            MAX_SHOWN
+        };
         for finding in same.iter().take(shown) {
             let symbol = format!("{} ", writer.symbol(Symbol::Severity(finding.severity)));
             let between = writer.symbol(Symbol::Between);
@@ -92,7 +136,10 @@ fn consequences(writer: &mut ReportWriter<'_>, found: &[Finding], detail: Detail
             let line = [
                 Span::new(Style::of(finding.severity), symbol),
                 super::linked(Style::Plain, &finding.check),
-                Span::plain(format!(" {between} {}{sure}: {}", finding.subject, finding.summary)),
+                Span::plain(format!(
+                    " {between} {}{sure}: {}",
+                    finding.subject, finding.summary
+                )),
             ];
             writer.flow(Indent(4, 6), &line)?;
             if detail.verbose {

@@ -28,10 +28,12 @@ impl Format for Github {
             };
             let title = format!("{} on {}", found.check, found.subject);
             // The first line repeats the title.
-            let lines = finding::plain(cause, diagnosis.header.taken)?.into_iter().skip(1);
+            let lines = finding::plain(cause, diagnosis.header.taken)?
+                .into_iter()
+                .skip(1);
             let text: Vec<String> = lines.map(|line| line.trim_end().to_owned()).collect();
-            let place =
-                evidence::in_stack(found).map(|(file, line)| format!("file={},line={line},", property(file)));
+            let place = evidence::in_stack(found)
+                .map(|(file, line)| format!("file={},line={line},", property(file)));
             let place = place.unwrap_or_default();
             writeln!(
                 out,
@@ -40,24 +42,40 @@ impl Format for Github {
                 message(text.join("\n").trim())
             )?;
         }
-        let open: Vec<&str> = diagnosis.open().map(|verdict| verdict.check.as_ref()).collect();
+        let open: Vec<&str> = diagnosis
+            .open()
+            .map(|verdict| verdict.check.as_ref())
+            .collect();
         if !open.is_empty() {
-            let text = format!("{} incomplete: {}", count(open.len(), "check"), open.join(", "));
+            let text = format!(
+                "{} incomplete: {}",
+                count(open.len(), "check"),
+                open.join(", ")
+            );
             writeln!(out, "::warning title=swarm-doctor::{}", message(&text))?;
         }
-        writeln!(out, "::notice title=swarm-doctor::{}", message(&Tally::new(diagnosis).line()))
+        writeln!(
+            out,
+            "::notice title=swarm-doctor::{}",
+            message(&Tally::new(diagnosis).line())
+        )
     }
 }
 
 /// A message, in which lines may be broken.
 fn message(text: &str) -> String {
     let lines: Vec<_> = text.split('\n').map(|line| clean(line, false)).collect();
-    cut(&lines.join("\n"), MESSAGE, false).replace('%', "%25").replace('\n', "%0A")
+    cut(&lines.join("\n"), MESSAGE, false)
+        .replace('%', "%25")
+        .replace('\n', "%0A")
 }
 
 /// The value of a property, which ends at a comma or a colon.
 fn property(text: &str) -> String {
-    clean(text, false).replace('%', "%25").replace(':', "%3A").replace(',', "%2C")
+    clean(text, false)
+        .replace('%', "%25")
+        .replace(':', "%3A")
+        .replace(',', "%2C")
 }
 
 #[cfg(test)]
@@ -71,10 +89,20 @@ mod tests {
         Github.render(&sample::rich(), &mut out).unwrap();
         let shown = String::from_utf8(out).unwrap();
         let first = shown.lines().next().unwrap();
-        assert!(first.starts_with("::error title=swarm/stale-advertise-addr on m3::raft knows"), "{shown}");
+        assert!(
+            first.starts_with("::error title=swarm/stale-advertise-addr on m3::raft knows"),
+            "{shown}"
+        );
         assert!(first.contains("%0A"), "{shown}");
-        let kinds: Vec<_> = shown.lines().map(|line| line.split(' ').next().unwrap_or_default()).collect();
-        assert_eq!(kinds, ["::error", "::warning", "::warning", "::notice"], "{shown}");
+        let kinds: Vec<_> = shown
+            .lines()
+            .map(|line| line.split(' ').next().unwrap_or_default())
+            .collect();
+        assert_eq!(
+            kinds,
+            ["::error", "::warning", "::warning", "::notice"],
+            "{shown}"
+        );
     }
 
     #[test]

@@ -27,11 +27,17 @@ pub(super) fn grouped(causes: &[Cause]) -> Vec<Group<'_>> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     let mut positions = BTreeMap::new();
     for cause in causes {
-        let key = likeness(cause).map(|likeness| (&cause.finding.check, cause.severity(), likeness));
-        let at = key.map_or(groups.len(), |key| *positions.entry(key).or_insert(groups.len()));
+        let key =
+            likeness(cause).map(|likeness| (&cause.finding.check, cause.severity(), likeness));
+        let at = key.map_or(groups.len(), |key| {
+            *positions.entry(key).or_insert(groups.len())
+        });
         match groups.get_mut(at) {
             Some(group) => group.others.push(cause),
-            None => groups.push(Group { first: cause, others: Vec::new() }),
+            None => groups.push(Group {
+                first: cause,
+                others: Vec::new(),
+            }),
         }
     }
     groups
@@ -39,9 +45,20 @@ pub(super) fn grouped(causes: &[Cause]) -> Vec<Group<'_>> {
 
 fn likeness(cause: &Cause) -> Option<Likeness> {
     if let Subject::Node(node) = &cause.finding.subject {
-        let shape = |Finding { check, severity, confidence, subject, summary, .. }: &Finding| {
+        let shape = |Finding {
+                         check,
+                         severity,
+                         confidence,
+                         subject,
+                         summary,
+                         ..
+                     }: &Finding| {
             let unnamed = format!("{subject} {summary}").replace(node.as_str(), "\0");
-            format!("{check} {} {} {unnamed}", severity.as_str(), confidence.as_str())
+            format!(
+                "{check} {} {} {unnamed}",
+                severity.as_str(),
+                confidence.as_str()
+            )
         };
         return Some(Likeness::Findings(cause.findings().map(shape).collect()));
     }
@@ -52,8 +69,13 @@ fn likeness(cause: &Cause) -> Option<Likeness> {
         .as_ref()
         .filter(|remedy| !matches!(remedy.effect(), Effect::Reads | Effect::Varies))?;
     let steps = remedy.steps.iter().filter(|step| !step.is_alternative());
-    let steps: Vec<_> = steps.map(|step| (step.target().to_string(), step.text(), step.commands())).collect();
-    steps.iter().all(|(.., commands)| !commands.is_empty()).then_some(Likeness::Remedy(steps))
+    let steps: Vec<_> = steps
+        .map(|step| (step.target().to_string(), step.text(), step.commands()))
+        .collect();
+    steps
+        .iter()
+        .all(|(.., commands)| !commands.is_empty())
+        .then_some(Likeness::Remedy(steps))
 }
 
 impl<'a> Group<'a> {
@@ -68,13 +90,25 @@ impl<'a> Group<'a> {
 
     /// Its headline.
     pub(super) fn sentence(&self) -> String {
-        let (finding, first) = (&self.first.finding, super::summary::sentence(&self.first.finding));
-        let Some(rest) = self.rest() else { return first };
-        let step = finding.remedy.as_ref().and_then(|remedy| remedy.steps.first());
+        let (finding, first) = (
+            &self.first.finding,
+            super::summary::sentence(&self.first.finding),
+        );
+        let Some(rest) = self.rest() else {
+            return first;
+        };
+        let step = finding
+            .remedy
+            .as_ref()
+            .and_then(|remedy| remedy.steps.first());
         match step.map(|step| step.repairs()).as_deref() {
             Some([Repair::LabelNode { label, value, .. }]) => {
                 let all = Vec::from_iter(self.causes());
-                format!("{} services need the label {label}={value} on a node: {}", all.len(), names(&all))
+                format!(
+                    "{} services need the label {label}={value} on a node: {}",
+                    all.len(),
+                    names(&all)
+                )
             }
             _ => format!("{first}. {rest}"),
         }
@@ -88,10 +122,17 @@ impl<'a> Group<'a> {
             Subject::Network(_) => ("The same remedy fixes", "more network"),
             Subject::Link { .. } => ("The same remedy fixes", "more path"),
             Subject::Cluster => {
-                return Some(format!("The same remedy fixes {}", count(self.others.len(), "more finding")));
+                return Some(format!(
+                    "The same remedy fixes {}",
+                    count(self.others.len(), "more finding")
+                ));
             }
         };
-        Some(format!("{lead} {}: {}", count(self.others.len(), noun), names(&self.others)))
+        Some(format!(
+            "{lead} {}: {}",
+            count(self.others.len(), noun),
+            names(&self.others)
+        ))
     }
 }
 
@@ -125,25 +166,47 @@ mod tests {
         };
         let mut found = Findings::new(&meta);
         for (node, says) in given {
-            let source = Source { need: FactGroup::Disk, artifact: "a".into(), origin: "a".into() };
-            let proof = Evidence::Value { source, shown: "x".into() };
+            let source = Source {
+                need: FactGroup::Disk,
+                artifact: "a".into(),
+                origin: "a".into(),
+            };
+            let proof = Evidence::Value {
+                source,
+                shown: "x".into(),
+            };
             found.report(Subject::Node((*node).into()), *says, proof);
         }
-        let alone = |finding| Cause { finding, consequences: Vec::new() };
+        let alone = |finding| Cause {
+            finding,
+            consequences: Vec::new(),
+        };
         found.found.into_iter().map(alone).collect()
     }
 
     #[test]
     fn the_same_of_many_nodes_is_one_thing_and_another_value_is_another() {
-        let given = [("a", "a is ill"), ("b", "b is ill"), ("c", "c is ill"), ("d", "d is dead")];
+        let given = [
+            ("a", "a is ill"),
+            ("b", "b is ill"),
+            ("c", "c is ill"),
+            ("d", "d is dead"),
+        ];
         let causes = causes(&given);
         let sentences: Vec<String> = grouped(&causes).iter().map(Group::sentence).collect();
-        assert_eq!(sentences, ["a is ill. The same on 2 more nodes: b, c", "d is dead"]);
+        assert_eq!(
+            sentences,
+            ["a is ill. The same on 2 more nodes: b, c", "d is dead"]
+        );
     }
 
     #[test]
     fn services_that_need_the_same_label_are_one_cause_wherever_they_stand() {
-        let mut causes = causes(&[("web", "web waits"), ("db", "db waits"), ("api", "api waits")]);
+        let mut causes = causes(&[
+            ("web", "web waits"),
+            ("db", "db waits"),
+            ("api", "api waits"),
+        ]);
         for (Cause { finding, .. }, zone) in causes.iter_mut().zip(["b", "c", "b"]) {
             finding.subject = Subject::Service(finding.subject.to_string());
             let step = Step::manual(
@@ -152,11 +215,21 @@ mod tests {
                 "label a node",
                 [format!("zone={zone}")],
             );
-            let repair = Repair::LabelNode { node: "node1".into(), label: "zone".into(), value: zone.into() };
+            let repair = Repair::LabelNode {
+                node: "node1".into(),
+                label: "zone".into(),
+                value: zone.into(),
+            };
             finding.remedy = Some(Remedy::new("Label", "", vec![step.offering([repair])]));
         }
         let sentences: Vec<String> = grouped(&causes).iter().map(Group::sentence).collect();
-        assert_eq!(sentences, ["2 services need the label zone=b on a node: web, api", "db waits"]);
+        assert_eq!(
+            sentences,
+            [
+                "2 services need the label zone=b on a node: web, api",
+                "db waits"
+            ]
+        );
     }
 
     #[test]
@@ -164,7 +237,10 @@ mod tests {
         let names: Vec<String> = (0..500).map(|at| format!("n{at}")).collect();
         let given: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "ill")).collect();
         let said = grouped(&causes(&given))[0].rest().unwrap();
-        assert!(said.starts_with("The same on 499 more nodes: n1, n2, "), "{said}");
+        assert!(
+            said.starts_with("The same on 499 more nodes: n1, n2, "),
+            "{said}"
+        );
         assert!(said.ends_with(", n6 and 493 more"), "{said}");
     }
 }

@@ -10,7 +10,11 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 /// How many nodes are named.
 const MAX_LISTED: usize = 12;
 
-pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) -> io::Result<()> {
+pub(super) fn write(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    verbose: bool,
+) -> io::Result<()> {
     place(writer, diagnosis, verbose)?;
     members(writer, diagnosis)?;
     not_examined(writer, diagnosis)
@@ -21,18 +25,30 @@ fn place(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) ->
     let header = &diagnosis.header;
     let tool = concat!("swarm-doctor ", env!("CARGO_PKG_VERSION")).to_owned();
     if diagnosis.collected.keys().eq([&FactGroup::Stack]) {
-        return writer.items(Indent(0, 2), vec![Span::plain(tool), Span::plain("stack files alone")]);
+        return writer.items(
+            Indent(0, 2),
+            vec![Span::plain(tool), Span::plain("stack files alone")],
+        );
     }
     let engine = match (&header.engine, &header.api) {
         (Some(engine), Some(api)) if verbose => format!("engine {engine} (API {api})"),
         (Some(engine), _) => format!("engine {engine}"),
         (None, _) => "engine unknown".to_owned(),
     };
-    let role = if header.role == "unknown" { "role unknown".to_owned() } else { header.role.clone() };
-    let named = |name: &str, value: Option<&str>| {
-        value.filter(|v| !v.is_empty()).map(|value| format!("{name}{value}"))
+    let role = if header.role == "unknown" {
+        "role unknown".to_owned()
+    } else {
+        header.role.clone()
     };
-    let ids = [named("node ", header.node_id.as_deref()), named("cluster ", header.cluster_id.as_deref())];
+    let named = |name: &str, value: Option<&str>| {
+        value
+            .filter(|v| !v.is_empty())
+            .map(|value| format!("{name}{value}"))
+    };
+    let ids = [
+        named("node ", header.node_id.as_deref()),
+        named("cluster ", header.cluster_id.as_deref()),
+    ];
     let lines = [
         vec![
             Some(tool),
@@ -41,7 +57,9 @@ fn place(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) ->
             Some(engine),
             header.unprivileged.then(|| "not root".to_owned()),
         ],
-        ids.into_iter().chain([named("", Some(&header.os))]).collect(),
+        ids.into_iter()
+            .chain([named("", Some(&header.os))])
+            .collect(),
         vec![
             named("", header.node_addr.as_deref()),
             named("kernel ", Some(&header.kernel)),
@@ -61,11 +79,19 @@ fn members(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<(
     if members.is_empty() {
         return Ok(());
     }
-    let mut named: Vec<_> = members.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    let mut named: Vec<_> = members
+        .iter()
+        .take(MAX_LISTED)
+        .map(ToString::to_string)
+        .collect();
     if let more @ 1.. = members.len().saturating_sub(MAX_LISTED) {
         named.push(format!("{more} more"));
     }
-    let text = format!("{} judged as one swarm: {}", count(members.len(), "node"), named.join(", "));
+    let text = format!(
+        "{} judged as one swarm: {}",
+        count(members.len(), "node"),
+        named.join(", ")
+    );
     writer.flow(Indent(0, 2), &[Span::plain(text)])
 }
 
@@ -78,7 +104,10 @@ pub(super) fn not_examined(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis)
     let lead = Span::new(Style::Bold, "Not examined:");
     writer.flow(Indent(0, 2), &[lead])?;
     for (subject, gap) in missing.iter().take(MAX_LISTED) {
-        let symbol = Span::new(Style::Yellow, format!("{} ", writer.symbol(Symbol::Unknown)));
+        let symbol = Span::new(
+            Style::Yellow,
+            format!("{} ", writer.symbol(Symbol::Unknown)),
+        );
         let text = Span::plain(format!("{subject}: {}", gap.why));
         let origin = Span::new(Style::Faint, format!(" ({})", gap.source.origin));
         writer.flow(Indent(2, 4), &[symbol, text, origin])?;
@@ -94,7 +123,12 @@ pub(super) fn verdict(
     headline: &Headline,
     elapsed_ms: Option<u64>,
 ) -> io::Result<()> {
-    let Headline { style, symbol, verdict, rest } = headline;
+    let Headline {
+        style,
+        symbol,
+        verdict,
+        rest,
+    } = headline;
     let verdict = Span::solid(*style, format!("{} {verdict}", writer.symbol(*symbol)));
     let rest = match elapsed_ms {
         Some(elapsed) => format!("{} ({}).", rest.trim_end_matches('.'), duration(elapsed)),

@@ -36,7 +36,12 @@ impl Format for Html {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let host = markup(diagnosis.header.host.as_str());
         let diagnosis = &*super::names::named(diagnosis);
-        let Headline { symbol, verdict, rest, .. } = headline(diagnosis);
+        let Headline {
+            symbol,
+            verdict,
+            rest,
+            ..
+        } = headline(diagnosis);
         // Nothing in the page may fetch or run anything, even if something were to slip through.
         writeln!(
             out,
@@ -62,7 +67,11 @@ impl Format for Html {
             Symbol::Healthy => "well",
             Symbol::Skipped | Symbol::Between => "open",
         };
-        writeln!(out, r#"<p class="verdict {tone}"><strong>{verdict}</strong>{}</p>"#, markup(&rest))?;
+        writeln!(
+            out,
+            r#"<p class="verdict {tone}"><strong>{verdict}</strong>{}</p>"#,
+            markup(&rest)
+        )?;
         tiles(diagnosis, out)?;
         facts(diagnosis, self.age, out)?;
         sections::index(diagnosis, out)?;
@@ -95,8 +104,15 @@ fn tiles(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         (tally.passed, "passed", "well"),
     ] {
         let tone = if number > 0 { tone } else { "open" };
-        let word = if number == 1 { word.strip_suffix('s').unwrap_or(word) } else { word };
-        writeln!(out, r#"<li class="{tone}"><strong>{number}</strong> {word}</li>"#)?;
+        let word = if number == 1 {
+            word.strip_suffix('s').unwrap_or(word)
+        } else {
+            word
+        };
+        writeln!(
+            out,
+            r#"<li class="{tone}"><strong>{number}</strong> {word}</li>"#
+        )?;
     }
     writeln!(out, "</ul>")
 }
@@ -105,13 +121,24 @@ fn tiles(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
 fn facts(diagnosis: &Diagnosis, age: Option<Duration>, out: &mut dyn Write) -> io::Result<()> {
     let header = &diagnosis.header;
     let named = |name: &str, value: Option<&str>| {
-        value.filter(|v| !v.is_empty()).map(|v| format!("<bdi>{}</bdi>", markup(&format!("{name}{v}"))))
+        value
+            .filter(|v| !v.is_empty())
+            .map(|v| format!("<bdi>{}</bdi>", markup(&format!("{name}{v}"))))
     };
     let id = |name: &str, value: Option<&str>| {
-        value.filter(|v| !v.is_empty()).map(|v| format!("{name} {}", short(v)))
+        value
+            .filter(|v| !v.is_empty())
+            .map(|v| format!("{name} {}", short(v)))
     };
-    let role = if header.role == "unknown" { "role unknown" } else { &header.role };
-    let engine = header.engine.as_deref().map_or("engine unknown".to_owned(), |v| format!("engine {v}"));
+    let role = if header.role == "unknown" {
+        "role unknown"
+    } else {
+        &header.role
+    };
+    let engine = header
+        .engine
+        .as_deref()
+        .map_or("engine unknown".to_owned(), |v| format!("engine {v}"));
     let nodes = header.members.len();
     let facts = [
         named("", Some(role)),
@@ -125,7 +152,9 @@ fn facts(diagnosis: &Diagnosis, age: Option<Duration>, out: &mut dyn Write) -> i
         Some(format!("taken {}", utc(header.taken))),
         age.map(|age| format!("{} s old", age.as_secs())),
         (nodes > 0).then(|| format!("{nodes} nodes judged as one swarm")),
-        header.unprivileged.then(|| "not root: facts that need root are missing".to_owned()),
+        header
+            .unprivileged
+            .then(|| "not root: facts that need root are missing".to_owned()),
     ];
     writeln!(out, r#"<ul class="facts">"#)?;
     for fact in facts.iter().flatten() {
@@ -139,7 +168,11 @@ fn short(id: &str) -> String {
     let mut chars = id.chars();
     let head: String = chars.by_ref().take(SHORT).collect();
     match chars.next() {
-        Some(_) => format!(r#"<abbr class="id" title="{}">{}…</abbr>"#, markup(id), markup(&head)),
+        Some(_) => format!(
+            r#"<abbr class="id" title="{}">{}…</abbr>"#,
+            markup(id),
+            markup(&head)
+        ),
         None => format!(r#"<span class="id">{}</span>"#, markup(id)),
     }
 }
@@ -166,9 +199,16 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         return Ok(());
     }
     let picture = Picture::new(diagnosis);
-    writeln!(out, "<section id=\"nodes\">\n<h2>{}</h2>", count(nodes, "node"))?;
+    writeln!(
+        out,
+        "<section id=\"nodes\">\n<h2>{}</h2>",
+        count(nodes, "node")
+    )?;
     let open = if picture.shows_trouble() { " open" } else { "" };
-    writeln!(out, "<details{open}><summary>Nodes and the paths between them</summary>\n<figure>")?;
+    writeln!(
+        out,
+        "<details{open}><summary>Nodes and the paths between them</summary>\n<figure>"
+    )?;
     picture.draw(out)?;
     write!(out, "<figcaption><p>")?;
     for (class, text) in [
@@ -187,8 +227,16 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     if !unhealthy.is_empty() {
         let more = unhealthy.len().saturating_sub(MAX_LISTED);
         let more = and_more(more);
-        let names: Vec<_> = unhealthy.iter().take(MAX_LISTED).map(String::as_str).collect();
-        writeln!(out, "<p>With errors or warnings: {}{more}</p>", names.join(", "))?;
+        let names: Vec<_> = unhealthy
+            .iter()
+            .take(MAX_LISTED)
+            .map(String::as_str)
+            .collect();
+        writeln!(
+            out,
+            "<p>With errors or warnings: {}{more}</p>",
+            names.join(", ")
+        )?;
     }
     writeln!(out, "</figcaption>\n</figure></details>\n</section>")
 }
@@ -224,12 +272,18 @@ mod tests {
         let page = page(&sample::warned());
         let (_, body) = page.split_once("<body>").unwrap();
         assert!(body.contains(r#"class="verdict warn""#), "{body}");
-        assert!(!body.contains("spot ill") && !body.contains("link ill"), "{body}");
+        assert!(
+            !body.contains("spot ill") && !body.contains("link ill"),
+            "{body}"
+        );
     }
 
     #[test]
     fn code_in_backticks_is_code_and_markup_in_it_is_not() {
-        assert_eq!(prose("run `a <b>` now"), "run <code class=\"word\">a &lt;b&gt;</code> now");
+        assert_eq!(
+            prose("run `a <b>` now"),
+            "run <code class=\"word\">a &lt;b&gt;</code> now"
+        );
         assert_eq!(prose("one ` alone"), "one ` alone");
     }
 }

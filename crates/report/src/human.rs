@@ -5,7 +5,9 @@ use super::head::{self, verdict};
 use super::headline::headline;
 use super::screen::{self, SCREEN};
 use super::summary::{self, go_on};
-use super::{Detail, Format, Page, finding, ignored, names, peers, service_map, timeline, verdicts, working};
+use super::{
+    Detail, Format, Page, finding, ignored, names, peers, service_map, timeline, verdicts, working,
+};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::FactGroup;
@@ -45,9 +47,13 @@ impl Format for Human {
 /// All between the verdict and the last lines.
 fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
     let verbose = page.verbose;
-    let detail = Detail { verbose, taken: diagnosis.header.taken };
-    let (problems, infos): (Vec<_>, Vec<_>) =
-        grouped(&diagnosis.findings).into_iter().partition(Group::is_problem);
+    let detail = Detail {
+        verbose,
+        taken: diagnosis.header.taken,
+    };
+    let (problems, infos): (Vec<_>, Vec<_>) = grouped(&diagnosis.findings)
+        .into_iter()
+        .partition(Group::is_problem);
     let (full, brief) = if verbose || problems.is_empty() {
         (problems.into_iter().chain(infos).collect(), Vec::new())
     } else {
@@ -61,7 +67,10 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
     }
     for group in brief {
         finding::brief(writer, &group.first.finding)?;
-        group.rest().into_iter().try_for_each(|others| writer.flow(Indent(2, 4), &[Span::plain(others)]))?;
+        group
+            .rest()
+            .into_iter()
+            .try_for_each(|others| writer.flow(Indent(2, 4), &[Span::plain(others)]))?;
     }
     if verbose && diagnosis.services.is_some() {
         writer.blank()?;
@@ -104,7 +113,10 @@ fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) ->
 
 /// The verdict, the causes and the next step; nothing where nothing was found and nothing is incomplete.
 fn quietly(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
-    if diagnosis.findings.is_empty() && diagnosis.open().next().is_none() && diagnosis.open_steps.is_empty() {
+    if diagnosis.findings.is_empty()
+        && diagnosis.open().next().is_none()
+        && diagnosis.open_steps.is_empty()
+    {
         return Ok(());
     }
     head::not_examined(writer, diagnosis)?;
@@ -124,10 +136,23 @@ fn quietly(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) ->
 }
 
 /// A root cause, and the rest of its group; with `-v` each of them in full, under the same number.
-fn causes(writer: &mut ReportWriter<'_>, number: usize, group: &Group<'_>, detail: Detail) -> io::Result<()> {
-    let shown = if detail.verbose { group.causes().collect() } else { vec![group.first] };
+fn causes(
+    writer: &mut ReportWriter<'_>,
+    number: usize,
+    group: &Group<'_>,
+    detail: Detail,
+) -> io::Result<()> {
+    let shown = if detail.verbose {
+        group.causes().collect()
+    } else {
+        vec![group.first]
+    };
     for (at, cause) in shown.iter().enumerate() {
-        let number = if shown.len() > 1 { format!("{number}.{} ", at + 1) } else { format!("{number} ") };
+        let number = if shown.len() > 1 {
+            format!("{number}.{} ", at + 1)
+        } else {
+            format!("{number} ")
+        };
         writer.blank()?;
         finding::write(writer, &number, cause, detail)?;
     }
@@ -147,14 +172,32 @@ mod tests {
     use swarm_terminal::Terminal;
     use swarm_terminal::text::columns;
 
-    const PLAIN: Page = Page { elapsed_ms: Some(84), ..Page::PLAIN };
+    const PLAIN: Page = Page {
+        elapsed_ms: Some(84),
+        ..Page::PLAIN
+    };
 
     fn wide(width: u16) -> Page {
-        Page { terminal: Terminal { width, ..Terminal::PLAIN }, ..PLAIN }
+        Page {
+            terminal: Terminal {
+                width,
+                ..Terminal::PLAIN
+            },
+            ..PLAIN
+        }
     }
 
-    const VERBOSE: Page = Page { verbose: true, ..PLAIN };
-    const ASCII: Page = Page { terminal: Terminal { ascii: true, ..Terminal::PLAIN }, ..PLAIN };
+    const VERBOSE: Page = Page {
+        verbose: true,
+        ..PLAIN
+    };
+    const ASCII: Page = Page {
+        terminal: Terminal {
+            ascii: true,
+            ..Terminal::PLAIN
+        },
+        ..PLAIN
+    };
 
     fn shown(page: Page, diagnosis: &Diagnosis) -> String {
         let mut out = Vec::new();
@@ -167,12 +210,26 @@ mod tests {
     #[ignore = "for eyes"]
     #[expect(clippy::print_stdout, reason = "a person reads it")]
     fn looks_like_this() {
-        for diagnosis in [sample::rich(), sample::healthy(), sample::warned(), sample::blind()] {
+        for diagnosis in [
+            sample::rich(),
+            sample::healthy(),
+            sample::warned(),
+            sample::blind(),
+        ] {
             for page in [
                 PLAIN,
                 wide(120),
-                Page { terminal: Terminal { color: true, ..Terminal::PLAIN }, ..PLAIN },
-                Page { verbose: true, ..PLAIN },
+                Page {
+                    terminal: Terminal {
+                        color: true,
+                        ..Terminal::PLAIN
+                    },
+                    ..PLAIN
+                },
+                Page {
+                    verbose: true,
+                    ..PLAIN
+                },
                 ASCII,
             ] {
                 println!("===== {page:?}\n{}", shown(page, &diagnosis));
@@ -180,9 +237,23 @@ mod tests {
         }
         let mut out = Vec::new();
         for (width, verbose) in [(80, false), (120, true)] {
-            list(&mut sample::CHECKS.iter().map(|check| &check.meta), verbose, width, &mut out).unwrap();
+            list(
+                &mut sample::CHECKS.iter().map(|check| &check.meta),
+                verbose,
+                width,
+                &mut out,
+            )
+            .unwrap();
         }
-        explain(&sample::STALE.meta, Terminal { color: true, ..Terminal::PLAIN }, &mut out).unwrap();
+        explain(
+            &sample::STALE.meta,
+            Terminal {
+                color: true,
+                ..Terminal::PLAIN
+            },
+            &mut out,
+        )
+        .unwrap();
         println!("{}", String::from_utf8(out).unwrap());
     }
 
@@ -214,9 +285,17 @@ mod tests {
             let proof = crate::evidence::text(&first.evidence()[0]);
             assert!(screen.contains(&words(&first.summary)), "{shown}");
             assert!(screen.contains(proof.split(' ').next().unwrap()), "{shown}");
-            if let Some(step) = first.remedy.as_ref().and_then(|remedy| remedy.steps.first()) {
+            if let Some(step) = first
+                .remedy
+                .as_ref()
+                .and_then(|remedy| remedy.steps.first())
+            {
                 assert!(
-                    screen.contains(&words(&format!("{} {}", step.text(), step.commands().join(" ")))),
+                    screen.contains(&words(&format!(
+                        "{} {}",
+                        step.text(),
+                        step.commands().join(" ")
+                    ))),
                     "{shown}"
                 );
             }
@@ -235,9 +314,14 @@ mod tests {
 
     #[test]
     fn a_node_has_its_name_although_no_leader_lists_it() {
-        let shown =
-            shown(PLAIN, &swarm_diagnosis::diagnose(&swarm_diagnosis::demo::without_leader().unwrap()));
-        assert!(shown.contains("node2 (192.0.2.2)") && shown.contains("On node2, then node3:"), "{shown}");
+        let shown = shown(
+            PLAIN,
+            &swarm_diagnosis::diagnose(&swarm_diagnosis::demo::without_leader().unwrap()),
+        );
+        assert!(
+            shown.contains("node2 (192.0.2.2)") && shown.contains("On node2, then node3:"),
+            "{shown}"
+        );
     }
 
     #[test]
@@ -247,17 +331,35 @@ mod tests {
         assert!(shown(PLAIN, &diagnosis).contains("Unhealthy: 1 root cause "));
         diagnosis.findings[0].finding.severity = swarm_model::Severity::Info;
         diagnosis.findings[0].consequences.clear();
-        let shown = shown(Page { here: Some(Here { fixable: true }), ..PLAIN }, &diagnosis);
-        assert!(!shown.contains("Next") && !shown.contains("--fix"), "{shown}");
+        let shown = shown(
+            Page {
+                here: Some(Here { fixable: true }),
+                ..PLAIN
+            },
+            &diagnosis,
+        );
+        assert!(
+            !shown.contains("Next") && !shown.contains("--fix"),
+            "{shown}"
+        );
     }
 
     #[test]
     fn a_quiet_report_is_the_verdict_and_the_last_lines_and_empty_where_all_passed() {
-        let quiet = Page { quiet: true, ..PLAIN };
+        let quiet = Page {
+            quiet: true,
+            ..PLAIN
+        };
         assert_eq!(shown(quiet, &sample::healthy()), "");
         let brief = shown(quiet, &sample::rich());
-        assert!(brief.starts_with("✗ Unhealthy: 2 root causes (9 findings)."), "{brief}");
-        assert!(brief.contains("Next, on m1 (") && !brief.contains("Evidence"), "{brief}");
+        assert!(
+            brief.starts_with("✗ Unhealthy: 2 root causes (9 findings)."),
+            "{brief}"
+        );
+        assert!(
+            brief.contains("Next, on m1 (") && !brief.contains("Evidence"),
+            "{brief}"
+        );
         assert!(shown(quiet, &sample::blind()).starts_with("? Incomplete"));
     }
 
@@ -265,7 +367,10 @@ mod tests {
     fn every_number_of_the_report_agrees() {
         let shown = shown(VERBOSE, &sample::rich());
         assert!(shown.contains("2 root causes (9 findings)"), "{shown}");
-        assert!(shown.replace("\n  ", " ").contains(" 2 checks incomplete."), "{shown}");
+        assert!(
+            shown.replace("\n  ", " ").contains(" 2 checks incomplete."),
+            "{shown}"
+        );
         assert!(shown.contains("\nIncomplete: 2 checks"), "{shown}");
     }
 
@@ -291,13 +396,30 @@ mod tests {
 
     #[test]
     fn no_line_but_a_command_is_wider_than_the_page() {
-        for diagnosis in [sample::rich(), sample::healthy(), sample::warned(), sample::blind()] {
-            let remedies = diagnosis.all_findings().filter_map(|finding| finding.remedy.as_ref());
-            let commands: Vec<String> =
-                remedies.flat_map(|r| &r.steps).flat_map(swarm_model::Step::commands).collect();
+        for diagnosis in [
+            sample::rich(),
+            sample::healthy(),
+            sample::warned(),
+            sample::blind(),
+        ] {
+            let remedies = diagnosis
+                .all_findings()
+                .filter_map(|finding| finding.remedy.as_ref());
+            let commands: Vec<String> = remedies
+                .flat_map(|r| &r.steps)
+                .flat_map(swarm_model::Step::commands)
+                .collect();
             for width in [40, 80, 120] {
                 for verbose in [false, true] {
-                    for line in shown(Page { verbose, ..wide(width) }, &diagnosis).lines() {
+                    for line in shown(
+                        Page {
+                            verbose,
+                            ..wide(width)
+                        },
+                        &diagnosis,
+                    )
+                    .lines()
+                    {
                         let command = commands.iter().any(|command| command == line.trim());
                         assert!(command || columns(line) <= usize::from(width), "{line}");
                     }
@@ -310,12 +432,22 @@ mod tests {
     fn commands_stand_whole_on_lines_of_their_own() {
         let diagnosis = sample::rich();
         let shown = shown(VERBOSE, &diagnosis);
-        assert!(shown.lines().any(|line| line.trim() == sample::LONG_COMMAND), "{shown}");
+        assert!(
+            shown
+                .lines()
+                .any(|line| line.trim() == sample::LONG_COMMAND),
+            "{shown}"
+        );
     }
 
     #[test]
     fn an_ascii_terminal_gets_nothing_but_ascii() {
-        for diagnosis in [sample::rich(), sample::healthy(), sample::warned(), sample::blind()] {
+        for diagnosis in [
+            sample::rich(),
+            sample::healthy(),
+            sample::warned(),
+            sample::blind(),
+        ] {
             for verbose in [false, true] {
                 let shown = shown(Page { verbose, ..ASCII }, &diagnosis);
                 assert!(shown.is_ascii(), "{shown}");
@@ -332,18 +464,42 @@ mod tests {
 
     #[test]
     fn hostile_names_are_shown_and_not_obeyed() {
-        let shown = shown(Page { verbose: true, ..PLAIN }, &sample::rich());
-        assert!(shown.contains("evil\\u{1b}]0;pwned\\u{7}\\u{202e}"), "{shown}");
-        assert!(!shown.contains('\u{202e}') && !shown.contains('\u{7}'), "{shown}");
+        let shown = shown(
+            Page {
+                verbose: true,
+                ..PLAIN
+            },
+            &sample::rich(),
+        );
+        assert!(
+            shown.contains("evil\\u{1b}]0;pwned\\u{7}\\u{202e}"),
+            "{shown}"
+        );
+        assert!(
+            !shown.contains('\u{202e}') && !shown.contains('\u{7}'),
+            "{shown}"
+        );
     }
 
     #[test]
     fn a_healthy_swarm_is_called_healthy() {
         let shown = shown(PLAIN, &sample::healthy());
-        assert!(shown.contains("✓ Healthy: 2 checks passed (84 ms)."), "{shown}");
-        assert!(shown.contains("Peers: 2 of 2 reachable on every tested path"), "{shown}");
-        assert!(shown.contains("✓ Swarm ports: 2377/tcp on 2 of 2 links; 7946/tcp on 2 of 2"), "{shown}");
-        assert!(shown.contains("? Not tried: 7946/udp to m2 and m3"), "{shown}");
+        assert!(
+            shown.contains("✓ Healthy: 2 checks passed (84 ms)."),
+            "{shown}"
+        );
+        assert!(
+            shown.contains("Peers: 2 of 2 reachable on every tested path"),
+            "{shown}"
+        );
+        assert!(
+            shown.contains("✓ Swarm ports: 2377/tcp on 2 of 2 links; 7946/tcp on 2 of 2"),
+            "{shown}"
+        );
+        assert!(
+            shown.contains("? Not tried: 7946/udp to m2 and m3"),
+            "{shown}"
+        );
         assert!(shown.lines().count() <= 6, "{shown}");
     }
 
@@ -372,16 +528,41 @@ mod tests {
         let diagnosis = sample::crowd();
         let brief = shown(PLAIN, &diagnosis);
         assert!(brief.contains("Peers: 29 of 30 reachable"), "{brief}");
-        assert!(brief.contains("and 29 more without a broken path"), "{brief}");
-        assert!(brief.contains("10.0.1.7") && !brief.contains("10.0.1.8"), "{brief}");
-        assert!(shown(Page { verbose: true, ..PLAIN }, &diagnosis).contains("10.0.1.8"));
+        assert!(
+            brief.contains("and 29 more without a broken path"),
+            "{brief}"
+        );
+        assert!(
+            brief.contains("10.0.1.7") && !brief.contains("10.0.1.8"),
+            "{brief}"
+        );
+        assert!(
+            shown(
+                Page {
+                    verbose: true,
+                    ..PLAIN
+                },
+                &diagnosis
+            )
+            .contains("10.0.1.8")
+        );
     }
 
     #[test]
     fn asked_for_all_it_shows_every_check() {
-        let shown = shown(Page { verbose: true, ..PLAIN }, &sample::rich());
+        let shown = shown(
+            Page {
+                verbose: true,
+                ..PLAIN
+            },
+            &sample::rich(),
+        );
         for verdict in &sample::rich().verdicts {
-            assert!(shown.contains(verdict.check.as_ref()), "{} is missing in\n{shown}", verdict.check);
+            assert!(
+                shown.contains(verdict.check.as_ref()),
+                "{} is missing in\n{shown}",
+                verdict.check
+            );
         }
     }
 }

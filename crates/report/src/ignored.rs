@@ -6,30 +6,56 @@ use swarm_terminal::text::count;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// Writes them; nothing where there are none.
-pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) -> io::Result<()> {
+pub(super) fn write(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    verbose: bool,
+) -> io::Result<()> {
     if !diagnosis.ignored.is_empty() {
         writer.blank()?;
         let text = count(diagnosis.ignored.len(), "finding");
-        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Ignored: "), Span::plain(text)])?;
+        writer.flow(
+            Indent(0, 2),
+            &[Span::new(Style::Bold, "Ignored: "), Span::plain(text)],
+        )?;
     }
     for ignored in &diagnosis.ignored {
         let (finding, excuse) = (&ignored.finding, &ignored.excuse);
         let between = writer.symbol(Symbol::Between);
         let line = [
-            Span::plain(format!("{} ", writer.symbol(Symbol::Severity(finding.severity)))),
+            Span::plain(format!(
+                "{} ",
+                writer.symbol(Symbol::Severity(finding.severity))
+            )),
             super::linked(Style::Plain, &finding.check),
-            Span::plain(format!(" {between} {}: {}", finding.subject, finding.summary)),
+            Span::plain(format!(
+                " {between} {}: {}",
+                finding.subject, finding.summary
+            )),
         ];
         writer.flow(Indent(2, 4), &line)?;
-        let until = excuse.until.map(|until| format!("until {until}, ")).unwrap_or_default();
+        let until = excuse
+            .until
+            .map(|until| format!("until {until}, "))
+            .unwrap_or_default();
         let why = format!("{} ({until}{})", excuse.reason, excuse.by);
         writer.flow(Indent(4, 6), &[Span::new(Style::Faint, why)])?;
     }
     if verbose && !diagnosis.notes.is_empty() {
         writer.blank()?;
     }
-    for note in diagnosis.notes.iter().filter(|note| verbose || diagnosis.selection.as_ref() != Some(note)) {
-        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Note: "), Span::plain(format!("{note}."))])?;
+    for note in diagnosis
+        .notes
+        .iter()
+        .filter(|note| verbose || diagnosis.selection.as_ref() != Some(note))
+    {
+        writer.flow(
+            Indent(0, 2),
+            &[
+                Span::new(Style::Bold, "Note: "),
+                Span::plain(format!("{note}.")),
+            ],
+        )?;
     }
     Ok(())
 }
@@ -44,11 +70,20 @@ mod tests {
     fn ignored_findings_are_shown_with_the_reason_and_never_called_healthy() {
         let mut diagnosis = sample::warned();
         let until = Some("2027-01-31".parse().unwrap());
-        let excuse = IgnoreReason { reason: "a third comes".into(), until, by: "--ignore".into() };
-        diagnosis.ignored.push(Ignored { finding: diagnosis.findings.remove(0).finding, excuse });
+        let excuse = IgnoreReason {
+            reason: "a third comes".into(),
+            until,
+            by: "--ignore".into(),
+        };
+        diagnosis.ignored.push(Ignored {
+            finding: diagnosis.findings.remove(0).finding,
+            excuse,
+        });
         diagnosis.notes.push("something was left out".into());
         let mut shown = Vec::new();
-        Human { page: Page::PLAIN }.render(&diagnosis, &mut shown).unwrap();
+        Human { page: Page::PLAIN }
+            .render(&diagnosis, &mut shown)
+            .unwrap();
         let shown = String::from_utf8(shown).unwrap();
         for part in [
             "- No active findings (1 ignored).",

@@ -34,9 +34,13 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
     let mut reasons: BTreeMap<String, (Option<&str>, BTreeSet<&str>)> = BTreeMap::new();
     let denied = denied(diagnosis);
     let is_starting = diagnosis.is_starting();
-    for verdict in diagnosis.open().filter(|verdict| verdict.check != NOT_EXAMINED) {
+    for verdict in diagnosis
+        .open()
+        .filter(|verdict| verdict.check != NOT_EXAMINED)
+    {
         for (_, gap) in verdict.open() {
-            let Reason { what, mut advice } = reason(gap, denied.as_deref(), diagnosis.header.api.is_some());
+            let Reason { what, mut advice } =
+                reason(gap, denied.as_deref(), diagnosis.header.api.is_some());
             // While something starts, the headline's advice to wait is the only one.
             if is_starting && !matches!(gap.why, GapReason::Denied { .. }) {
                 advice = None;
@@ -46,7 +50,9 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
             checks.insert(&verdict.check);
         }
     }
-    let counted = reasons.into_iter().map(|(what, (advice, checks))| (Reason { what, advice }, checks.len()));
+    let counted = reasons
+        .into_iter()
+        .map(|(what, (advice, checks))| (Reason { what, advice }, checks.len()));
     let mut reasons: Vec<_> = counted.collect();
     reasons.sort_by_key(|(_, checks)| Reverse(*checks));
     reasons
@@ -54,20 +60,32 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
 
 /// What a user who is not root was not allowed to see; none for root, and where nothing was denied.
 pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
-    let gaps = diagnosis.open().flat_map(|verdict| verdict.open()).map(|(_, gap)| gap);
-    let gaps =
-        gaps.filter(|gap| diagnosis.header.unprivileged && matches!(gap.why, GapReason::Denied { .. }));
+    let gaps = diagnosis
+        .open()
+        .flat_map(|verdict| verdict.open())
+        .map(|(_, gap)| gap);
+    let gaps = gaps
+        .filter(|gap| diagnosis.header.unprivileged && matches!(gap.why, GapReason::Denied { .. }));
     let needs: BTreeSet<FactGroup> = gaps.map(|gap| gap.source.need).collect();
     // Without the engine, most facts are missing for that reason alone.
     let without_engine = needs.contains(&FactGroup::Info);
-    let others = needs.iter().filter(|need| !without_engine || !OF_ENGINE.contains(need));
+    let others = needs
+        .iter()
+        .filter(|need| !without_engine || !OF_ENGINE.contains(need));
     let mut others: Vec<FactGroup> = others.copied().collect();
     others.sort_by_key(|need| !matches!(need, FactGroup::Firewall | FactGroup::EngineLog));
     let engine = without_engine.then_some("the engine's API");
-    let names: Vec<&str> = engine.into_iter().chain(others.iter().map(|need| need.name())).collect();
+    let names: Vec<&str> = engine
+        .into_iter()
+        .chain(others.iter().map(|need| need.name()))
+        .collect();
     let more = and_more(names.len().saturating_sub(MAX_LISTED));
-    (!names.is_empty())
-        .then(|| format!("permission denied for {}{more}", names[..names.len().min(MAX_LISTED)].join(", ")))
+    (!names.is_empty()).then(|| {
+        format!(
+            "permission denied for {}{more}",
+            names[..names.len().min(MAX_LISTED)].join(", ")
+        )
+    })
 }
 
 fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
@@ -76,21 +94,25 @@ fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
         GapReason::Denied { .. } if denied.is_some() => {
             (denied.unwrap_or_default().to_owned(), Some("run as root"))
         }
-        GapReason::TimedOut { .. } if of_engine => {
-            ("the engine does not answer in time".to_owned(), Some("try a longer --timeout"))
-        }
-        GapReason::TimedOut { .. } => {
-            (format!("{}: {}", gap.source.need.name(), gap.why), Some("try a longer --timeout"))
-        }
-        GapReason::Unreachable { what } if of_engine && !engine_answers => {
-            (what.clone(), Some("start dockerd, or name the engine with -H"))
-        }
-        GapReason::Refused { what, .. } => {
-            (first_sentence(what).to_owned(), Some("run again once that is fixed"))
-        }
-        GapReason::Unreachable { what } | GapReason::Undecidable { what } | GapReason::Starting { what } => {
-            (what.clone(), None)
-        }
+        GapReason::TimedOut { .. } if of_engine => (
+            "the engine does not answer in time".to_owned(),
+            Some("try a longer --timeout"),
+        ),
+        GapReason::TimedOut { .. } => (
+            format!("{}: {}", gap.source.need.name(), gap.why),
+            Some("try a longer --timeout"),
+        ),
+        GapReason::Unreachable { what } if of_engine && !engine_answers => (
+            what.clone(),
+            Some("start dockerd, or name the engine with -H"),
+        ),
+        GapReason::Refused { what, .. } => (
+            first_sentence(what).to_owned(),
+            Some("run again once that is fixed"),
+        ),
+        GapReason::Unreachable { what }
+        | GapReason::Undecidable { what }
+        | GapReason::Starting { what } => (what.clone(), None),
         GapReason::Malformed { .. } => (format!("{}: {}", gap.source.need.name(), gap.why), None),
         why => (why.to_string(), None),
     };
@@ -99,6 +121,8 @@ fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
 
 /// The start of an error of the engine, without the wrapping of gRPC.
 fn first_sentence(error: &str) -> &str {
-    let message = error.split_once(" desc = ").map_or(error, |(_, message)| message);
+    let message = error
+        .split_once(" desc = ")
+        .map_or(error, |(_, message)| message);
     message.split(". ").next().unwrap_or(message)
 }

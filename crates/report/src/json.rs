@@ -136,14 +136,25 @@ impl<'a> Report<'a> {
         let peers = header.peers.iter().map(|peer| Peer {
             name: &peer.name,
             addr: &peer.addr,
-            answers: peer.answers.iter().map(|(attempt, outcome)| answer(attempt, outcome)).collect(),
-            paths: peer.paths.iter().filter(|path| path.state != State::None).collect(),
+            answers: peer
+                .answers
+                .iter()
+                .map(|(attempt, outcome)| answer(attempt, outcome))
+                .collect(),
+            paths: peer
+                .paths
+                .iter()
+                .filter(|path| path.state != State::None)
+                .collect(),
             echoes: peer.echoes,
         });
         let tally = Tally::new(diagnosis);
         Self {
             schema: LAYOUT,
-            tool: Tool { name: "swarm-doctor", version: TOOL_VERSION },
+            tool: Tool {
+                name: "swarm-doctor",
+                version: TOOL_VERSION,
+            },
             host: Host {
                 name: &header.host,
                 role: &header.role,
@@ -199,12 +210,20 @@ fn vital(vital: &vitals::Vital) -> Vital<'_> {
         Health::Starting => "starting",
         Health::Broken => "broken",
     };
-    Vital { kind: vital.part.kind(), name: vital.part.to_string(), state, evidence: &vital.evidence }
+    Vital {
+        kind: vital.part.kind(),
+        name: vital.part.to_string(),
+        state,
+        evidence: &vital.evidence,
+    }
 }
 
 /// Words with spaces are for people.
 fn answer<'a>(attempt: &'a str, outcome: &str) -> Answer<'a> {
-    Answer { attempt, outcome: outcome.replace(' ', "-") }
+    Answer {
+        attempt,
+        outcome: outcome.replace(' ', "-"),
+    }
 }
 
 #[cfg(test)]
@@ -224,12 +243,18 @@ mod tests {
     fn every_report_follows_the_schema() {
         let schema: Value = serde_json::from_str(SCHEMA).unwrap();
         let validator = jsonschema::validator_for(&schema).unwrap();
-        for diagnosis in
-            [sample::rich(), sample::healthy(), sample::warned(), sample::blind(), sample::crowd()]
-        {
+        for diagnosis in [
+            sample::rich(),
+            sample::healthy(),
+            sample::warned(),
+            sample::blind(),
+            sample::crowd(),
+        ] {
             let report: Value = serde_json::from_str(&rendered(&diagnosis)).unwrap();
-            let errors: Vec<String> =
-                validator.iter_errors(&report).map(|e| format!("{}: {e}", e.instance_path())).collect();
+            let errors: Vec<String> = validator
+                .iter_errors(&report)
+                .map(|e| format!("{}: {e}", e.instance_path()))
+                .collect();
             assert!(errors.is_empty(), "{errors:#?}");
         }
     }
@@ -255,26 +280,44 @@ mod tests {
     fn evidence_is_whole() {
         let report: Value = serde_json::from_str(&rendered(&sample::rich())).unwrap();
         let findings = report["findings"].as_array().unwrap();
-        let mut pieces = findings.iter().flat_map(|finding| finding["evidence"].as_array().unwrap());
-        assert!(pieces.any(|piece| piece["text"] == sample::long_line().as_str()), "{report:#}");
+        let mut pieces = findings
+            .iter()
+            .flat_map(|finding| finding["evidence"].as_array().unwrap());
+        assert!(
+            pieces.any(|piece| piece["text"] == sample::long_line().as_str()),
+            "{report:#}"
+        );
     }
 
     #[test]
     fn the_summary_counts_what_the_report_holds() {
         let report: Value = serde_json::from_str(&rendered(&sample::rich())).unwrap();
         let causes = report["findings"].as_array().unwrap();
-        let consequences = causes.iter().flat_map(|cause| cause["consequences"].as_array().unwrap());
+        let consequences = causes
+            .iter()
+            .flat_map(|cause| cause["consequences"].as_array().unwrap());
         let all: Vec<&Value> = causes.iter().chain(consequences).collect();
-        let of = |severity: &str| all.iter().filter(|finding| finding["severity"] == severity).count();
+        let of = |severity: &str| {
+            all.iter()
+                .filter(|finding| finding["severity"] == severity)
+                .count()
+        };
         let summary = &report["summary"];
         assert_eq!(summary["findings"]["errors"], of("error"));
         assert_eq!(summary["findings"]["warnings"], of("warning"));
         let checks = report["checks"].as_array().unwrap();
-        let ended = |status: &str| checks.iter().filter(|check| check["status"] == status).count();
+        let ended = |status: &str| {
+            checks
+                .iter()
+                .filter(|check| check["status"] == status)
+                .count()
+        };
         assert_eq!(summary["checks"]["total"], checks.len());
         assert_eq!(summary["checks"]["passed"], ended("healthy"));
         assert_eq!(summary["checks"]["skipped"], ended("skipped"));
-        for key in ["healthy", "skipped", "unknown", "ignored", "info", "warnings", "errors"] {
+        for key in [
+            "healthy", "skipped", "unknown", "ignored", "info", "warnings", "errors",
+        ] {
             assert_eq!(summary[key], ended(key.trim_end_matches('s')), "{key}");
         }
     }

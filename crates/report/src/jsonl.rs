@@ -32,14 +32,32 @@ impl Format for JsonLines {
             ("peer", taken("peers")),
             ("next", taken("next")),
         ];
-        let Some(schema) = report.get_mut("schema").map(Value::take) else { return Ok(()) };
+        let Some(schema) = report.get_mut("schema").map(Value::take) else {
+            return Ok(());
+        };
         if let Value::Object(head) = &mut report {
             head.retain(|_, value| !value.is_null());
         }
-        json::write(&Line { schema: &schema, kind: "run", content: &report }, false, out)?;
+        json::write(
+            &Line {
+                schema: &schema,
+                kind: "run",
+                content: &report,
+            },
+            false,
+            out,
+        )?;
         for (kind, list) in &lists {
             for content in list {
-                json::write(&Line { schema: &schema, kind, content }, false, out)?;
+                json::write(
+                    &Line {
+                        schema: &schema,
+                        kind,
+                        content,
+                    },
+                    false,
+                    out,
+                )?;
             }
         }
         Ok(())
@@ -61,9 +79,14 @@ mod tests {
         let mut seen = Vec::new();
         for line in text.lines() {
             let mut line: Value = serde_json::from_str(line).unwrap();
-            assert_eq!(line["schema"].take(), schema["properties"]["schema"]["const"]);
+            assert_eq!(
+                line["schema"].take(),
+                schema["properties"]["schema"]["const"]
+            );
             let kind = line["kind"].take().as_str().unwrap().to_owned();
-            line.as_object_mut().unwrap().retain(|name, _| name != "schema" && name != "kind");
+            line.as_object_mut()
+                .unwrap()
+                .retain(|name, _| name != "schema" && name != "kind");
             let list = match kind.as_str() {
                 "finding" => "findings",
                 "check" => "checks",
@@ -75,13 +98,22 @@ mod tests {
                 let items = whole["properties"][list]["items"].take();
                 let one = serde_json::json!({ "$defs": whole["$defs"], "allOf": [items] });
                 let validator = jsonschema::validator_for(&one).unwrap();
-                let errors: Vec<String> = validator.iter_errors(&line).map(|e| e.to_string()).collect();
+                let errors: Vec<String> = validator
+                    .iter_errors(&line)
+                    .map(|e| e.to_string())
+                    .collect();
                 assert!(errors.is_empty(), "{errors:#?} in {line}");
             }
             seen.push(kind);
         }
         assert_eq!(seen[0], "run");
-        assert_eq!(seen.iter().filter(|kind| *kind == "finding").count(), diagnosis.findings.len());
-        assert_eq!(seen.iter().filter(|kind| *kind == "check").count(), diagnosis.verdicts.len());
+        assert_eq!(
+            seen.iter().filter(|kind| *kind == "finding").count(),
+            diagnosis.findings.len()
+        );
+        assert_eq!(
+            seen.iter().filter(|kind| *kind == "check").count(),
+            diagnosis.verdicts.len()
+        );
     }
 }

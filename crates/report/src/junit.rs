@@ -37,7 +37,11 @@ impl Format for Junit {
         }
         let all: Vec<&Verdict> = diagnosis.verdicts.iter().collect();
         writeln!(out, r#"<?xml version="1.0" encoding="UTF-8"?>"#)?;
-        writeln!(out, r#"<testsuites name="swarm-doctor"{}>"#, self.counts(&all))?;
+        writeln!(
+            out,
+            r#"<testsuites name="swarm-doctor"{}>"#,
+            self.counts(&all)
+        )?;
         for (id, (name, verdicts)) in suites.iter().enumerate() {
             self.suite(diagnosis, id, name, verdicts, out)?;
         }
@@ -55,7 +59,10 @@ impl Junit {
         out: &mut dyn Write,
     ) -> io::Result<()> {
         let header = &diagnosis.header;
-        let skipped = verdicts.iter().filter(|verdict| self.end(verdict) == End::Skipped).count();
+        let skipped = verdicts
+            .iter()
+            .filter(|verdict| self.end(verdict) == End::Skipped)
+            .count();
         writeln!(
             out,
             r#"  <testsuite name="{}" id="{id}" package="swarm-doctor"{} skipped="{skipped}" timestamp="{}" hostname="{}">"#,
@@ -73,8 +80,15 @@ impl Junit {
             ("cluster", header.cluster_id.as_deref()),
             ("kernel", Some(&*header.kernel)),
         ];
-        for (name, value) in properties.iter().filter_map(|(name, value)| Some((name, (*value)?))) {
-            writeln!(out, r#"      <property name="{name}" value="{}"/>"#, markup(value))?;
+        for (name, value) in properties
+            .iter()
+            .filter_map(|(name, value)| Some((name, (*value)?)))
+        {
+            writeln!(
+                out,
+                r#"      <property name="{name}" value="{}"/>"#,
+                markup(value)
+            )?;
         }
         writeln!(out, "    </properties>")?;
         for verdict in verdicts {
@@ -83,9 +97,16 @@ impl Junit {
         writeln!(out, "  </testsuite>")
     }
 
-    fn case(&self, diagnosis: &Diagnosis, verdict: &Verdict, out: &mut dyn Write) -> io::Result<()> {
-        let found: Vec<&Finding> =
-            diagnosis.all_findings().filter(|finding| finding.check == verdict.check).collect();
+    fn case(
+        &self,
+        diagnosis: &Diagnosis,
+        verdict: &Verdict,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
+        let found: Vec<&Finding> = diagnosis
+            .all_findings()
+            .filter(|finding| finding.check == verdict.check)
+            .collect();
         let end = self.end(verdict);
         let (name, class) = (markup(&verdict.check), markup(category(&verdict.check)));
         write!(
@@ -97,19 +118,30 @@ impl Junit {
             return writeln!(out, "/>");
         }
         writeln!(out, ">")?;
-        let reasons: BTreeSet<String> =
-            verdict.unknown.iter().map(|(_, gap)| format!("{} ({})", gap.why, gap.source.origin)).collect();
-        let ignored = diagnosis.ignored.iter().filter(|ignored| ignored.finding.check == verdict.check);
+        let reasons: BTreeSet<String> = verdict
+            .unknown
+            .iter()
+            .map(|(_, gap)| format!("{} ({})", gap.why, gap.source.origin))
+            .collect();
+        let ignored = diagnosis
+            .ignored
+            .iter()
+            .filter(|ignored| ignored.finding.check == verdict.check);
         let ignored = ignored.map(|ignored| format!("ignored: {}", ignored.excuse.reason));
         let reasons = ignored.chain(reasons).collect::<Vec<_>>().join("; ");
         match end {
             End::Skipped => writeln!(out, "      <skipped>{}</skipped>", markup(&reasons))?,
             End::Broken => {
                 let reasons = markup(&reasons);
-                writeln!(out, r#"      <error type="unknown" message="{reasons}">{reasons}</error>"#)?;
+                writeln!(
+                    out,
+                    r#"      <error type="unknown" message="{reasons}">{reasons}</error>"#
+                )?;
             }
             End::Failed => {
-                let first = found.first().map(|first| format!("{}: {}", first.subject, first.summary));
+                let first = found
+                    .first()
+                    .map(|first| format!("{}: {}", first.subject, first.summary));
                 writeln!(
                     out,
                     r#"      <failure type="{}" message="{}">{}</failure>"#,
@@ -118,7 +150,11 @@ impl Junit {
                     described(diagnosis, &found)?,
                 )?;
             }
-            End::Passed => writeln!(out, "      <system-out>{}</system-out>", described(diagnosis, &found)?)?,
+            End::Passed => writeln!(
+                out,
+                "      <system-out>{}</system-out>",
+                described(diagnosis, &found)?
+            )?,
         }
         writeln!(out, "    </testcase>")
     }
@@ -134,7 +170,12 @@ impl Junit {
     }
 
     fn counts(&self, verdicts: &[&Verdict]) -> String {
-        let of = |end: End| verdicts.iter().filter(|verdict| self.end(verdict) == end).count();
+        let of = |end: End| {
+            verdicts
+                .iter()
+                .filter(|verdict| self.end(verdict) == end)
+                .count()
+        };
         let (failures, errors) = (of(End::Failed), of(End::Broken));
         let took = verdicts.iter().map(|verdict| verdict.took).sum();
         format!(
@@ -149,14 +190,24 @@ impl Junit {
 fn described(diagnosis: &Diagnosis, found: &[&Finding]) -> io::Result<String> {
     let mut text = String::new();
     for one in found {
-        let cause = diagnosis.findings.iter().find(|cause| std::ptr::eq(&cause.finding, *one));
+        let cause = diagnosis
+            .findings
+            .iter()
+            .find(|cause| std::ptr::eq(&cause.finding, *one));
         let lines = match cause {
             Some(cause) => finding::plain(cause, diagnosis.header.taken)?,
             None => {
-                let of =
-                    diagnosis.findings.iter().find(|c| c.consequences.iter().any(|f| std::ptr::eq(f, *one)));
+                let of = diagnosis
+                    .findings
+                    .iter()
+                    .find(|c| c.consequences.iter().any(|f| std::ptr::eq(f, *one)));
                 let of = of.map(|cause| format!(" ({})", finding::caused_by(cause)));
-                vec![format!("{}: {}{}", one.subject, one.summary, of.unwrap_or_default())]
+                vec![format!(
+                    "{}: {}{}",
+                    one.subject,
+                    one.summary,
+                    of.unwrap_or_default()
+                )]
             }
         };
         for line in lines {
@@ -172,5 +223,7 @@ fn seconds(took: Duration) -> String {
 }
 
 fn category(check: &str) -> &str {
-    check.split_once('/').map_or(check, |(category, _)| category)
+    check
+        .split_once('/')
+        .map_or(check, |(category, _)| category)
 }

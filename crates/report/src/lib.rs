@@ -146,8 +146,13 @@ pub struct Here {
 
 impl Page {
     /// A page in a file.
-    pub const PLAIN: Self =
-        Self { verbose: false, quiet: false, terminal: Terminal::PLAIN, elapsed_ms: None, here: None };
+    pub const PLAIN: Self = Self {
+        verbose: false,
+        quiet: false,
+        terminal: Terminal::PLAIN,
+        elapsed_ms: None,
+        here: None,
+    };
 }
 
 /// How much of the findings is shown, and the time that ages are counted from.

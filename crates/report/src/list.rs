@@ -17,7 +17,10 @@ struct CheckEntry<'a> {
 }
 
 /// Writes the list of checks for programs.
-pub fn json(checks: &mut dyn Iterator<Item = &'static Meta>, out: &mut dyn Write) -> io::Result<()> {
+pub fn json(
+    checks: &mut dyn Iterator<Item = &'static Meta>,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     let listed: Vec<CheckEntry<'_>> = checks
         .map(|meta| CheckEntry {
             id: &meta.id,
@@ -31,16 +34,25 @@ pub fn json(checks: &mut dyn Iterator<Item = &'static Meta>, out: &mut dyn Write
 }
 
 /// Writes each category with its number of checks, and one of them as an example.
-pub fn categories(checks: &mut dyn Iterator<Item = &'static Meta>, out: &mut dyn Write) -> io::Result<()> {
+pub fn categories(
+    checks: &mut dyn Iterator<Item = &'static Meta>,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     let mut categories = std::collections::BTreeMap::new();
     for meta in checks {
-        categories.entry(meta.id.split('/').next().unwrap_or_default()).or_insert((0, &meta.id)).0 += 1;
+        categories
+            .entry(meta.id.split('/').next().unwrap_or_default())
+            .or_insert((0, &meta.id))
+            .0 += 1;
     }
     writeln!(out, "CATEGORY  CHECKS  FOR EXAMPLE")?;
     for (name, (count, example)) in categories {
         writeln!(out, "{name:<9} {count:>6}  {example}")?;
     }
-    writeln!(out, "\n`list CATEGORY` shows its checks, and `list -v` shows all.")
+    writeln!(
+        out,
+        "\n`list CATEGORY` shows its checks, and `list -v` shows all."
+    )
 }
 
 /// Writes the list of checks as a table; `verbose` adds the facts that each check reads.
@@ -51,15 +63,30 @@ pub fn list(
     out: &mut dyn Write,
 ) -> io::Result<()> {
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Dynamic);
+    table
+        .load_style(presets::NOTHING)
+        .set_content_arrangement(ContentArrangement::Dynamic);
     table.set_width(width.clamp(60, 160));
-    let titles: &[&str] =
-        if verbose { &["CHECK", "SEVERITY", "FINDS", "READS"] } else { &["CHECK", "SEVERITY", "FINDS"] };
+    let titles: &[&str] = if verbose {
+        &["CHECK", "SEVERITY", "FINDS", "READS"]
+    } else {
+        &["CHECK", "SEVERITY", "FINDS"]
+    };
     table.set_header(titles.iter().copied());
     for meta in checks {
-        let mut cells = vec![meta.id.to_string(), meta.severity.as_str().to_owned(), meta.title.to_string()];
+        let mut cells = vec![
+            meta.id.to_string(),
+            meta.severity.as_str().to_owned(),
+            meta.title.to_string(),
+        ];
         if verbose {
-            cells.push(meta.needs.iter().map(|need| need.name()).collect::<Vec<_>>().join(", "));
+            cells.push(
+                meta.needs
+                    .iter()
+                    .map(|need| need.name())
+                    .collect::<Vec<_>>()
+                    .join(", "),
+            );
         }
         table.add_row(cells);
     }
@@ -90,7 +117,13 @@ mod tests {
 
     fn listed(verbose: bool) -> String {
         let mut out = Vec::new();
-        list(&mut CHECKS.iter().map(|check| &check.meta), verbose, 80, &mut out).unwrap();
+        list(
+            &mut CHECKS.iter().map(|check| &check.meta),
+            verbose,
+            80,
+            &mut out,
+        )
+        .unwrap();
         String::from_utf8(out).unwrap()
     }
 
@@ -99,7 +132,12 @@ mod tests {
         for verbose in [false, true] {
             let shown = listed(verbose);
             for check in CHECKS {
-                assert!(shown.lines().any(|line| line.starts_with(check.meta.id.as_ref())), "{shown}");
+                assert!(
+                    shown
+                        .lines()
+                        .any(|line| line.starts_with(check.meta.id.as_ref())),
+                    "{shown}"
+                );
             }
             assert!(shown.lines().all(|line| columns(line) <= 80), "{shown}");
             assert_eq!(shown.contains("READS"), verbose, "{shown}");

@@ -10,9 +10,14 @@ pub fn log_line(findings: &[Finding], terminal: Terminal, out: &mut dyn Write) -
     let mut writer = ReportWriter::new(out, terminal);
     for finding in findings {
         let severity = Span::new(Style::of(finding.severity), finding.severity.as_str());
-        writer.items(Indent(0, 2), vec![super::linked(Style::Bold, &finding.check), severity])?;
+        writer.items(
+            Indent(0, 2),
+            vec![super::linked(Style::Bold, &finding.check), severity],
+        )?;
         writer.flow(Indent(2, 2), &[Span::plain(finding.summary.as_str())])?;
-        let Some(remedy) = &finding.remedy else { continue };
+        let Some(remedy) = &finding.remedy else {
+            continue;
+        };
         let lead = Span::new(Style::Bold, "Remedy: ");
         writer.flow(Indent(2, 4), &[lead, Span::plain(remedy.title.as_ref())])?;
         for step in &remedy.steps {

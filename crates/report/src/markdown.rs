@@ -25,7 +25,11 @@ impl Format for Markdown {
         let diagnosis = &*names::named(diagnosis);
         let header = &diagnosis.header;
         let headline = headline(diagnosis);
-        writeln!(out, "# Docker Swarm report of {}\n", text(header.host.as_str()))?;
+        writeln!(
+            out,
+            "# Docker Swarm report of {}\n",
+            text(header.host.as_str())
+        )?;
         writeln!(out, "**{}**{}\n", headline.verdict, text(&headline.rest))?;
         let engine = header.engine.as_deref().unwrap_or("unknown");
         writeln!(
@@ -46,11 +50,22 @@ impl Format for Markdown {
         if diagnosis.open().next().is_some() {
             writeln!(out, "## Incomplete\n")?;
             for (subject, gap) in diagnosis.not_examined() {
-                writeln!(out, "- {}", text(&format!("{subject} was not examined: {}", gap.why)))?;
+                writeln!(
+                    out,
+                    "- {}",
+                    text(&format!("{subject} was not examined: {}", gap.why))
+                )?;
             }
             for (Reason { what, advice }, checks) in reasons(diagnosis) {
-                let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
-                writeln!(out, "- {}: {}", count(checks, "check"), text(&format!("{what}{advice}")))?;
+                let advice = advice
+                    .map(|advice| format!("; {advice}"))
+                    .unwrap_or_default();
+                writeln!(
+                    out,
+                    "- {}: {}",
+                    count(checks, "check"),
+                    text(&format!("{what}{advice}"))
+                )?;
             }
             writeln!(out)?;
         }
@@ -89,7 +104,13 @@ fn one(number: usize, cause: &Cause, taken: Timestamp, out: &mut dyn Write) -> i
         writeln!(out, "Consequences:\n")?;
         for found in cause.consequences.iter().take(CONSEQUENCES) {
             let subject = text(&found.subject.to_string());
-            writeln!(out, "- {} {}: {}", code(&found.check), subject, text(&found.summary))?;
+            writeln!(
+                out,
+                "- {} {}: {}",
+                code(&found.check),
+                subject,
+                text(&found.summary)
+            )?;
         }
         if let more @ 1.. = cause.consequences.len().saturating_sub(CONSEQUENCES) {
             writeln!(out, "- and {}", count(more, "more finding"))?;
@@ -104,7 +125,11 @@ fn proofs(found: &Finding, taken: Timestamp, out: &mut dyn Write) -> io::Result<
         .evidence()
         .iter()
         .map(|piece| {
-            let shown = format!("{}: {}", evidence::origin(piece, taken), evidence::text(piece));
+            let shown = format!(
+                "{}: {}",
+                evidence::origin(piece, taken),
+                evidence::text(piece)
+            );
             cut(&clean(&shown, false), EVIDENCE, false).into_owned()
         })
         .collect();
@@ -112,15 +137,31 @@ fn proofs(found: &Finding, taken: Timestamp, out: &mut dyn Write) -> io::Result<
 }
 
 fn act(number: usize, step: &Step, out: &mut dyn Write) -> io::Result<()> {
-    writeln!(out, "{number}. On {}: {}\n", code(&step.target().to_string()), text(&step.text()))?;
-    let commands: Vec<String> =
-        step.commands().iter().map(|command| clean(command, false).into_owned()).collect();
-    if commands.is_empty() { Ok(()) } else { block("   ", &commands, out) }
+    writeln!(
+        out,
+        "{number}. On {}: {}\n",
+        code(&step.target().to_string()),
+        text(&step.text())
+    )?;
+    let commands: Vec<String> = step
+        .commands()
+        .iter()
+        .map(|command| clean(command, false).into_owned())
+        .collect();
+    if commands.is_empty() {
+        Ok(())
+    } else {
+        block("   ", &commands, out)
+    }
 }
 
 /// Lines as they are, between fences that are longer than any in them.
 fn block(indent: &str, lines: &[String], out: &mut dyn Write) -> io::Result<()> {
-    let longest = lines.iter().map(|line| ticks(line)).max().unwrap_or_default();
+    let longest = lines
+        .iter()
+        .map(|line| ticks(line))
+        .max()
+        .unwrap_or_default();
     let fence = "`".repeat(3.max(longest + 1));
     writeln!(out, "{indent}{fence}text")?;
     for line in lines {
@@ -133,13 +174,20 @@ fn block(indent: &str, lines: &[String], out: &mut dyn Write) -> io::Result<()> 
 fn code(name: &str) -> String {
     let name = clean(name, false);
     let ticks = "`".repeat(ticks(&name) + 1);
-    let space = if name.starts_with('`') || name.ends_with('`') || name.is_empty() { " " } else { "" };
+    let space = if name.starts_with('`') || name.ends_with('`') || name.is_empty() {
+        " "
+    } else {
+        ""
+    };
     format!("{ticks}{space}{name}{space}{ticks}")
 }
 
 /// The longest run of backticks.
 fn ticks(text: &str) -> usize {
-    text.split(|char| char != '`').map(str::len).max().unwrap_or_default()
+    text.split(|char| char != '`')
+        .map(str::len)
+        .max()
+        .unwrap_or_default()
 }
 
 /// Prose in which nothing is markup, an element, a link, a mention or a reference. Some readers look for the last three
@@ -148,18 +196,26 @@ fn text(prose: &str) -> String {
     const COMMENT: &str = "<!---->";
     let prose = clean(prose.trim(), false);
     // A number, a dot and a space begin a list.
-    let digits = prose.len() - prose.trim_start_matches(|char: char| char.is_ascii_digit()).len();
+    let digits = prose.len()
+        - prose
+            .trim_start_matches(|char: char| char.is_ascii_digit())
+            .len();
     let mut shown = String::with_capacity(prose.len() + 16);
     let mut before = ' ';
     for (at, char) in prose.char_indices() {
         match char {
             '@' | '#' | '!' => shown.extend(['\\', char]),
             '-' | '=' if at == 0 => shown.extend(['\\', char]),
-            '.' if at == digits && prose[at + 1..].chars().next().is_none_or(char::is_whitespace) => {
+            '.' if at == digits
+                && prose[at + 1..]
+                    .chars()
+                    .next()
+                    .is_none_or(char::is_whitespace) =>
+            {
                 shown.extend(['\\', char]);
             }
-            '\\' | '`' | '*' | '_' | '{' | '}' | '[' | ']' | '<' | '>' | '(' | ')' | '+' | '|' | '~'
-            | '&' | '$' => {
+            '\\' | '`' | '*' | '_' | '{' | '}' | '[' | ']' | '<' | '>' | '(' | ')' | '+' | '|'
+            | '~' | '&' | '$' => {
                 shown.extend(['\\', char]);
             }
             _ => shown.push(char),
@@ -181,10 +237,19 @@ mod tests {
 
     #[test]
     fn prose_stays_prose() {
-        assert_eq!(text("10.0.0.1:7946/tcp of web-1 is shut"), "10.0.0.1:7946/tcp of web-1 is shut");
+        assert_eq!(
+            text("10.0.0.1:7946/tcp of web-1 is shut"),
+            "10.0.0.1:7946/tcp of web-1 is shut"
+        );
         assert_eq!(text("10. of web"), "10\\. of web");
-        assert_eq!(text("- http://x @team #1"), "\\- http:/<!---->/x \\@<!---->team \\#<!---->1");
-        assert_eq!(text("<b>*a*</b>\n# b"), "\\<b\\>\\*a\\*\\</b\\>⏎\\#<!----> b");
+        assert_eq!(
+            text("- http://x @team #1"),
+            "\\- http:/<!---->/x \\@<!---->team \\#<!---->1"
+        );
+        assert_eq!(
+            text("<b>*a*</b>\n# b"),
+            "\\<b\\>\\*a\\*\\</b\\>⏎\\#<!----> b"
+        );
     }
 
     #[test]
@@ -193,6 +258,9 @@ mod tests {
         assert_eq!(code("`"), "`` ` ``");
         let mut out = Vec::new();
         block("", &["````".to_owned()], &mut out).unwrap();
-        assert_eq!(String::from_utf8(out).unwrap(), "`````text\n````\n`````\n\n");
+        assert_eq!(
+            String::from_utf8(out).unwrap(),
+            "`````text\n````\n`````\n\n"
+        );
     }
 }

@@ -33,8 +33,19 @@ struct Tool {
 
 /// Writes the matrix for programs.
 pub fn json(matrix: &Matrix, out: &mut dyn Write) -> io::Result<()> {
-    let tool = Tool { name: "swarm-doctor", version: env!("CARGO_PKG_VERSION") };
-    super::json::write(&Document { schema: LAYOUT, tool, matrix }, true, out)
+    let tool = Tool {
+        name: "swarm-doctor",
+        version: env!("CARGO_PKG_VERSION"),
+    };
+    super::json::write(
+        &Document {
+            schema: LAYOUT,
+            tool,
+            matrix,
+        },
+        true,
+        out,
+    )
 }
 
 /// Writes the matrix for people: a row for each node, a column for each layer, then the reason of each symbol.
@@ -46,11 +57,22 @@ pub fn table(matrix: &Matrix, terminal: Terminal, out: &mut dyn Write) -> io::Re
     };
     let taken = format!("taken {}", swarm_terminal::text::utc(matrix.taken));
     let from = format!("Paths from {}", matrix.host);
-    writer
-        .items(Indent(0, 2), vec![Span::new(Style::Bold, from), Span::plain(taken), Span::plain(listened)])?;
+    writer.items(
+        Indent(0, 2),
+        vec![
+            Span::new(Style::Bold, from),
+            Span::plain(taken),
+            Span::plain(listened),
+        ],
+    )?;
     if let Some(why) = &matrix.why {
-        return writer
-            .flow(Indent(0, 2), &[Span::plain(format!("{} {why}", writer.symbol(Symbol::Unknown)))]);
+        return writer.flow(
+            Indent(0, 2),
+            &[Span::plain(format!(
+                "{} {why}",
+                writer.symbol(Symbol::Unknown)
+            ))],
+        );
     }
     writer.blank()?;
     rows(&mut writer, matrix, terminal.width >= WIDE)?;
@@ -66,8 +88,15 @@ pub fn table(matrix: &Matrix, terminal: Terminal, out: &mut dyn Write) -> io::Re
             State::Unknown => "unknown",
             State::None => "n/a",
         };
-        let style = if number > 0 { style(state) } else { Style::Plain };
-        Span::new(style, format!("{} {number} {words}", writer.symbol(symbol(state))))
+        let style = if number > 0 {
+            style(state)
+        } else {
+            Style::Plain
+        };
+        Span::new(
+            style,
+            format!("{} {number} {words}", writer.symbol(symbol(state))),
+        )
     });
     writer.items(Indent(0, 2), tally.into())
 }
@@ -92,9 +121,15 @@ pub(super) fn style(state: State) -> Style {
 
 fn rows(writer: &mut ReportWriter<'_>, matrix: &Matrix, wide: bool) -> io::Result<()> {
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Dynamic);
+    table
+        .load_style(presets::NOTHING)
+        .set_content_arrangement(ContentArrangement::Dynamic);
     table.set_width(u16::try_from(writer.room(0)).unwrap_or(u16::MAX));
-    let titles: &[&str] = if wide { &["node", "address"] } else { &["node"] };
+    let titles: &[&str] = if wide {
+        &["node", "address"]
+    } else {
+        &["node"]
+    };
     let titles = titles.iter().map(ToString::to_string);
     table.set_header(titles.chain(Layer::ALL.iter().map(ToString::to_string)));
     for row in &matrix.peers {
@@ -145,8 +180,15 @@ fn notes(writer: &mut ReportWriter<'_>, matrix: &Matrix, state: State) -> io::Re
     let mut notes: Vec<(&Path, Vec<&Row>)> = Vec::new();
     for layer in Layer::ALL {
         for row in &matrix.peers {
-            for path in row.paths.iter().filter(|path| path.layer == layer && path.state == state) {
-                match notes.iter_mut().find(|(other, _)| other.layer == layer && other.why == path.why) {
+            for path in row
+                .paths
+                .iter()
+                .filter(|path| path.layer == layer && path.state == state)
+            {
+                match notes
+                    .iter_mut()
+                    .find(|(other, _)| other.layer == layer && other.why == path.why)
+                {
                     Some((_, rows)) => rows.push(row),
                     None => notes.push((path, vec![row])),
                 }
@@ -157,7 +199,11 @@ fn notes(writer: &mut ReportWriter<'_>, matrix: &Matrix, state: State) -> io::Re
         writer.blank()?;
     }
     for (path, rows) in notes {
-        let mut names: Vec<_> = rows.iter().take(MAX_LISTED).map(|row| row.name.as_str()).collect();
+        let mut names: Vec<_> = rows
+            .iter()
+            .take(MAX_LISTED)
+            .map(|row| row.name.as_str())
+            .collect();
         let more = rows.len().saturating_sub(MAX_LISTED);
         let more = format!("{more} more");
         if rows.len() > MAX_LISTED {
@@ -165,7 +211,10 @@ fn notes(writer: &mut ReportWriter<'_>, matrix: &Matrix, state: State) -> io::Re
         }
         let lead = format!("{} {} ", writer.symbol(symbol(state)), path.layer);
         let text = format!("{}: {}", names.join(", "), path.why);
-        writer.flow(Indent(0, 4), &[Span::new(style(state), lead), Span::plain(text)])?;
+        writer.flow(
+            Indent(0, 4),
+            &[Span::new(style(state), lead), Span::plain(text)],
+        )?;
     }
     Ok(())
 }

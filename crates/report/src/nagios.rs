@@ -23,25 +23,39 @@ pub struct Nagios {
 
 impl Format for Nagios {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        let state = match diagnosis.exit_code(self.fail_on.of_plugin(), self.allow_unknown).of_plugin() {
+        let state = match diagnosis
+            .exit_code(self.fail_on.of_plugin(), self.allow_unknown)
+            .of_plugin()
+        {
             0 => "OK",
             1 => "WARNING",
             2 => "CRITICAL",
             _ => "UNKNOWN",
         };
         let tally = Tally::new(diagnosis);
-        let Tally { errors, warnings, incomplete, .. } = tally;
+        let Tally {
+            errors,
+            warnings,
+            incomplete,
+            ..
+        } = tally;
         let text = if tally.findings().is_empty() {
             tally.checks()
         } else {
             format!("{}, {}", tally.findings(), tally.checks())
         };
         let worst = diagnosis.findings.first().map(|cause| &cause.finding);
-        let worst = worst.map(|found| format!(": {} on {}: {}", found.check, found.subject, found.summary));
+        let worst =
+            worst.map(|found| format!(": {} on {}: {}", found.check, found.subject, found.summary));
         let first = format!("SWARM {state} - {text}{}", worst.unwrap_or_default());
-        let seconds = format!("{}.{:03}s", diagnosis.header.took_ms / 1000, diagnosis.header.took_ms % 1000);
+        let seconds = format!(
+            "{}.{:03}s",
+            diagnosis.header.took_ms / 1000,
+            diagnosis.header.took_ms % 1000
+        );
         // Thresholds are ranges: more than none is too many.
-        let numbers = format!("errors={errors};;0 warnings={warnings};0 unknown={incomplete} time={seconds}");
+        let numbers =
+            format!("errors={errors};;0 warnings={warnings};0 unknown={incomplete} time={seconds}");
         writeln!(out, "{} | {numbers}", line(&first))?;
         for cause in diagnosis.findings.iter().take(CAUSES) {
             let found = &cause.finding;
@@ -67,7 +81,11 @@ impl Format for Nagios {
 /// A line without the character that begins the numbers.
 fn line(text: &str) -> String {
     let text = clean(text, true).replace('|', "/");
-    if columns(&text) > COLUMNS { cut(&text, COLUMNS, true).into_owned() } else { text }
+    if columns(&text) > COLUMNS {
+        cut(&text, COLUMNS, true).into_owned()
+    } else {
+        text
+    }
 }
 
 #[cfg(test)]
@@ -77,7 +95,12 @@ mod tests {
 
     fn shown(diagnosis: &Diagnosis, fail_on: FailOn, allow_unknown: bool) -> String {
         let mut out = Vec::new();
-        Nagios { fail_on, allow_unknown }.render(diagnosis, &mut out).unwrap();
+        Nagios {
+            fail_on,
+            allow_unknown,
+        }
+        .render(diagnosis, &mut out)
+        .unwrap();
         String::from_utf8(out).unwrap()
     }
 
@@ -91,7 +114,10 @@ mod tests {
             ),
             "{first}"
         );
-        assert!(first.ends_with(" | errors=2;;0 warnings=7;0 unknown=2 time=0.084s"), "{first}");
+        assert!(
+            first.ends_with(" | errors=2;;0 warnings=7;0 unknown=2 time=0.084s"),
+            "{first}"
+        );
         assert_eq!(shown.matches('|').count(), 1, "{shown}");
         assert!(shown.is_ascii(), "{shown}");
     }
@@ -99,10 +125,19 @@ mod tests {
     #[test]
     fn the_state_is_what_the_process_ends_with() {
         let state = |text: &str| text.split(' ').nth(1).unwrap_or_default().to_owned();
-        assert_eq!(state(&shown(&sample::healthy(), FailOn::Error, false)), "OK");
-        assert_eq!(state(&shown(&sample::blind(), FailOn::Error, false)), "UNKNOWN");
+        assert_eq!(
+            state(&shown(&sample::healthy(), FailOn::Error, false)),
+            "OK"
+        );
+        assert_eq!(
+            state(&shown(&sample::blind(), FailOn::Error, false)),
+            "UNKNOWN"
+        );
         assert_eq!(state(&shown(&sample::blind(), FailOn::Error, true)), "OK");
-        assert_eq!(state(&shown(&sample::warned(), FailOn::Error, true)), "WARNING");
+        assert_eq!(
+            state(&shown(&sample::warned(), FailOn::Error, true)),
+            "WARNING"
+        );
         assert_eq!(state(&shown(&sample::rich(), FailOn::Never, true)), "OK");
     }
 }

@@ -10,14 +10,22 @@ type Names<'a> = BTreeMap<&'a str, &'a str>;
 
 /// The diagnosis with the names of the table of peers. Formats for programs keep the addresses: baselines compare them.
 pub(super) fn named(diagnosis: &Diagnosis) -> Cow<'_, Diagnosis> {
-    let peers = diagnosis.header.peers.iter().filter(|peer| peer.name != peer.addr);
-    let names: Names<'_> = peers.map(|peer| (peer.addr.as_str(), peer.name.as_str())).collect();
+    let peers = diagnosis
+        .header
+        .peers
+        .iter()
+        .filter(|peer| peer.name != peer.addr);
+    let names: Names<'_> = peers
+        .map(|peer| (peer.addr.as_str(), peer.name.as_str()))
+        .collect();
     if names.is_empty() || diagnosis.findings.is_empty() {
         return Cow::Borrowed(diagnosis);
     }
     let mut named = diagnosis.clone();
     for cause in &mut named.findings {
-        std::iter::once(&mut cause.finding).chain(&mut cause.consequences).for_each(|it| rename(it, &names));
+        std::iter::once(&mut cause.finding)
+            .chain(&mut cause.consequences)
+            .for_each(|it| rename(it, &names));
     }
     for map_node in &mut named.map.spots {
         if let Some(name) = names.get(map_node.label.as_str()) {
@@ -44,8 +52,13 @@ fn rename(finding: &mut Finding, names: &Names<'_>) {
             *node = name;
         }
     }
-    for step in finding.remedy.iter_mut().flat_map(|remedy| &mut remedy.steps) {
-        if let Step::Manual(Instruction { node, .. }) | Step::Alternative(Instruction { node, .. }) = step
+    for step in finding
+        .remedy
+        .iter_mut()
+        .flat_map(|remedy| &mut remedy.steps)
+    {
+        if let Step::Manual(Instruction { node, .. }) | Step::Alternative(Instruction { node, .. }) =
+            step
             && let Some(name) = name_of(&node.to_string())
         {
             *node = Target::Node(name);
@@ -54,7 +67,9 @@ fn rename(finding: &mut Finding, names: &Names<'_>) {
     // The address stays in the sentence, which may be about the address itself.
     for (addr, name) in used {
         if let Some(at) = alone(&finding.summary, addr) {
-            finding.summary.replace_range(at..at + addr.len(), &format!("{name} ({addr})"));
+            finding
+                .summary
+                .replace_range(at..at + addr.len(), &format!("{name} ({addr})"));
         }
     }
 }

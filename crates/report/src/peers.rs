@@ -14,7 +14,11 @@ const MANY: usize = 20;
 const ALWAYS: [Layer; 4] = [Layer::Icmp, Layer::GossipTcp, Layer::Vxlan, Layer::Mtu];
 
 /// Writes the table; one line where all paths work, and nothing where there are no peers.
-pub(super) fn write(writer: &mut ReportWriter<'_>, header: &Header, verbose: bool) -> io::Result<()> {
+pub(super) fn write(
+    writer: &mut ReportWriter<'_>,
+    header: &Header,
+    verbose: bool,
+) -> io::Result<()> {
     if header.peers.is_empty() {
         return Ok(());
     }
@@ -22,28 +26,49 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, header: &Header, verbose: boo
     let reachable = header.peers.iter().filter(|peer| peer.all_open).count();
     let few = verbose || all <= MANY;
     let text = format!("{reachable} of {all} reachable on every tested path");
-    writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Peers: "), Span::plain(text)])?;
+    writer.flow(
+        Indent(0, 2),
+        &[Span::new(Style::Bold, "Peers: "), Span::plain(text)],
+    )?;
     if reachable == all && !verbose {
         return Ok(());
     }
     let known = |layer: &Layer| {
         let mut paths = header.peers.iter().flat_map(|peer| &peer.paths);
         ALWAYS.contains(layer)
-            || paths.any(|path| path.layer == *layer && matches!(path.state, State::Proven | State::Refuted))
+            || paths.any(|path| {
+                path.layer == *layer && matches!(path.state, State::Proven | State::Refuted)
+            })
     };
     let layers: Vec<Layer> = Layer::ALL.into_iter().filter(known).collect();
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Dynamic);
+    table
+        .load_style(presets::NOTHING)
+        .set_content_arrangement(ContentArrangement::Dynamic);
     table.set_width(u16::try_from(writer.room(2)).unwrap_or(u16::MAX));
     let titles = ["", "node", "address"].map(str::to_owned).into_iter();
     table.set_header(titles.chain(layers.iter().map(ToString::to_string)));
     for peer in header.peers.iter().filter(|peer| few || !peer.all_open) {
-        let symbol = if peer.all_open { Symbol::Healthy } else { Symbol::Severity(Severity::Error) };
+        let symbol = if peer.all_open {
+            Symbol::Healthy
+        } else {
+            Symbol::Severity(Severity::Error)
+        };
         // Without a node list a peer goes by its address, which needs no second column.
-        let name = if peer.name == peer.addr { "-" } else { peer.name.as_str() };
+        let name = if peer.name == peer.addr {
+            "-"
+        } else {
+            peer.name.as_str()
+        };
         let named = [writer.symbol(symbol), name, peer.addr.as_str()].map(str::to_owned);
-        let cells = named.into_iter().chain(layers.iter().map(|layer| cell(writer, peer, *layer)));
-        table.add_row(cells.map(|cell| writer.clean(&cell).into_owned()).collect::<Vec<_>>());
+        let cells = named
+            .into_iter()
+            .chain(layers.iter().map(|layer| cell(writer, peer, *layer)));
+        table.add_row(
+            cells
+                .map(|cell| writer.clean(&cell).into_owned())
+                .collect::<Vec<_>>(),
+        );
     }
     if table.is_empty() {
         return Ok(());
@@ -51,18 +76,23 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, header: &Header, verbose: boo
     for (at, column) in table.column_iter_mut().enumerate() {
         column.set_padding((0, if at == 0 { 1 } else { 2 }));
     }
-    let (good, bad) = (writer.symbol(Symbol::Healthy), writer.symbol(Symbol::Severity(Severity::Error)));
+    let (good, bad) = (
+        writer.symbol(Symbol::Healthy),
+        writer.symbol(Symbol::Severity(Severity::Error)),
+    );
     for (at, line) in table.lines().enumerate() {
         // The symbol stands first on a row's first line, and is all that is coloured.
         let (symbol, rest) = line.split_at(line.find(' ').unwrap_or(0));
         let spans = match symbol {
             _ if at == 0 => [Span::plain(""), Span::solid(Style::Faint, line.trim_end())],
-            symbol if symbol == good => {
-                [Span::new(Style::Green, symbol), Span::solid(Style::Plain, rest.trim_end())]
-            }
-            symbol if symbol == bad => {
-                [Span::new(Style::Red, symbol), Span::solid(Style::Plain, rest.trim_end())]
-            }
+            symbol if symbol == good => [
+                Span::new(Style::Green, symbol),
+                Span::solid(Style::Plain, rest.trim_end()),
+            ],
+            symbol if symbol == bad => [
+                Span::new(Style::Red, symbol),
+                Span::solid(Style::Plain, rest.trim_end()),
+            ],
             _ => [Span::plain(""), Span::solid(Style::Plain, line.trim_end())],
         };
         writer.flow(Indent(2, 2), &spans)?;
@@ -80,7 +110,10 @@ fn cell(writer: &ReportWriter<'_>, peer: &PeerAnswers, layer: Layer) -> String {
     match path.map(|path| (path.state, path.says.as_str())) {
         Some((State::Proven, says)) => says.to_owned(),
         Some((State::Refuted, says)) => {
-            format!("{} {says}", writer.symbol(Symbol::Severity(Severity::Error)))
+            format!(
+                "{} {says}",
+                writer.symbol(Symbol::Severity(Severity::Error))
+            )
         }
         Some((State::Unknown, _)) => writer.symbol(Symbol::Unknown).to_owned(),
         Some((State::None, _)) | None => String::new(),

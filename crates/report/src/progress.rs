@@ -48,9 +48,15 @@ impl Progress {
         let (sender, stages) = channel();
         let stage = stage.to_owned();
         // Without a thread the run goes on without the line.
-        let thread =
-            thread::Builder::new().name("progress".into()).spawn(move || run(out, patience, stage, &stages));
-        Self { line: thread.ok().map(|thread| Line { stage: sender, thread }) }
+        let thread = thread::Builder::new()
+            .name("progress".into())
+            .spawn(move || run(out, patience, stage, &stages));
+        Self {
+            line: thread.ok().map(|thread| Line {
+                stage: sender,
+                thread,
+            }),
+        }
     }
 }
 
@@ -69,7 +75,11 @@ fn run(mut out: impl Write, patience: Duration, mut stage: String, stages: &Rece
     let start = Instant::now();
     let mut shown = false;
     loop {
-        let wait = if shown { REDRAW_INTERVAL } else { patience.saturating_sub(start.elapsed()) };
+        let wait = if shown {
+            REDRAW_INTERVAL
+        } else {
+            patience.saturating_sub(start.elapsed())
+        };
         match stages.recv_timeout(wait) {
             Ok(next) => stage = next,
             Err(RecvTimeoutError::Timeout) => {}
@@ -78,9 +88,16 @@ fn run(mut out: impl Write, patience: Duration, mut stage: String, stages: &Rece
         if start.elapsed() >= patience {
             let stage = clean(&stage, true);
             let stage = cut(&stage, COLUMNS, true);
-            let line = format!("\r\u{1b}[2Kswarm-doctor: {stage} ({} s)", start.elapsed().as_secs());
+            let line = format!(
+                "\r\u{1b}[2Kswarm-doctor: {stage} ({} s)",
+                start.elapsed().as_secs()
+            );
             shown = true;
-            if out.write_all(line.as_bytes()).and_then(|()| out.flush()).is_err() {
+            if out
+                .write_all(line.as_bytes())
+                .and_then(|()| out.flush())
+                .is_err()
+            {
                 return;
             }
         }
@@ -118,7 +135,11 @@ mod tests {
     #[test]
     fn a_quick_run_shows_nothing() {
         let screen = Screen::default();
-        drop(Progress::on(screen.clone(), Duration::from_secs(60), "examining"));
+        drop(Progress::on(
+            screen.clone(),
+            Duration::from_secs(60),
+            "examining",
+        ));
         assert_eq!(screen.text(), "");
     }
 

@@ -19,7 +19,10 @@ impl Format for Prometheus {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let header = &diagnosis.header;
         let mut sheet = Sheet { out };
-        sheet.gauge("swarm_doctor_info", "Version of swarm-doctor, and what it examined.")?;
+        sheet.gauge(
+            "swarm_doctor_info",
+            "Version of swarm-doctor, and what it examined.",
+        )?;
         let info = [
             ("version", TOOL_VERSION),
             ("engine", header.engine.as_deref().unwrap_or_default()),
@@ -27,10 +30,24 @@ impl Format for Prometheus {
             ("cluster", header.cluster_id.as_deref().unwrap_or_default()),
         ];
         sheet.value("swarm_doctor_info", &info, "1")?;
-        sheet.gauge("swarm_doctor_last_run_timestamp_seconds", "When the facts were collected.")?;
-        sheet.value("swarm_doctor_last_run_timestamp_seconds", &[], &header.taken.as_second().to_string())?;
-        sheet.gauge("swarm_doctor_run_duration_seconds", "How long collecting the facts took.")?;
-        sheet.value("swarm_doctor_run_duration_seconds", &[], &seconds(header.took_ms * 1000))?;
+        sheet.gauge(
+            "swarm_doctor_last_run_timestamp_seconds",
+            "When the facts were collected.",
+        )?;
+        sheet.value(
+            "swarm_doctor_last_run_timestamp_seconds",
+            &[],
+            &header.taken.as_second().to_string(),
+        )?;
+        sheet.gauge(
+            "swarm_doctor_run_duration_seconds",
+            "How long collecting the facts took.",
+        )?;
+        sheet.value(
+            "swarm_doctor_run_duration_seconds",
+            &[],
+            &seconds(header.took_ms * 1000),
+        )?;
         checks(diagnosis, &mut sheet)?;
         findings(diagnosis, &mut sheet)?;
         peers(diagnosis, &mut sheet)
@@ -54,7 +71,11 @@ fn checks(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
             Status::Error => "5",
             Status::Ignored => "-1",
         };
-        sheet.value(NAME, &[("check", &verdict.check), ("category", category)], value)?;
+        sheet.value(
+            NAME,
+            &[("check", &verdict.check), ("category", category)],
+            value,
+        )?;
     }
     const CHECKS: &str = "swarm_doctor_checks";
     sheet.gauge(CHECKS, "Number of checks by how they ended.")?;
@@ -67,17 +88,31 @@ fn checks(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
         Status::Warning,
         Status::Error,
     ] {
-        sheet.value(CHECKS, &[("status", status.as_str())], &diagnosis.count(status).to_string())?;
+        sheet.value(
+            CHECKS,
+            &[("status", status.as_str())],
+            &diagnosis.count(status).to_string(),
+        )?;
     }
     Ok(())
 }
 
 fn findings(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
     const NAME: &str = "swarm_doctor_findings";
-    sheet.gauge(NAME, "Number of findings by severity, consequences included.")?;
+    sheet.gauge(
+        NAME,
+        "Number of findings by severity, consequences included.",
+    )?;
     for severity in [Severity::Info, Severity::Warning, Severity::Error] {
-        let number = diagnosis.all_findings().filter(|finding| finding.severity == severity).count();
-        sheet.value(NAME, &[("severity", severity.as_str())], &number.to_string())?;
+        let number = diagnosis
+            .all_findings()
+            .filter(|finding| finding.severity == severity)
+            .count();
+        sheet.value(
+            NAME,
+            &[("severity", severity.as_str())],
+            &number.to_string(),
+        )?;
     }
     const CAUSE: &str = "swarm_doctor_cause";
     sheet.gauge(CAUSE, "A root cause, by its rank; the first 50.")?;
@@ -89,7 +124,11 @@ fn findings(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
         if listed.contains(&key) {
             continue;
         }
-        let labels = [("check", key.0), ("subject", &key.1), ("severity", found.severity.as_str())];
+        let labels = [
+            ("check", key.0),
+            ("subject", &key.1),
+            ("severity", found.severity.as_str()),
+        ];
         sheet.value(CAUSE, &labels, &(at + 1).to_string())?;
         listed.push(key);
     }
@@ -100,7 +139,10 @@ fn findings(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
 fn peers(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
     let map = &diagnosis.map;
     let host = diagnosis.header.host.as_str();
-    let here = map.spots.iter().position(|map_node| map_node.looked_at && map_node.label == host);
+    let here = map
+        .spots
+        .iter()
+        .position(|map_node| map_node.looked_at && map_node.label == host);
     let mut links: Vec<(&Link, [(&str, &str); 2])> = map
         .links
         .iter()
@@ -109,14 +151,19 @@ fn peers(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
             let map_node = map.spots.get(link.to)?;
             Some((
                 link,
-                [("peer", map_node.label.as_str()), ("addr", map_node.addr.as_deref().unwrap_or_default())],
+                [
+                    ("peer", map_node.label.as_str()),
+                    ("addr", map_node.addr.as_deref().unwrap_or_default()),
+                ],
             ))
         })
         .collect();
     links.dedup_by(|(_, one), (_, other)| one == other);
     const REACHABLE: &str = "swarm_doctor_peer_reachable";
-    sheet
-        .gauge(REACHABLE, "Whether a path to another node works: 1 yes, 0 no; absent where it is unknown.")?;
+    sheet.gauge(
+        REACHABLE,
+        "Whether a path to another node works: 1 yes, 0 no; absent where it is unknown.",
+    )?;
     for (link, peer) in &links {
         for path in &link.paths {
             let value = match path.state {
@@ -125,7 +172,11 @@ fn peers(diagnosis: &Diagnosis, sheet: &mut Sheet<'_>) -> io::Result<()> {
                 State::Unknown | State::None => continue,
             };
             let [name, addr] = *peer;
-            sheet.value(REACHABLE, &[name, addr, ("layer", &path.layer.to_string())], value)?;
+            sheet.value(
+                REACHABLE,
+                &[name, addr, ("layer", &path.layer.to_string())],
+                value,
+            )?;
         }
     }
     const RTT: &str = "swarm_doctor_peer_rtt_seconds";
@@ -152,16 +203,24 @@ impl Sheet<'_> {
     }
 
     fn value(&mut self, name: &str, labels: &[(&str, &str)], value: &str) -> io::Result<()> {
-        let labels: Vec<String> =
-            labels.iter().map(|(key, text)| format!("{key}=\"{}\"", label(text))).collect();
-        let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
+        let labels: Vec<String> = labels
+            .iter()
+            .map(|(key, text)| format!("{key}=\"{}\"", label(text)))
+            .collect();
+        let labels = if labels.is_empty() {
+            String::new()
+        } else {
+            format!("{{{}}}", labels.join(","))
+        };
         writeln!(self.out, "{name}{labels} {value}")
     }
 }
 
 /// The value of a label.
 fn label(text: &str) -> String {
-    clean(text, false).replace('\\', "\\\\").replace('"', "\\\"")
+    clean(text, false)
+        .replace('\\', "\\\\")
+        .replace('"', "\\\"")
 }
 
 #[cfg(test)]
@@ -185,7 +244,10 @@ mod tests {
             "swarm_doctor_peer_reachable{peer=\"m3\",addr=\"10.0.1.3\",layer=\"2377/tcp\"} 0",
             "swarm_doctor_peer_rtt_seconds{peer=\"m2\",addr=\"10.0.1.2\"} 0.000310",
         ] {
-            assert!(shown.lines().any(|other| other == line), "{line} is missing in\n{shown}");
+            assert!(
+                shown.lines().any(|other| other == line),
+                "{line} is missing in\n{shown}"
+            );
         }
     }
 

@@ -7,9 +7,16 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 use swarm_terminal::{risk_label, steps};
 
 /// Writes a remedy.
-pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remedy) -> io::Result<()> {
+pub(super) fn write(
+    writer: &mut ReportWriter<'_>,
+    indent: usize,
+    remedy: &Remedy,
+) -> io::Result<()> {
     let lead = Span::new(Style::Bold, "Remedy: ");
-    writer.flow(Indent(indent, indent + 2), &[lead, Span::plain(remedy.title.as_ref())])?;
+    writer.flow(
+        Indent(indent, indent + 2),
+        &[lead, Span::plain(remedy.title.as_ref())],
+    )?;
     let style = match remedy.risk() {
         Risk::Safe => Style::Green,
         Risk::Disruptive | Risk::Manual => Style::Yellow,
@@ -26,6 +33,10 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remed
 
 /// `step 1 of 3`, where the first way of a remedy has more steps than one.
 pub(super) fn first_of(remedy: &Remedy) -> Option<String> {
-    let steps = remedy.steps.iter().take_while(|step| !step.is_alternative()).count();
+    let steps = remedy
+        .steps
+        .iter()
+        .take_while(|step| !step.is_alternative())
+        .count();
     (steps > 1).then(|| format!("step 1 of {steps}"))
 }

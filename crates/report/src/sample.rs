@@ -17,12 +17,27 @@ pub(super) use ailments::{CHECKS, LONG_COMMAND, STALE, long_line};
 /// A probe of one kind to one peer.
 fn probe(at: u8, attempt: Attempt, outcome: Outcome) -> Probe {
     let name = (at != 9).then(|| NodeName(format!("m{at}")));
-    let peer = Peer { addr: [10, 0, 1, at].into(), name, node_id: None, manager_port: Some(2377) };
-    Probe { peer, attempt, outcome, took_us: 310, burst: None, answered_by: None }
+    let peer = Peer {
+        addr: [10, 0, 1, at].into(),
+        name,
+        node_id: None,
+        manager_port: Some(2377),
+    };
+    Probe {
+        peer,
+        attempt,
+        outcome,
+        took_us: 310,
+        burst: None,
+        answered_by: None,
+    }
 }
 
 fn probes(peers: impl Iterator<Item = (u8, Outcome)>) -> Vec<Probe> {
-    let tcp = |port| Attempt::Connect { protocol: Protocol::Tcp, port };
+    let tcp = |port| Attempt::Connect {
+        protocol: Protocol::Tcp,
+        port,
+    };
     peers
         .flat_map(|(at, outcome)| {
             [
@@ -50,8 +65,10 @@ fn diagnosed<'a>(checks: impl IntoIterator<Item = &'a dyn Check>, probes: Vec<Pr
         manifest: manifest.clone(),
         artifacts: BTreeMap::new(),
     });
-    snapshot.hosts[0].probes =
-        Fact::Seen(Sourced { value: probes, source: source(FactGroup::Probes, "probes.json", "probe") });
+    snapshot.hosts[0].probes = Fact::Seen(Sourced {
+        value: probes,
+        source: source(FactGroup::Probes, "probes.json", "probe"),
+    });
     let mut diagnosis = judge(checks, &snapshot, &manifest, &Policy::default());
     let header = &mut diagnosis.header;
     header.role = "manager (leader)".into();
@@ -67,14 +84,24 @@ fn diagnosed<'a>(checks: impl IntoIterator<Item = &'a dyn Check>, probes: Vec<Pr
 
 /// A manager that has moved, what follows from it, a warning beside it, and two locked doors.
 pub(super) fn rich() -> Diagnosis {
-    let peers = [(2, Outcome::Open), (3, Outcome::Filtered), (9, Outcome::NotSent { errno: 1 })];
-    diagnosed(CHECKS.iter().map(|check| *check as &dyn Check), probes(peers.into_iter()))
+    let peers = [
+        (2, Outcome::Open),
+        (3, Outcome::Filtered),
+        (9, Outcome::NotSent { errno: 1 }),
+    ];
+    diagnosed(
+        CHECKS.iter().map(|check| *check as &dyn Check),
+        probes(peers.into_iter()),
+    )
 }
 
 /// Nothing wrong, and every peer answers.
 pub(super) fn healthy() -> Diagnosis {
     let peers = [(2, Outcome::Open), (3, Outcome::Open)];
-    diagnosed([&UPRIGHT as &dyn Check, &EVEN, &IPVS], probes(peers.into_iter()))
+    diagnosed(
+        [&UPRIGHT as &dyn Check, &EVEN, &IPVS],
+        probes(peers.into_iter()),
+    )
 }
 
 /// One warning and no error, on a node that is alone.
@@ -98,12 +125,22 @@ pub(super) fn blind() -> Diagnosis {
         }
     }
     let locked: Vec<Locked> = (1..=12)
-        .map(|at| Locked(Meta { id: format!("swarm/ailment-{at}").into(), ..STALE.meta.clone() }))
+        .map(|at| {
+            Locked(Meta {
+                id: format!("swarm/ailment-{at}").into(),
+                ..STALE.meta.clone()
+            })
+        })
         .collect();
     let mut diagnosis = diagnosed(locked.iter().map(|check| check as &dyn Check), Vec::new());
     let header = &mut diagnosis.header;
-    (header.engine, header.api, header.node_id, header.cluster_id, header.node_addr) =
-        (None, None, None, None, None);
+    (
+        header.engine,
+        header.api,
+        header.node_id,
+        header.cluster_id,
+        header.node_addr,
+    ) = (None, None, None, None, None);
     header.role = "unknown".into();
     header.unprivileged = true;
     diagnosis
@@ -111,7 +148,15 @@ pub(super) fn blind() -> Diagnosis {
 
 /// Thirty peers, of which the seventh does not answer.
 pub(super) fn crowd() -> Diagnosis {
-    let peers =
-        (1..=30).map(|at| (at, if at == 7 { Outcome::Refused { errno: 111 } } else { Outcome::Open }));
+    let peers = (1..=30).map(|at| {
+        (
+            at,
+            if at == 7 {
+                Outcome::Refused { errno: 111 }
+            } else {
+                Outcome::Open
+            },
+        )
+    });
     diagnosed([&IPVS as &dyn Check], probes(peers))
 }

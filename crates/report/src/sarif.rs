@@ -15,19 +15,33 @@ impl Format for Sarif {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let header = &diagnosis.header;
         let host = header.host.as_str();
-        let ids: Vec<&str> = diagnosis.verdicts.iter().map(|verdict| verdict.check.as_ref()).collect();
+        let ids: Vec<&str> = diagnosis
+            .verdicts
+            .iter()
+            .map(|verdict| verdict.check.as_ref())
+            .collect();
         let mut results = Vec::new();
         for cause in &diagnosis.findings {
             results.push(result(&cause.finding, None, &ids, header));
-            results.extend(cause.consequences.iter().map(|found| result(found, Some(cause), &ids, header)));
+            results.extend(
+                cause
+                    .consequences
+                    .iter()
+                    .map(|found| result(found, Some(cause), &ids, header)),
+            );
         }
         for ignored in &diagnosis.ignored {
             let mut result = result(&ignored.finding, None, &ids, header);
-            result["suppressions"] = json!([{ "kind": "external", "justification": ignored.excuse.reason }]);
+            result["suppressions"] =
+                json!([{ "kind": "external", "justification": ignored.excuse.reason }]);
             results.push(result);
         }
         // Each runner of a pipeline has another hostname, and would begin another analysis.
-        let category = if diagnosis.collected.contains_key(&FactGroup::Stack) { "stack" } else { host };
+        let category = if diagnosis.collected.contains_key(&FactGroup::Stack) {
+            "stack"
+        } else {
+            host
+        };
         let run = json!({
             "tool": { "driver": {
                 "name": "swarm-doctor",
@@ -66,7 +80,11 @@ fn rule(id: &str, title: &str) -> Value {
         "properties": { "tags": [id.split('/').next().unwrap_or_default()] },
     });
     if let Some(BuiltIn { meta, .. }) = swarm_checks::built_in().find(|check| check.meta.id == id) {
-        let lines = meta.explain.trim_end().lines().map(|line| line.strip_prefix(' ').unwrap_or(line));
+        let lines = meta
+            .explain
+            .trim_end()
+            .lines()
+            .map(|line| line.strip_prefix(' ').unwrap_or(line));
         let text = lines.collect::<Vec<_>>().join("\n");
         rule["fullDescription"] = json!({ "text": text.split("\n\n").next().unwrap_or_default() });
         rule["help"] = json!({ "text": text, "markdown": text });
@@ -79,7 +97,9 @@ fn rule(id: &str, title: &str) -> Value {
 fn name(id: &str) -> String {
     let words = id.rsplit('/').next().unwrap_or_default().split('-');
     words
-        .map(|word| word.get(..1).unwrap_or_default().to_uppercase() + word.get(1..).unwrap_or_default())
+        .map(|word| {
+            word.get(..1).unwrap_or_default().to_uppercase() + word.get(1..).unwrap_or_default()
+        })
         .collect()
 }
 
@@ -105,7 +125,13 @@ fn result(found: &Finding, cause: Option<&Cause>, ids: &[&str], header: &Header)
     let proofs: Vec<String> = found
         .evidence()
         .iter()
-        .map(|piece| format!("{}: {}", evidence::origin(piece, taken), evidence::text(piece)))
+        .map(|piece| {
+            format!(
+                "{}: {}",
+                evidence::origin(piece, taken),
+                evidence::text(piece)
+            )
+        })
         .collect();
     let mut result = json!({
         "ruleId": found.check,
@@ -142,13 +168,19 @@ fn location(found: &Finding, host: &str) -> Value {
         Evidence::Line { source, line, .. } if source.origin.starts_with('/') => {
             Some((&source.origin, *line))
         }
-        Evidence::Value { source, .. } if source.origin.starts_with('/') => Some((&source.origin, 0)),
+        Evidence::Value { source, .. } if source.origin.starts_with('/') => {
+            Some((&source.origin, 0))
+        }
         _ => None,
     });
     let physical = match (evidence::in_stack(found), file) {
         // Code scanning matches a relative path, or one below the checkout, with a file of the repository.
         (Some((path, line)), _) => {
-            let uri = format!("{}{}", if path.starts_with('/') { "file://" } else { "" }, encoded(path, "/"));
+            let uri = format!(
+                "{}{}",
+                if path.starts_with('/') { "file://" } else { "" },
+                encoded(path, "/")
+            );
             json!({ "artifactLocation": { "uri": uri }, "region": { "startLine": line.max(1) } })
         }
         (None, Some((path, line))) => {
@@ -171,7 +203,10 @@ fn location(found: &Finding, host: &str) -> Value {
 fn encoded(text: &str, kept: &str) -> String {
     text.bytes()
         .map(|byte| match char::from(byte) {
-            char if char.is_ascii_alphanumeric() || "-._~".contains(char) || kept.contains(char) => {
+            char if char.is_ascii_alphanumeric()
+                || "-._~".contains(char)
+                || kept.contains(char) =>
+            {
                 char.to_string()
             }
             _ => format!("%{byte:02X}"),
@@ -181,7 +216,12 @@ fn encoded(text: &str, kept: &str) -> String {
 
 /// What stays the same from run to run.
 fn fingerprint(found: &Finding) -> String {
-    let key = format!("{}\n{}\n{}", found.check, found.subject.kind(), found.subject);
+    let key = format!(
+        "{}\n{}\n{}",
+        found.check,
+        found.subject.kind(),
+        found.subject
+    );
     swarm_os::sha256::of(key)
 }
 
@@ -190,8 +230,9 @@ fn notifications(diagnosis: &Diagnosis, ids: &[&str]) -> Vec<Value> {
     let open = diagnosis.open();
     open.map(|verdict| {
         let gaps = verdict.open();
-        let mut reasons: Vec<String> =
-            gaps.map(|(subject, gap)| format!("{subject}: {}: {}", gap.source.origin, gap.why)).collect();
+        let mut reasons: Vec<String> = gaps
+            .map(|(subject, gap)| format!("{subject}: {}: {}", gap.source.origin, gap.why))
+            .collect();
         reasons.dedup();
         let mut rule = json!({ "id": verdict.check });
         if let Some(at) = ids.iter().position(|id| *id == verdict.check) {
@@ -223,26 +264,52 @@ mod tests {
             let at = usize::try_from(result["ruleIndex"].as_u64().unwrap()).unwrap();
             assert_eq!(run["tool"]["driver"]["rules"][at]["id"], result["ruleId"]);
         }
-        let uri = |at: usize| &results[at]["locations"][0]["physicalLocation"]["artifactLocation"]["uri"];
+        let uri =
+            |at: usize| &results[at]["locations"][0]["physicalLocation"]["artifactLocation"]["uri"];
         assert_eq!(uri(0), "swarm/node/m3");
-        let dns = results.iter().position(|result| result["ruleId"] == "dns/upstream-dead").unwrap();
+        let dns = results
+            .iter()
+            .position(|result| result["ruleId"] == "dns/upstream-dead")
+            .unwrap();
         assert_eq!(uri(dns), "file://m1/var/log/messages");
-        assert_eq!(results[dns]["locations"][0]["physicalLocation"]["region"]["startLine"], 51_200);
-        assert_eq!(run["invocations"][0]["toolExecutionNotifications"].as_array().unwrap().len(), 2);
+        assert_eq!(
+            results[dns]["locations"][0]["physicalLocation"]["region"]["startLine"],
+            51_200
+        );
+        assert_eq!(
+            run["invocations"][0]["toolExecutionNotifications"]
+                .as_array()
+                .unwrap()
+                .len(),
+            2
+        );
     }
 
     #[test]
     fn text_from_the_swarm_is_never_a_link() {
         let mut diagnosis = sample::rich();
         diagnosis.findings[0].finding.summary = r"[a](https://example.org) \[b](1)".into();
-        for (subject, _) in diagnosis.verdicts.iter_mut().flat_map(|verdict| &mut verdict.unknown) {
+        for (subject, _) in diagnosis
+            .verdicts
+            .iter_mut()
+            .flat_map(|verdict| &mut verdict.unknown)
+        {
             *subject = Subject::Service("[c](2)".into());
         }
         let mut out = Vec::new();
         Sarif.render(&diagnosis, &mut out).unwrap();
         let log: Value = serde_json::from_slice(&out).unwrap();
-        let text = |of: &str| log.pointer(&format!("/runs/0/{of}/0/message/text")).unwrap().as_str().unwrap();
-        assert!(text("results").contains(r"\[a\](https://example.org) \\\[b\](1)"), "{}", text("results"));
+        let text = |of: &str| {
+            log.pointer(&format!("/runs/0/{of}/0/message/text"))
+                .unwrap()
+                .as_str()
+                .unwrap()
+        };
+        assert!(
+            text("results").contains(r"\[a\](https://example.org) \\\[b\](1)"),
+            "{}",
+            text("results")
+        );
         assert!(text("invocations/0/toolExecutionNotifications").contains(r"\[c\](2)"));
     }
 

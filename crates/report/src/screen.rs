@@ -2,7 +2,9 @@
 
 use super::grouping::{Group, grouped};
 use super::headline::{Headline, headline};
-use super::{Detail, Page, Terminal, evidence, head, ignored, remedy, service_map, summary, verdicts};
+use super::{
+    Detail, Page, Terminal, evidence, head, ignored, remedy, service_map, summary, verdicts,
+};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Cause, Diagnosis};
 use swarm_model::{Confidence, Effect, Evidence, Remedy, Step};
@@ -37,8 +39,12 @@ enum DetailLevel {
 /// Writes as much as fits one screen. A remedy that is too long for any level keeps its evidence and its alternatives.
 pub(super) fn write(diagnosis: &Diagnosis, page: &Page, out: &mut dyn Write) -> io::Result<()> {
     use DetailLevel::{Alternatives, Consequences, Evidence, Map, Spaced, Steps, Ways};
-    let screen =
-        Screen { diagnosis, page, headline: headline(diagnosis), groups: grouped(&diagnosis.findings) };
+    let screen = Screen {
+        diagnosis,
+        page,
+        headline: headline(diagnosis),
+        groups: grouped(&diagnosis.findings),
+    };
     // A safe alternative, such as opening a port, is often the repair itself. It is worth more than the evidence.
     let mut steps = diagnosis
         .findings
@@ -46,14 +52,20 @@ pub(super) fn write(diagnosis: &Diagnosis, page: &Page, out: &mut dyn Write) -> 
         .take(1)
         .flat_map(|cause| &cause.finding.remedy)
         .flat_map(|remedy| &remedy.steps);
-    let ways = steps.any(|step| step.is_alternative() && step.effect() == Effect::Configures).then_some(Ways);
+    let ways = steps
+        .any(|step| step.is_alternative() && step.effect() == Effect::Configures)
+        .then_some(Ways);
     let levels = [Map, Consequences, Spaced, Alternatives]
         .into_iter()
         .chain(ways)
         .chain([Evidence])
         .map(|level| (level, MAX_CAUSES));
-    let fewer_causes = (MIN_CAUSES..=MAX_CAUSES).rev().map(|causes| (Steps, causes));
-    let fitting = levels.chain(fewer_causes).find(|(level, causes)| screen.fits(*level, *causes));
+    let fewer_causes = (MIN_CAUSES..=MAX_CAUSES)
+        .rev()
+        .map(|causes| (Steps, causes));
+    let fitting = levels
+        .chain(fewer_causes)
+        .find(|(level, causes)| screen.fits(*level, *causes));
     let (level, causes) = fitting.unwrap_or((Alternatives, MIN_CAUSES));
     screen.write(&mut ReportWriter::new(out, page.terminal), level, causes)
 }
@@ -67,17 +79,47 @@ struct Screen<'a> {
 
 impl Screen<'_> {
     fn fits(&self, level: DetailLevel, causes: usize) -> bool {
-        let (mut text, plain) = (Vec::new(), Terminal { color: false, links: false, ..self.page.terminal });
+        let (mut text, plain) = (
+            Vec::new(),
+            Terminal {
+                color: false,
+                links: false,
+                ..self.page.terminal
+            },
+        );
         // Commands are not wrapped, so the terminal breaks them.
-        let rows = |line: &str| columns(line).div_ceil(usize::from(plain.width).max(1)).max(1);
-        self.write(&mut ReportWriter::new(&mut text, plain), level, causes).is_ok()
-            && String::from_utf8_lossy(&text).lines().map(rows).sum::<usize>() <= SCREEN
+        let rows = |line: &str| {
+            columns(line)
+                .div_ceil(usize::from(plain.width).max(1))
+                .max(1)
+        };
+        self.write(&mut ReportWriter::new(&mut text, plain), level, causes)
+            .is_ok()
+            && String::from_utf8_lossy(&text)
+                .lines()
+                .map(rows)
+                .sum::<usize>()
+                <= SCREEN
     }
 
-    fn write(&self, writer: &mut ReportWriter<'_>, level: DetailLevel, max_causes: usize) -> io::Result<()> {
-        let Self { diagnosis, page, headline, groups } = self;
+    fn write(
+        &self,
+        writer: &mut ReportWriter<'_>,
+        level: DetailLevel,
+        max_causes: usize,
+    ) -> io::Result<()> {
+        let Self {
+            diagnosis,
+            page,
+            headline,
+            groups,
+        } = self;
         let space = |writer: &mut ReportWriter<'_>| {
-            if level >= DetailLevel::Spaced { writer.blank() } else { Ok(()) }
+            if level >= DetailLevel::Spaced {
+                writer.blank()
+            } else {
+                Ok(())
+            }
         };
         let problems = groups.iter().filter(|group| group.is_problem()).count();
         let shows_rest = problems == 0 || level >= DetailLevel::Consequences;
@@ -85,7 +127,15 @@ impl Screen<'_> {
         head::verdict(writer, headline, None)?;
         if let Some(group) = groups.first() {
             space(writer)?;
-            list(writer, groups, if shows_rest { max_causes } else { problems.min(max_causes) })?;
+            list(
+                writer,
+                groups,
+                if shows_rest {
+                    max_causes
+                } else {
+                    problems.min(max_causes)
+                },
+            )?;
             let mut services = diagnosis.services.iter().flat_map(|map| &map.services);
             if level == DetailLevel::Map && services.any(|service| !service.calls.is_empty()) {
                 writer.blank()?;
@@ -107,19 +157,32 @@ impl Screen<'_> {
 }
 
 /// The sentences of the first root causes.
-pub(super) fn list(writer: &mut ReportWriter<'_>, groups: &[Group<'_>], max_causes: usize) -> io::Result<()> {
+pub(super) fn list(
+    writer: &mut ReportWriter<'_>,
+    groups: &[Group<'_>],
+    max_causes: usize,
+) -> io::Result<()> {
     for group in groups.iter().take(max_causes) {
         let severity = group.first.severity();
-        let symbol =
-            Span::new(Style::of(severity), format!("{} ", writer.symbol(Symbol::Severity(severity))));
+        let symbol = Span::new(
+            Style::of(severity),
+            format!("{} ", writer.symbol(Symbol::Severity(severity))),
+        );
         writer.flow(
             Indent(0, 2),
-            &[symbol, Span::new(Style::Bold, evidence::without_ids(&group.sentence()))],
+            &[
+                symbol,
+                Span::new(Style::Bold, evidence::without_ids(&group.sentence())),
+            ],
         )?;
     }
     match groups.len().saturating_sub(max_causes) {
         0 => Ok(()),
-        more => writer.line(2, Style::Faint, &format!("and {}", count(more, "more finding"))),
+        more => writer.line(
+            2,
+            Style::Faint,
+            &format!("and {}", count(more, "more finding")),
+        ),
     }
 }
 
@@ -130,11 +193,14 @@ fn details(
     diagnosis: &Diagnosis,
     level: DetailLevel,
 ) -> io::Result<()> {
-    let Cause { finding, consequences } = cause;
+    let Cause {
+        finding,
+        consequences,
+    } = cause;
     let is_new = |piece: &&Evidence| match piece {
-        Evidence::Value { shown, .. } => {
-            !shown.split_once(": ").is_some_and(|(_, rest)| rest.len() > 20 && finding.summary.contains(rest))
-        }
+        Evidence::Value { shown, .. } => !shown
+            .split_once(": ")
+            .is_some_and(|(_, rest)| rest.len() > 20 && finding.summary.contains(rest)),
         _ => true,
     };
     let pieces: Vec<Evidence> = finding
@@ -153,14 +219,27 @@ fn details(
     } else {
         format!(" (confidence {})", finding.confidence.as_str())
     };
-    let lead =
-        Span::new(Style::Bold, format!("Evidence{}{doubt}:", if has_others { " for the first" } else { "" }));
+    let lead = Span::new(
+        Style::Bold,
+        format!(
+            "Evidence{}{doubt}:",
+            if has_others { " for the first" } else { "" }
+        ),
+    );
     match &pieces[..] {
         [] => {}
         [piece] if level < DetailLevel::Spaced => evidence::write_beside(writer, lead, piece)?,
         _ => {
             writer.flow(Indent(0, 2), &[lead])?;
-            evidence::write(writer, 2, &pieces, Detail { verbose: false, taken: diagnosis.header.taken })?;
+            evidence::write(
+                writer,
+                2,
+                &pieces,
+                Detail {
+                    verbose: false,
+                    taken: diagnosis.header.taken,
+                },
+            )?;
         }
     }
     finding
@@ -177,15 +256,36 @@ fn details(
         };
         writer.flow(
             Indent(0, 2),
-            &[Span::new(Style::Bold, "Effect: "), Span::plain(summary::sentence(worst) + &more)],
+            &[
+                Span::new(Style::Bold, "Effect: "),
+                Span::plain(summary::sentence(worst) + &more),
+            ],
         )?;
     }
     super::leads::write(writer, 0, finding)?;
     match &finding.remedy {
-        Some(remedy) if level < DetailLevel::Ways && remedy.steps.iter().any(Step::is_alternative) => {
-            let steps = remedy.steps.iter().filter(|step| !step.is_alternative()).cloned().collect();
-            remedy::write(writer, 0, &Remedy { steps, ..remedy.clone() })?;
-            writer.line(2, Style::Plain, "If that is not possible, -v shows another way.")
+        Some(remedy)
+            if level < DetailLevel::Ways && remedy.steps.iter().any(Step::is_alternative) =>
+        {
+            let steps = remedy
+                .steps
+                .iter()
+                .filter(|step| !step.is_alternative())
+                .cloned()
+                .collect();
+            remedy::write(
+                writer,
+                0,
+                &Remedy {
+                    steps,
+                    ..remedy.clone()
+                },
+            )?;
+            writer.line(
+                2,
+                Style::Plain,
+                "If that is not possible, -v shows another way.",
+            )
         }
         Some(remedy) => remedy::write(writer, 0, remedy),
         None => Ok(()),

@@ -9,10 +9,21 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// The numbers of nodes, services and networks.
 pub(super) fn inventory(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
-    let Some(ServiceMap { services, networks, .. }) = &diagnosis.services else { return Ok(()) };
+    let Some(ServiceMap {
+        services, networks, ..
+    }) = &diagnosis.services
+    else {
+        return Ok(());
+    };
     let nodes = &diagnosis.map.spots;
-    let ready = nodes.iter().filter(|node| node.state.as_deref() == Some("ready")).count();
-    let complete = services.iter().filter(|service| service.tasks.len() >= service.wanted).count();
+    let ready = nodes
+        .iter()
+        .filter(|node| node.state.as_deref() == Some("ready"))
+        .count();
+    let complete = services
+        .iter()
+        .filter(|service| service.tasks.len() >= service.wanted)
+        .count();
     let items = [
         format!("{ready} of {} ready", count(nodes.len(), "node")),
         format!("{complete} of {} running", count(services.len(), "service")),
@@ -22,12 +33,19 @@ pub(super) fn inventory(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) ->
 }
 
 /// Writes at most so many lines of the trees.
-pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, most: usize) -> io::Result<()> {
+pub(super) fn write(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    most: usize,
+) -> io::Result<()> {
     let mut lines = Vec::new();
     for tree in diagnosis.services.iter().flat_map(ServiceMap::trees) {
         draw(writer, &tree, "", true, &mut lines);
     }
-    lines.iter().take(most).try_for_each(|line| writer.flow(Indent(2, 4), line))?;
+    lines
+        .iter()
+        .take(most)
+        .try_for_each(|line| writer.flow(Indent(2, 4), line))?;
     match lines.len().saturating_sub(most) {
         0 => Ok(()),
         more => writer.line(2, Style::Faint, &format!("and {more} more")),
@@ -46,19 +64,38 @@ fn draw(
         State::Unknown => (Style::Faint, writer.symbol(Symbol::Unknown)),
         State::Broken => (Style::Red, writer.symbol(Symbol::Severity(Severity::Error))),
     };
-    let [fork, end, trunk, arrow] =
-        if writer.ascii { ["|-", "`-", "|    ", ">"] } else { ["├─", "└─", "│    ", "→"] };
+    let [fork, end, trunk, arrow] = if writer.ascii {
+        ["|-", "`-", "|    ", ">"]
+    } else {
+        ["├─", "└─", "│    ", "→"]
+    };
     let (service, mut line, mut below) = (branch.service, Vec::new(), String::new());
     if let Some((style, symbol)) = branch.hop.map(look) {
-        line.push(Span::solid(Style::Faint, format!("{above}{}", if is_last { end } else { fork })));
+        line.push(Span::solid(
+            Style::Faint,
+            format!("{above}{}", if is_last { end } else { fork }),
+        ));
         line.push(Span::solid(style, format!("{symbol}{arrow} ")));
         below = format!("{above}{}", if is_last { "     " } else { trunk });
     }
     let (style, symbol) = look(service.state());
-    let mark = if service.state() == State::Holds { String::new() } else { format!(" {symbol}") };
+    let mark = if service.state() == State::Holds {
+        String::new()
+    } else {
+        format!(" {symbol}")
+    };
     line.push(Span::plain(service.name.clone()));
-    line.push(Span::new(style, format!(" {}/{}{mark}", service.tasks.len(), service.wanted)));
-    line.extend(service.ports.iter().take(6).map(|port| Span::new(Style::Cyan, format!(" :{port}"))));
+    line.push(Span::new(
+        style,
+        format!(" {}/{}{mark}", service.tasks.len(), service.wanted),
+    ));
+    line.extend(
+        service
+            .ports
+            .iter()
+            .take(6)
+            .map(|port| Span::new(Style::Cyan, format!(" :{port}"))),
+    );
     lines.push(line);
     for (at, next) in branch.below.iter().enumerate() {
         draw(writer, next, &below, at + 1 == branch.below.len(), lines);

@@ -18,7 +18,10 @@ impl Format for Short {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let mut writer = ReportWriter::new(out, self.page.terminal);
         for (subject, gap) in diagnosis.not_examined() {
-            let lead = Span::new(Style::Yellow, format!("{} not examined", writer.symbol(Symbol::Unknown)));
+            let lead = Span::new(
+                Style::Yellow,
+                format!("{} not examined", writer.symbol(Symbol::Unknown)),
+            );
             writer.whole(&[lead, Span::plain(format!(" {subject}: {}", gap.why))])?;
         }
         for group in grouping::grouped(&diagnosis.findings) {
@@ -32,7 +35,10 @@ impl Format for Short {
             parts.extend(group.rest());
             let fix = first_step(finding).unwrap_or_default();
             writer.whole(&[
-                Span::new(Style::of(finding.severity), format!("{symbol} {}", finding.severity.as_str())),
+                Span::new(
+                    Style::of(finding.severity),
+                    format!("{symbol} {}", finding.severity.as_str()),
+                ),
                 Span::plain(format!(" ({}) ", finding.confidence.as_str())),
                 super::linked(Style::Bold, &finding.check),
                 Span::plain(parts.join("; ")),
@@ -45,7 +51,11 @@ impl Format for Short {
         }
         let between = Span::plain(format!(" {} ", writer.symbol(Symbol::Between)));
         let tally = summary::tally(diagnosis, self.page.elapsed_ms);
-        let line: Vec<_> = tally.into_iter().flat_map(|item| [between.clone(), item]).skip(1).collect();
+        let line: Vec<_> = tally
+            .into_iter()
+            .flat_map(|item| [between.clone(), item])
+            .skip(1)
+            .collect();
         writer.whole(&line)
     }
 }
@@ -57,7 +67,9 @@ fn first_step(finding: &Finding) -> Option<(String, String)> {
     }
     let remedy = finding.remedy.as_ref()?;
     let step = remedy.steps.first()?;
-    let number = super::remedy::first_of(remedy).map(|number| format!("{number}, ")).unwrap_or_default();
+    let number = super::remedy::first_of(remedy)
+        .map(|number| format!("{number}, "))
+        .unwrap_or_default();
     let place = format!(" | {number}on {}: ", step.target());
     Some(match step.commands().as_slice() {
         [command] => (place, command.clone()),
@@ -73,7 +85,9 @@ mod tests {
     #[test]
     fn each_cause_is_one_line_with_its_first_command_and_the_tally_is_the_last() {
         let mut out = Vec::new();
-        Short { page: Page::PLAIN }.render(&sample::rich(), &mut out).unwrap();
+        Short { page: Page::PLAIN }
+            .render(&sample::rich(), &mut out)
+            .unwrap();
         let shown = String::from_utf8(out).unwrap();
         let lines: Vec<&str> = shown.lines().collect();
         assert_eq!(lines.len(), sample::rich().findings.len() + 1, "{shown}");
@@ -82,7 +96,13 @@ mod tests {
             "✗ error (high) swarm/stale-advertise-addr m3: raft knows this manager as 192.0.2.3:2377, which no \
              interface holds; 7 consequences | step 1 of 3, on m1: docker node demote m3"
         );
-        assert_eq!(lines.last(), Some(&"2 errors, 7 warnings · 1 check passed, 2 incomplete, 1 skipped"));
-        assert!(!shown.contains('\u{1b}') && !shown.contains('\u{202e}'), "{shown}");
+        assert_eq!(
+            lines.last(),
+            Some(&"2 errors, 7 warnings · 1 check passed, 2 incomplete, 1 skipped")
+        );
+        assert!(
+            !shown.contains('\u{1b}') && !shown.contains('\u{202e}'),
+            "{shown}"
+        );
     }
 }

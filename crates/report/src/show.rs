@@ -14,21 +14,33 @@ pub const SCHEMA: &str = include_str!("show.schema.json");
 const MAX_KEY: usize = 24;
 
 fn title(sheet: &Sheet) -> String {
-    format!("{}, {}", format!("{} {}", sheet.kind, sheet.name).trim(), utc(sheet.taken))
+    format!(
+        "{}, {}",
+        format!("{} {}", sheet.kind, sheet.name).trim(),
+        utc(sheet.taken)
+    )
 }
 
 /// Each key with the blanks up to its value, and the value.
 fn aligned(section: &Section) -> impl Iterator<Item = (String, String)> {
-    let width = section.rows.iter().map(|row| columns(&row.key)).max().unwrap_or(0).min(MAX_KEY);
-    let padded = move |Row { key, value }: &Row| {
-        let blanks = if width == 0 { 0 } else { width.saturating_sub(columns(key)) + 2 };
-        (format!("{key}{}", " ".repeat(blanks)), value.clone())
-    };
-    section
+    let width = section
         .rows
         .iter()
-        .map(padded)
-        .chain((section.omitted > 0).then(|| (String::new(), format!("({} more)", section.omitted))))
+        .map(|row| columns(&row.key))
+        .max()
+        .unwrap_or(0)
+        .min(MAX_KEY);
+    let padded = move |Row { key, value }: &Row| {
+        let blanks = if width == 0 {
+            0
+        } else {
+            width.saturating_sub(columns(key)) + 2
+        };
+        (format!("{key}{}", " ".repeat(blanks)), value.clone())
+    };
+    section.rows.iter().map(padded).chain(
+        (section.omitted > 0).then(|| (String::new(), format!("({} more)", section.omitted))),
+    )
 }
 
 /// Writes it for people.
@@ -58,7 +70,11 @@ pub fn markdown(sheet: &Sheet, out: &mut dyn Write) -> io::Result<()> {
             out,
             "\n# {}{}",
             inert(&section.title),
-            if section.untrusted { " (untrusted text)" } else { "" }
+            if section.untrusted {
+                " (untrusted text)"
+            } else {
+                ""
+            }
         )?;
         for (key, value) in aligned(section) {
             writeln!(out, "  {}", inert(&(key + &value)))?;
@@ -75,5 +91,12 @@ pub fn json(sheet: &Sheet, out: &mut dyn Write) -> io::Result<()> {
         #[serde(flatten)]
         sheet: &'a Sheet,
     }
-    super::json::write(&Document { schema: "swarm-doctor.show/v1", sheet }, true, out)
+    super::json::write(
+        &Document {
+            schema: "swarm-doctor.show/v1",
+            sheet,
+        },
+        true,
+        out,
+    )
 }

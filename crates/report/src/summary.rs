@@ -10,17 +10,29 @@ use swarm_terminal::text::{count, duration};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// How to see more, and how to apply the first remedy.
-pub(super) fn hints(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
+pub(super) fn hints(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    page: &Page,
+) -> io::Result<()> {
     other_nodes(writer, diagnosis)?;
     as_root(writer, diagnosis)?;
-    let Some(first) = diagnosis.findings.first() else { return Ok(()) };
+    let Some(first) = diagnosis.findings.first() else {
+        return Ok(());
+    };
     let check = &first.finding.check;
-    let folder =
-        if super::is_built_in(check) || check.starts_with("change/") { "" } else { " [--checks DIR]" };
+    let folder = if super::is_built_in(check) || check.starts_with("change/") {
+        ""
+    } else {
+        " [--checks DIR]"
+    };
     let flag = if page.verbose { "" } else { "add -v, or run " };
     writer.flow(
         Indent(0, 2),
-        &[Span::new(Style::Faint, format!("More: {flag}swarm-doctor explain {check}{folder}"))],
+        &[Span::new(
+            Style::Faint,
+            format!("More: {flag}swarm-doctor explain {check}{folder}"),
+        )],
     )?;
     if first.severity() > Severity::Info && page.here.is_some_and(|here| here.fixable) {
         writer.flow(
@@ -37,7 +49,11 @@ pub(super) fn hints(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: 
 fn fix_command(diagnosis: &Diagnosis) -> String {
     format!(
         "{} run --fix",
-        if diagnosis.header.unprivileged { "sudo swarm-doctor" } else { swarm_terminal::own_command() }
+        if diagnosis.header.unprivileged {
+            "sudo swarm-doctor"
+        } else {
+            swarm_terminal::own_command()
+        }
     )
 }
 
@@ -45,7 +61,10 @@ fn fix_command(diagnosis: &Diagnosis) -> String {
 pub(super) fn go_on(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
     if !diagnosis.open_steps.is_empty() {
         writer.blank()?;
-        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "To finish the fix:")])?;
+        writer.flow(
+            Indent(0, 2),
+            &[Span::new(Style::Bold, "To finish the fix:")],
+        )?;
         steps(writer, 0, &diagnosis.open_steps)?;
     }
     if diagnosis.next.is_empty() {
@@ -67,21 +86,32 @@ pub(super) fn as_root(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> i
     if super::incomplete::denied(diagnosis).is_none() {
         return Ok(());
     }
-    let text = Span::plain("run this command again with sudo. The cause may be in what only root can read.");
+    let text = Span::plain(
+        "run this command again with sudo. The cause may be in what only root can read.",
+    );
     writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])
 }
 
 /// The summary, behind its subject unless it names that itself.
 pub(super) fn sentence(finding: &Finding) -> String {
     let subject = finding.subject.to_string();
-    let names = |name: &str| finding.summary.split([' ', ',', ':', ';', '\'']).any(|word| word == name);
+    let names = |name: &str| {
+        finding
+            .summary
+            .split([' ', ',', ':', ';', '\''])
+            .any(|word| word == name)
+    };
     let is_named = match &finding.subject {
         Subject::Cluster => true,
         Subject::Link { from, to } => names(&from.to_string()) && names(&to.to_string()),
         Subject::Service(name) => names(name),
         _ => names(&subject),
     };
-    if is_named { finding.summary.clone() } else { format!("{subject}: {}", finding.summary) }
+    if is_named {
+        finding.summary.clone()
+    } else {
+        format!("{subject}: {}", finding.summary)
+    }
 }
 
 /// Says where tasks were not examined, unless an error was found without them.
@@ -89,21 +119,32 @@ pub(super) fn other_nodes(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) 
     let nodes = diagnosis.header.other_task_nodes;
     if nodes == 0
         || diagnosis.not_examined().next().is_some()
-        || diagnosis.all_findings().any(|finding| finding.severity == Severity::Error)
+        || diagnosis
+            .all_findings()
+            .any(|finding| finding.severity == Severity::Error)
     {
         return Ok(());
     }
-    let text = format!("Tasks on {} were not examined: run with --all-nodes.", count(nodes, "other node"));
+    let text = format!(
+        "Tasks on {} were not examined: run with --all-nodes.",
+        count(nodes, "other node")
+    );
     writer.flow(Indent(0, 2), &[Span::plain(text)])
 }
 
 /// The numbers, and how long the run took.
 pub(super) fn tally(diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> Vec<Span<'static>> {
     let tally = Tally::new(diagnosis);
-    let worst = diagnosis.all_findings().map(|finding| finding.severity).max();
+    let worst = diagnosis
+        .all_findings()
+        .map(|finding| finding.severity)
+        .max();
     let mut items = Vec::new();
     if !tally.findings().is_empty() {
-        items.push(Span::new(worst.map_or(Style::Plain, Style::of), tally.findings()));
+        items.push(Span::new(
+            worst.map_or(Style::Plain, Style::of),
+            tally.findings(),
+        ));
     }
     let style = match (worst, tally.incomplete) {
         (None, 0) if diagnosis.count(Status::Healthy) > 0 => Style::Green,
@@ -122,7 +163,9 @@ pub(super) fn next(
     diagnosis: &Diagnosis,
     page: &Page,
 ) -> io::Result<()> {
-    let Some(step) = remedy.steps.first() else { return Ok(()) };
+    let Some(step) = remedy.steps.first() else {
+        return Ok(());
+    };
     if page.here.is_some_and(|here| here.fixable) {
         let text = Span::plain(format!(
             "{} ({}). This shows the plan and asks first:",
@@ -136,8 +179,14 @@ pub(super) fn next(
     if matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive) {
         notes.push(format!("{} remedy", remedy.risk().as_str()));
     }
-    let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) };
+    let notes = if notes.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", notes.join(", "))
+    };
     let lead = Span::new(Style::Bold, format!("Next, on {}{notes}: ", step.target()));
     writer.flow(Indent(0, 2), &[lead, Span::plain(step.text())])?;
-    step.commands().iter().try_for_each(|command| writer.line(4, Style::Cyan, command))
+    step.commands()
+        .iter()
+        .try_for_each(|command| writer.line(4, Style::Cyan, command))
 }

@@ -18,8 +18,12 @@ pub(super) struct Tally {
 
 impl Tally {
     pub(super) fn new(diagnosis: &Diagnosis) -> Self {
-        let found =
-            |severity| diagnosis.all_findings().filter(|finding| finding.severity == severity).count();
+        let found = |severity| {
+            diagnosis
+                .all_findings()
+                .filter(|finding| finding.severity == severity)
+                .count()
+        };
         Self {
             errors: found(Severity::Error),
             warnings: found(Severity::Warning),
@@ -49,18 +53,29 @@ impl Tally {
             (self.skipped, format!("{} skipped", self.skipped)),
         ]);
         let passed = format!("{} passed", count(self.passed, "check"));
-        if others.is_empty() { passed } else { format!("{passed}, {others}") }
+        if others.is_empty() {
+            passed
+        } else {
+            format!("{passed}, {others}")
+        }
     }
 
     /// Both, as one line.
     pub(super) fn line(&self) -> String {
         let findings = self.findings();
-        if findings.is_empty() { self.checks() } else { format!("{findings} · {}", self.checks()) }
+        if findings.is_empty() {
+            self.checks()
+        } else {
+            format!("{findings} · {}", self.checks())
+        }
     }
 }
 
 fn join_nonzero(parts: &[(usize, String)]) -> String {
-    let there: Vec<&str> =
-        parts.iter().filter(|(number, _)| *number > 0).map(|(_, text)| text.as_str()).collect();
+    let there: Vec<&str> = parts
+        .iter()
+        .filter(|(number, _)| *number > 0)
+        .map(|(_, text)| text.as_str())
+        .collect();
     there.join(", ")
 }

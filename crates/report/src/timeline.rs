@@ -51,13 +51,24 @@ pub fn text(
             writer.line(0, Style::Bold, &day)?;
         }
         let start = shown(episode.start, "%T");
-        let (times, length) =
-            match episode.end.map(|end| (shown(end, "%T"), end.as_second() - episode.start.as_second())) {
-                Some((_, 0)) => (start, String::new()),
-                Some((end, seconds)) => (format!("{start} to {end}"), format!(" ({})", length(seconds))),
-                None => (format!("{start} onwards"), " (no end seen)".to_owned()),
-            };
-        let style = if episode.kind.is_failure() { Style::Yellow } else { Style::Bold };
+        let (times, length) = match episode.end.map(|end| {
+            (
+                shown(end, "%T"),
+                end.as_second() - episode.start.as_second(),
+            )
+        }) {
+            Some((_, 0)) => (start, String::new()),
+            Some((end, seconds)) => (
+                format!("{start} to {end}"),
+                format!(" ({})", length(seconds)),
+            ),
+            None => (format!("{start} onwards"), " (no end seen)".to_owned()),
+        };
+        let style = if episode.kind.is_failure() {
+            Style::Yellow
+        } else {
+            Style::Bold
+        };
         let what = [
             Span::solid(Style::Plain, format!("{times:TIMES$}")),
             Span::new(style, episode.what.as_str()),
@@ -69,20 +80,30 @@ pub fn text(
             let Some(text) = text else { continue };
             writer.flow(
                 Indent(TIMES, TIMES + 2),
-                &[Span::new(Style::Faint, label), Span::plain(cut(text, 300, true))],
+                &[
+                    Span::new(Style::Faint, label),
+                    Span::plain(cut(text, 300, true)),
+                ],
             )?;
         }
         if verbose {
             for proof in episode.evidence.iter() {
-                let text =
-                    format!("{} {}: {}", shown(proof.at, "%T"), proof.source, cut(&proof.text, 200, true));
+                let text = format!(
+                    "{} {}: {}",
+                    shown(proof.at, "%T"),
+                    proof.source,
+                    cut(&proof.text, 200, true)
+                );
                 writer.flow(Indent(TIMES, TIMES + 2), &[Span::new(Style::Faint, text)])?;
             }
         }
     }
     if timeline.episodes.is_empty() {
         writer.blank()?;
-        writer.flow(Indent(0, 2), &[Span::plain("No episode was found in this time.")])?;
+        writer.flow(
+            Indent(0, 2),
+            &[Span::plain("No episode was found in this time.")],
+        )?;
     }
     if !timeline.holes.is_empty() {
         writer.blank()?;
@@ -98,10 +119,19 @@ pub fn text(
             .max()
             .map(|at| shown(at, " %Y-%m-%d %T"))
             .unwrap_or_default();
-        let mut nodes: Vec<String> =
-            alike.iter().filter_map(|hole| hole.node.clone()).take(MAX_LISTED).collect();
-        nodes.extend((alike.len() > MAX_LISTED).then(|| format!("{} more", alike.len() - MAX_LISTED)));
-        let nodes = if nodes.is_empty() { String::new() } else { format!("{}: ", nodes.join(", ")) };
+        let mut nodes: Vec<String> = alike
+            .iter()
+            .filter_map(|hole| hole.node.clone())
+            .take(MAX_LISTED)
+            .collect();
+        nodes.extend(
+            (alike.len() > MAX_LISTED).then(|| format!("{} more", alike.len() - MAX_LISTED)),
+        );
+        let nodes = if nodes.is_empty() {
+            String::new()
+        } else {
+            format!("{}: ", nodes.join(", "))
+        };
         let what = alike.first().map_or("", |hole| &hole.what);
         writer.flow(Indent(2, 4), &[Span::plain(format!("{nodes}{what}{at}"))])?;
     }
@@ -109,7 +139,11 @@ pub fn text(
 }
 
 fn length(seconds: i64) -> String {
-    if seconds < 60 { format!("{seconds} s") } else { duration(seconds.unsigned_abs() * 1000) }
+    if seconds < 60 {
+        format!("{seconds} s")
+    } else {
+        duration(seconds.unsigned_abs() * 1000)
+    }
 }
 
 /// The output of `swarm-doctor timeline -o json`. Later versions may add keys and kinds.
@@ -127,20 +161,39 @@ const NAME: &str = "swarm-doctor.timeline/v1";
 
 /// Writes the timeline for programs.
 pub fn json(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
-    json::write(&Document { schema: NAME, timeline }, true, out)
+    json::write(
+        &Document {
+            schema: NAME,
+            timeline,
+        },
+        true,
+        out,
+    )
 }
 
 /// The JSON Schema of that.
 pub fn schema() -> String {
     let generator = SchemaSettings::default().for_serialize().into_generator();
-    format!("{:#}\n", generator.into_root_schema_for::<Document<'_>>().to_value())
+    format!(
+        "{:#}\n",
+        generator.into_root_schema_for::<Document<'_>>().to_value()
+    )
 }
 
 /// Mentions the failures that are over. Those that last are findings.
-pub(super) fn mention(writer: &mut ReportWriter<'_>, timeline: Option<&Timeline>) -> io::Result<()> {
+pub(super) fn mention(
+    writer: &mut ReportWriter<'_>,
+    timeline: Option<&Timeline>,
+) -> io::Result<()> {
     let is_past = |episode: &&Episode| episode.kind.is_failure() && episode.end.is_some();
-    let past: Vec<_> = timeline.iter().flat_map(|it| &it.episodes).filter(is_past).collect();
-    let Some(last) = past.last() else { return Ok(()) };
+    let past: Vec<_> = timeline
+        .iter()
+        .flat_map(|it| &it.episodes)
+        .filter(is_past)
+        .collect();
+    let Some(last) = past.last() else {
+        return Ok(());
+    };
     let text = format!(
         "{} in 24 h, the last at {}: {}. See ",
         count(past.len(), "episode"),

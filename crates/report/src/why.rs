@@ -19,7 +19,13 @@ const MAX_COLUMN: usize = 36;
 /// Writes the answer for people.
 pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
     let mut writer = ReportWriter::new(out, terminal);
-    let width = answer.hops.iter().map(|hop| columns(hop.text())).max().unwrap_or(0).min(MAX_COLUMN);
+    let width = answer
+        .hops
+        .iter()
+        .map(|hop| columns(hop.text()))
+        .max()
+        .unwrap_or(0)
+        .min(MAX_COLUMN);
     let first = answer.causes.first().map(|cause| &cause.finding);
     for hop in &answer.hops {
         let (style, symbol) = match hop.state {
@@ -27,12 +33,21 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
             State::Unknown => (Style::Yellow, Symbol::Unknown),
             State::Broken => (Style::Red, Symbol::Severity(Severity::Error)),
         };
-        let mut spans =
-            vec![Span::new(style, writer.symbol(symbol)), Span::plain(format!(" {}", hop.text()))];
+        let mut spans = vec![
+            Span::new(style, writer.symbol(symbol)),
+            Span::plain(format!(" {}", hop.text())),
+        ];
         let is_cause = first.is_some_and(|finding| finding.summary == hop.detail);
-        let detail = if is_cause { "see the cause below" } else { hop.detail.as_str() };
+        let detail = if is_cause {
+            "see the cause below"
+        } else {
+            hop.detail.as_str()
+        };
         if !detail.is_empty() {
-            spans.push(Span::solid(Style::Plain, " ".repeat(width.saturating_sub(columns(hop.text())) + 2)));
+            spans.push(Span::solid(
+                Style::Plain,
+                " ".repeat(width.saturating_sub(columns(hop.text())) + 2),
+            ));
             spans.push(Span::plain(detail));
         }
         writer.flow(Indent(0, width + 4), &spans)?;
@@ -42,13 +57,25 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
     }
     if let Some(finding) = first {
         writer.blank()?;
-        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, format!("Cause: {}", finding.summary))])?;
-        finding.remedy.iter().try_for_each(|remedy| super::remedy::write(&mut writer, 0, remedy))?;
+        writer.flow(
+            Indent(0, 2),
+            &[Span::new(
+                Style::Bold,
+                format!("Cause: {}", finding.summary),
+            )],
+        )?;
+        finding
+            .remedy
+            .iter()
+            .try_for_each(|remedy| super::remedy::write(&mut writer, 0, remedy))?;
     }
     if let more @ 1.. = answer.causes.len().saturating_sub(1) {
         writer.flow(
             Indent(0, 2),
-            &[Span::plain(format!("`swarm-doctor run` shows {} too.", count(more, "other cause")))],
+            &[Span::plain(format!(
+                "`swarm-doctor run` shows {} too.",
+                count(more, "other cause")
+            ))],
         )?;
     }
     if let Some(suspect) = &answer.suspect {
@@ -59,8 +86,15 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
             "The exact cause is not known"
         };
         let has_ticks = answer.hops.iter().any(|hop| hop.state == State::Holds);
-        let excluded = if has_ticks { "; the ticks above are ruled out" } else { "" };
-        writer.flow(Indent(0, 2), &[Span::plain(format!("{verdict}{excluded}."))])?;
+        let excluded = if has_ticks {
+            "; the ticks above are ruled out"
+        } else {
+            ""
+        };
+        writer.flow(
+            Indent(0, 2),
+            &[Span::plain(format!("{verdict}{excluded}."))],
+        )?;
         super::leads::list(&mut writer, 0, &answer.leads)?;
         super::leads::hand_over(&mut writer, 0, suspect)?;
     } else if let Some(finding) = first {
@@ -70,10 +104,20 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
         writer.blank()?;
         writer.flow(
             Indent(0, 2),
-            &[Span::plain(format!("{node} may show more. If this answer is not enough, ask all nodes:"))],
+            &[Span::plain(format!(
+                "{node} may show more. If this answer is not enough, ask all nodes:"
+            ))],
         )?;
-        let question = if answer.is_masked { "THE_SAME_URL" } else { &answer.question };
-        writer.line(2, Style::Cyan, &format!("sudo swarm-doctor why {question} --all-nodes"))?;
+        let question = if answer.is_masked {
+            "THE_SAME_URL"
+        } else {
+            &answer.question
+        };
+        writer.line(
+            2,
+            Style::Cyan,
+            &format!("sudo swarm-doctor why {question} --all-nodes"),
+        )?;
     }
     Ok(())
 }
@@ -111,8 +155,21 @@ struct JsonObservation<'a> {
 }
 
 fn json_observation(observation: &Observation) -> JsonObservation<'_> {
-    let Observation { condition, subject, evidence, vantage, at, .. } = observation;
-    JsonObservation { condition: condition.text(), subject: subject.to_string(), evidence, vantage, at: *at }
+    let Observation {
+        condition,
+        subject,
+        evidence,
+        vantage,
+        at,
+        ..
+    } = observation;
+    JsonObservation {
+        condition: condition.text(),
+        subject: subject.to_string(),
+        evidence,
+        vantage,
+        at: *at,
+    }
 }
 
 /// Writes the answer for programs. Its findings have the form of those in a report.

@@ -10,7 +10,10 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 /// The settings that break swarms most often, by their checks.
 const SETTINGS: [(&str, &str); 4] = [
     ("engine/live-restore", "live-restore is off"),
-    ("swarm/stale-advertise-addr", "the advertise address is current"),
+    (
+        "swarm/stale-advertise-addr",
+        "the advertise address is current",
+    ),
     ("network/ingress-missing", "the ingress network exists"),
     ("dns/vip-pinned-in-hosts", "no /etc/hosts pins a VIP"),
 ];
@@ -29,43 +32,69 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io:
         ("Published ports", ports(diagnosis)),
         ("Clusters", members(diagnosis)),
     ];
-    let (works, open) = (writer.symbol(Symbol::Healthy), writer.symbol(Symbol::Unknown));
-    let lines = lines.into_iter().map(|(title, items)| (Span::new(Style::Green, works), title, items));
+    let (works, open) = (
+        writer.symbol(Symbol::Healthy),
+        writer.symbol(Symbol::Unknown),
+    );
+    let lines = lines
+        .into_iter()
+        .map(|(title, items)| (Span::new(Style::Green, works), title, items));
     let all = lines.chain([(Span::plain(open), "Not tried", not_tried(diagnosis))]);
     for (symbol, title, items) in all.filter(|(_, _, items)| !items.is_empty()) {
         let title = Span::new(Style::Bold, format!(" {title}: "));
-        writer.flow(Indent(2, 4), &[symbol, title, Span::plain(items.join("; "))])?;
+        writer.flow(
+            Indent(2, 4),
+            &[symbol, title, Span::plain(items.join("; "))],
+        )?;
     }
     Ok(())
 }
 
 fn holding(diagnosis: &Diagnosis) -> impl Iterator<Item = &Part> {
-    diagnosis.vitals.iter().filter(|vital| vital.health == Health::Holds).map(|vital| &vital.part)
+    diagnosis
+        .vitals
+        .iter()
+        .filter(|vital| vital.health == Health::Holds)
+        .map(|vital| &vital.part)
 }
 
 /// Such as "2 of 3", for the vitals of one kind. `None` if none of them holds.
 fn share(diagnosis: &Diagnosis, is_meant: impl Fn(&Part) -> bool) -> Option<String> {
-    let all = diagnosis.vitals.iter().filter(|vital| is_meant(&vital.part)).count();
+    let all = diagnosis
+        .vitals
+        .iter()
+        .filter(|vital| is_meant(&vital.part))
+        .count();
     let good = holding(diagnosis).filter(|part| is_meant(part)).count();
     (good > 0).then(|| format!("{good} of {all}"))
 }
 
 fn nodes(diagnosis: &Diagnosis) -> Vec<String> {
-    let ready = share(diagnosis, |part| matches!(part, Part::Node(_))).map(|share| format!("{share} up"));
-    let leader = holding(diagnosis).find(|part| **part == Part::Control).map(Part::success);
+    let ready =
+        share(diagnosis, |part| matches!(part, Part::Node(_))).map(|share| format!("{share} up"));
+    let leader = holding(diagnosis)
+        .find(|part| **part == Part::Control)
+        .map(Part::success);
     ready.into_iter().chain(leader).collect()
 }
 
 fn links(diagnosis: &Diagnosis) -> Vec<String> {
     let on = |wanted: Channel| {
-        let share =
-            share(diagnosis, |part| matches!(part, Part::Link { channel, .. } if *channel == wanted))?;
+        let share = share(
+            diagnosis,
+            |part| matches!(part, Part::Link { channel, .. } if *channel == wanted),
+        )?;
         Some(format!("{} on {share} links", port_of(wanted, diagnosis)))
     };
-    [Channel::Manager, Channel::GossipTcp, Channel::GossipUdp, Channel::Overlay]
-        .into_iter()
-        .filter_map(on)
-        .collect()
+    [
+        Channel::Manager,
+        Channel::GossipTcp,
+        Channel::GossipUdp,
+        Channel::Overlay,
+    ]
+    .into_iter()
+    .filter_map(on)
+    .collect()
 }
 
 fn port_of(channel: Channel, diagnosis: &Diagnosis) -> String {
@@ -77,9 +106,16 @@ fn port_of(channel: Channel, diagnosis: &Diagnosis) -> String {
 
 fn settings(diagnosis: &Diagnosis) -> Vec<String> {
     let has_passed = |id: &str| {
-        diagnosis.verdicts.iter().any(|verdict| verdict.check == id && verdict.status == Status::Healthy)
+        diagnosis
+            .verdicts
+            .iter()
+            .any(|verdict| verdict.check == id && verdict.status == Status::Healthy)
     };
-    SETTINGS.iter().filter(|(id, _)| has_passed(id)).map(|(_, words)| (*words).to_owned()).collect()
+    SETTINGS
+        .iter()
+        .filter(|(id, _)| has_passed(id))
+        .map(|(_, words)| (*words).to_owned())
+        .collect()
 }
 
 fn services(diagnosis: &Diagnosis) -> Vec<String> {
@@ -97,7 +133,10 @@ fn connections(diagnosis: &Diagnosis) -> Vec<String> {
 }
 
 fn ports(diagnosis: &Diagnosis) -> Vec<String> {
-    listed(holding(diagnosis).filter(|part| matches!(part, Part::Port { .. })), "")
+    listed(
+        holding(diagnosis).filter(|part| matches!(part, Part::Port { .. })),
+        "",
+    )
 }
 
 fn members(diagnosis: &Diagnosis) -> Vec<String> {
@@ -116,8 +155,12 @@ fn members(diagnosis: &Diagnosis) -> Vec<String> {
 }
 
 fn not_tried(diagnosis: &Diagnosis) -> Vec<String> {
-    let untried =
-        || diagnosis.vitals.iter().filter(|vital| vital.health == Health::NotTried && !vital.is_unused);
+    let untried = || {
+        diagnosis
+            .vitals
+            .iter()
+            .filter(|vital| vital.health == Health::NotTried && !vital.is_unused)
+    };
     let channel_of = |vital: &Vital| match vital.part {
         Part::Link { channel, .. } => Some(channel),
         _ => None,
@@ -130,20 +173,28 @@ fn not_tried(diagnosis: &Diagnosis) -> Vec<String> {
         });
         listed(peers, &format!("{} to ", port_of(wanted, diagnosis)))
     };
-    let others = untried().filter(|vital| channel_of(vital).is_none()).map(|vital| match &vital.part {
-        Part::Node(node) => format!("whether {node} is Ready"),
-        Part::Route(to) | Part::Dependency(to) => format!("{} from {}", to.target, to.client),
-        other => other.to_string(),
-    });
+    let others = untried()
+        .filter(|vital| channel_of(vital).is_none())
+        .map(|vital| match &vital.part {
+            Part::Node(node) => format!("whether {node} is Ready"),
+            Part::Route(to) | Part::Dependency(to) => format!("{} from {}", to.target, to.client),
+            other => other.to_string(),
+        });
     // The only manager has no peer whose manager port it could try.
     let linked: BTreeSet<Channel> = diagnosis.vitals.iter().filter_map(channel_of).collect();
     let is_only_manager = !linked.is_empty() && !linked.contains(&Channel::Manager);
     let own_port = is_only_manager.then(|| format!("{} from other nodes", Channel::Manager));
-    own_port.into_iter().chain(channels.into_iter().flat_map(to_peers)).chain(listed(others, "")).collect()
+    own_port
+        .into_iter()
+        .chain(channels.into_iter().flat_map(to_peers))
+        .chain(listed(others, ""))
+        .collect()
 }
 
 /// One item that names the first few after a prefix, or no item.
 fn listed(names: impl Iterator<Item = impl ToString>, prefix: &str) -> Vec<String> {
     let names: BTreeSet<String> = names.map(|name| name.to_string()).collect();
-    Vec::from_iter((!names.is_empty()).then(|| format!("{prefix}{}", join_names(&Vec::from_iter(&names)))))
+    Vec::from_iter(
+        (!names.is_empty()).then(|| format!("{prefix}{}", join_names(&Vec::from_iter(&names)))),
+    )
 }

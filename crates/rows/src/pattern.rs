@@ -28,25 +28,48 @@ impl TryFrom<String> for Pattern {
     fn try_from(written: String) -> Result<Self, String> {
         // Most patterns are words, and parsing them all would take a twentieth of a run.
         if let Some(literal) = Literal::parse(&written) {
-            let (phrases, length) = (vec![literal.words.to_ascii_lowercase()], literal.words.len());
-            return Ok(Self { written, phrases, length, literal: Some(literal), regex: OnceLock::new() });
+            let (phrases, length) = (
+                vec![literal.words.to_ascii_lowercase()],
+                literal.words.len(),
+            );
+            return Ok(Self {
+                written,
+                phrases,
+                length,
+                literal: Some(literal),
+                regex: OnceLock::new(),
+            });
         }
         let hir = regex_syntax::parse(&written).map_err(|error| match error {
-            regex_syntax::Error::Parse(error) => format!("not a regular expression: {}", error.kind()),
+            regex_syntax::Error::Parse(error) => {
+                format!("not a regular expression: {}", error.kind())
+            }
             other => format!("not a regular expression: {other}"),
         })?;
         let phrases = phrases(&hir).unwrap_or_default();
         let length = hir.properties().minimum_len().unwrap_or(0);
-        Ok(Self { written, phrases, length, literal: None, regex: OnceLock::new() })
+        Ok(Self {
+            written,
+            phrases,
+            length,
+            literal: None,
+            regex: OnceLock::new(),
+        })
     }
 }
 
 impl Pattern {
     /// The compiled expression; `None` for plain words.
     pub fn regex(&self) -> Option<&Result<Regex, regex::Error>> {
-        let compile =
-            || RegexBuilder::new(&self.written).case_insensitive(true).dot_matches_new_line(true).build();
-        self.literal.is_none().then(|| self.regex.get_or_init(compile))
+        let compile = || {
+            RegexBuilder::new(&self.written)
+                .case_insensitive(true)
+                .dot_matches_new_line(true)
+                .build()
+        };
+        self.literal
+            .is_none()
+            .then(|| self.regex.get_or_init(compile))
     }
 
     /// What it matches, if that is only words. They are in lower case, unless the case counts.
@@ -59,21 +82,34 @@ impl Pattern {
         if self.is_in_form(&text.given) {
             return Some(&text.given.written);
         }
-        text.unwrapped.as_ref().filter(|form| self.is_in_form(form)).map(|form| &*form.written)
+        text.unwrapped
+            .as_ref()
+            .filter(|form| self.is_in_form(form))
+            .map(|form| &*form.written)
     }
 
     fn is_in_form(&self, form: &Form) -> bool {
         if let Some(literal) = &self.literal {
             return literal.is_in(form);
         }
-        let has_phrase =
-            self.phrases.is_empty() || self.phrases.iter().any(|phrase| has_part(form.lower(), phrase));
+        let has_phrase = self.phrases.is_empty()
+            || self
+                .phrases
+                .iter()
+                .any(|phrase| has_part(form.lower(), phrase));
         has_phrase && matches!(self.regex(), Some(Ok(regex)) if regex.is_match(&form.written))
     }
 
     /// What the group with this name matches in a line.
     pub fn value<'t>(&self, name: &str, line: &'t str) -> Option<&'t str> {
-        Some(self.regex()?.as_ref().ok()?.captures(line)?.name(name)?.as_str())
+        Some(
+            self.regex()?
+                .as_ref()
+                .ok()?
+                .captures(line)?
+                .name(name)?
+                .as_str(),
+        )
     }
 
     /// Whether it matches a text.
@@ -88,7 +124,8 @@ impl Pattern {
 
     /// What its named groups match in a text.
     pub fn values<'a>(&'a self, text: &'a Text) -> Vec<(&'a str, &'a str)> {
-        let Some((form, Ok(regex))) = self.form(text).and_then(|form| Some((form, self.regex()?))) else {
+        let Some((form, Ok(regex))) = self.form(text).and_then(|form| Some((form, self.regex()?)))
+        else {
             return Vec::new();
         };
         let found = regex.captures(form);
@@ -106,10 +143,17 @@ fn phrases(hir: &Hir) -> Option<Vec<String>> {
         }
         HirKind::Capture(group) => phrases(&group.sub),
         HirKind::Repetition(repeated) if repeated.min > 0 => phrases(&repeated.sub),
-        HirKind::Concat(parts) => {
-            parts.iter().filter_map(phrases).max_by_key(|all| all.iter().map(String::len).min())
-        }
-        HirKind::Alternation(cases) => Some(cases.iter().map(phrases).collect::<Option<Vec<_>>>()?.concat()),
+        HirKind::Concat(parts) => parts
+            .iter()
+            .filter_map(phrases)
+            .max_by_key(|all| all.iter().map(String::len).min()),
+        HirKind::Alternation(cases) => Some(
+            cases
+                .iter()
+                .map(phrases)
+                .collect::<Option<Vec<_>>>()?
+                .concat(),
+        ),
         _ => None,
     }
 }

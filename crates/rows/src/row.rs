@@ -28,14 +28,17 @@ pub struct Row<Kind = ()> {
 /// Whether a text selects a row with these keys.
 pub fn selects(text: &Text, patterns: &[Pattern], also: &[Pattern], unless: &[Pattern]) -> bool {
     let is_in = |pattern: &Pattern| pattern.is_in(text);
-    (patterns.is_empty() || patterns.iter().any(is_in)) && also.iter().all(is_in) && !unless.iter().any(is_in)
+    (patterns.is_empty() || patterns.iter().any(is_in))
+        && also.iter().all(is_in)
+        && !unless.iter().any(is_in)
 }
 
 impl<Kind> Row<Kind> {
     /// The first of the rows that a line selects.
     pub fn first<'a>(rows: &'a [Self], line: &str) -> Option<&'a Self> {
         let text = Text::line(line);
-        rows.iter().find(|row| selects(&text, &row.patterns, &row.also, &row.unless))
+        rows.iter()
+            .find(|row| selects(&text, &row.patterns, &row.also, &row.unless))
     }
 
     /// Whether a line selects it.
@@ -56,18 +59,30 @@ mod tests {
     #[test]
     fn each_sample_selects_its_row_and_each_pattern_has_a_sample() {
         let crates = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-        let of_parsers =
-            std::fs::read_dir(crates.join("facts/words")).unwrap().map(|file| file.unwrap().path());
+        let of_parsers = std::fs::read_dir(crates.join("facts/words"))
+            .unwrap()
+            .map(|file| file.unwrap().path());
         for path in of_parsers.chain([crates.join("diagnosis/src/timeline/signs.toml")]) {
             let file: toml::Table = crate::embedded(&std::fs::read_to_string(&path).unwrap());
-            for row in file.values().flat_map(|rows| rows.as_array().cloned().unwrap_or(vec![rows.clone()])) {
+            for row in file
+                .values()
+                .flat_map(|rows| rows.as_array().cloned().unwrap_or(vec![rows.clone()]))
+            {
                 let row: Row<String> = row.try_into().unwrap();
                 assert!(!row.patterns.is_empty(), "{row:?}");
                 assert_eq!(row.samples.iter().find(|sample| !row.matches(sample)), None);
                 for pattern in &row.patterns {
-                    assert!(row.samples.iter().any(|sample| pattern.matches(sample)), "{}", pattern.written);
+                    assert!(
+                        row.samples.iter().any(|sample| pattern.matches(sample)),
+                        "{}",
+                        pattern.written
+                    );
                     // Parsers search whole logs for the words, and would miss an expression.
-                    assert!(pattern.words().is_some() || path.ends_with("signs.toml"), "{}", pattern.written);
+                    assert!(
+                        pattern.words().is_some() || path.ends_with("signs.toml"),
+                        "{}",
+                        pattern.written
+                    );
                 }
             }
         }

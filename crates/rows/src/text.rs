@@ -13,13 +13,21 @@ pub struct Text<'t> {
 impl<'t> Text<'t> {
     /// A text that a terminal or an editor may have wrapped.
     pub fn of(text: &'t str) -> Self {
-        let unwrapped = text.contains('\n').then(|| text.split_whitespace().collect::<Vec<_>>().join(" "));
-        Self { given: Form::new(text.into()), unwrapped: unwrapped.map(|line| Form::new(line.into())) }
+        let unwrapped = text
+            .contains('\n')
+            .then(|| text.split_whitespace().collect::<Vec<_>>().join(" "));
+        Self {
+            given: Form::new(text.into()),
+            unwrapped: unwrapped.map(|line| Form::new(line.into())),
+        }
     }
 
     /// A line as its program wrote it.
     pub fn line(text: &'t str) -> Self {
-        Self { given: Form::new(text.into()), unwrapped: None }
+        Self {
+            given: Form::new(text.into()),
+            unwrapped: None,
+        }
     }
 }
 
@@ -31,7 +39,10 @@ pub(crate) struct Form<'t> {
 
 impl<'t> Form<'t> {
     fn new(written: Cow<'t, str>) -> Self {
-        Self { written, lower: OnceCell::new() }
+        Self {
+            written,
+            lower: OnceCell::new(),
+        }
     }
 
     pub(crate) fn lower(&self) -> &str {

@@ -75,14 +75,31 @@ impl Answer {
             });
         }
         // After the bar are values for graphs.
-        let text = output.lines().next().and_then(|line| line.split('|').next()).unwrap_or_default().trim();
+        let text = output
+            .lines()
+            .next()
+            .and_then(|line| line.split('|').next())
+            .unwrap_or_default()
+            .trim();
         let errors = errors.trim().lines().last().unwrap_or_default();
-        let shown = [text, errors].into_iter().find(|text| !text.is_empty()).unwrap_or("it printed nothing");
+        let shown = [text, errors]
+            .into_iter()
+            .find(|text| !text.is_empty())
+            .unwrap_or("it printed nothing");
         let severity = match status {
-            OK => return Ok(Self { findings: Vec::new(), unknown: None }),
+            OK => {
+                return Ok(Self {
+                    findings: Vec::new(),
+                    unknown: None,
+                });
+            }
             WARNING => Level::Warning,
             CRITICAL => Level::Error,
-            UNKNOWN => return Err(GapReason::Undecidable { what: shown.to_owned() }),
+            UNKNOWN => {
+                return Err(GapReason::Undecidable {
+                    what: shown.to_owned(),
+                });
+            }
             other => {
                 let what = format!("exit status {other}, where 0 to 3 are expected: {shown}");
                 return Err(GapReason::Undecidable { what });
@@ -94,7 +111,10 @@ impl Answer {
             service: None,
             evidence: Vec::new(),
         };
-        Ok(Self { findings: vec![found], unknown: None })
+        Ok(Self {
+            findings: vec![found],
+            unknown: None,
+        })
     }
 }
 
@@ -104,16 +124,23 @@ mod tests {
 
     #[test]
     fn reads_findings_and_what_is_unknown() {
-        let text =
-            r#"{"findings": [{"summary": "s", "severity": "info", "service": "web", "evidence": ["e"]}]}"#;
+        let text = r#"{"findings": [{"summary": "s", "severity": "info", "service": "web", "evidence": ["e"]}]}"#;
         let answer = Answer::read(0, text, "").unwrap();
         assert_eq!(answer.findings[0].service.as_deref(), Some("web"));
         assert_eq!(
-            Answer::read(0, r#"{"unknown": "no key"}"#, "").unwrap().unknown.as_deref(),
+            Answer::read(0, r#"{"unknown": "no key"}"#, "")
+                .unwrap()
+                .unknown
+                .as_deref(),
             Some("no key")
         );
-        let wrong = Answer::read(0, "{\n\"finding\": []}", "").unwrap_err().to_string();
-        assert!(wrong.contains("line 2") && wrong.contains("unknown field `finding`"), "{wrong}");
+        let wrong = Answer::read(0, "{\n\"finding\": []}", "")
+            .unwrap_err()
+            .to_string();
+        assert!(
+            wrong.contains("line 2") && wrong.contains("unknown field `finding`"),
+            "{wrong}"
+        );
     }
 
     #[test]
@@ -143,7 +170,12 @@ mod tests {
             ),
         ] {
             let why = Answer::read(status, output, errors).unwrap_err();
-            assert_eq!(why, GapReason::Undecidable { what: expected.into() });
+            assert_eq!(
+                why,
+                GapReason::Undecidable {
+                    what: expected.into()
+                }
+            );
         }
     }
 }

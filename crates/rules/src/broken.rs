@@ -30,13 +30,22 @@ impl Broken {
                 title: Cow::Borrowed("the rule file is not valid"),
                 healthy: Cow::Borrowed(""),
                 severity: Severity::Error,
-                explain: Cow::Owned(format!("The rule is not valid:\n\n{}", RuleError::list(faults))),
+                explain: Cow::Owned(format!(
+                    "The rule is not valid:\n\n{}",
+                    RuleError::list(faults)
+                )),
                 needs: Cow::Borrowed(&[]),
                 caused_by: Cow::Borrowed(&[]),
                 role: swarm_model::Role::NONE,
                 remaining: false,
             },
-            gap: Gap { source, why: GapReason::Malformed { line: first.line, what } },
+            gap: Gap {
+                source,
+                why: GapReason::Malformed {
+                    line: first.line,
+                    what,
+                },
+            },
         })
     }
 }

@@ -33,14 +33,22 @@ const MATCHES: &str = "@matches";
 
 /// Puts the calls into an expression. `reads_values` tells that it reads values that a bundle may withhold.
 pub(super) fn count(node: &mut IdedExpr, reads_values: bool) {
-    children(node).into_iter().for_each(|child| count(child, reads_values));
+    children(node)
+        .into_iter()
+        .for_each(|child| count(child, reads_values));
     match &mut node.expr {
         Expr::Comprehension(it) => {
             wrap(READ, &mut it.iter_range);
             let condition = std::mem::take(&mut it.loop_cond);
-            it.loop_cond = call(operators::LOGICAL_AND, vec![call(STEP, Vec::new()), condition]);
+            it.loop_cond = call(
+                operators::LOGICAL_AND,
+                vec![call(STEP, Vec::new()), condition],
+            );
         }
-        Expr::List(list) => list.elements.iter_mut().for_each(|element| wrap(BUILT, element)),
+        Expr::List(list) => list
+            .elements
+            .iter_mut()
+            .for_each(|element| wrap(BUILT, element)),
         Expr::Call(it) if it.func_name == operators::ADD => {
             // What `map` and `filter` have so far was counted before.
             let is_counted = matches!(it.args.first().map(|it| &it.expr), Some(Expr::Ident(name)) if name.starts_with('@'));
@@ -66,13 +74,36 @@ pub(super) fn count(node: &mut IdedExpr, reads_values: bool) {
 /// Whether a function or an operator reads the whole of its operands.
 fn looks_inside(name: &str) -> bool {
     use operators::{EQUALS, GREATER, GREATER_EQUALS, IN, LESS, LESS_EQUALS, NOT_EQUALS};
-    let functions = ["bytes", "contains", "endsWith", "matches", "startsWith", "string"];
-    [EQUALS, NOT_EQUALS, IN, LESS, LESS_EQUALS, GREATER, GREATER_EQUALS].contains(&name)
+    let functions = [
+        "bytes",
+        "contains",
+        "endsWith",
+        "matches",
+        "startsWith",
+        "string",
+    ];
+    [
+        EQUALS,
+        NOT_EQUALS,
+        IN,
+        LESS,
+        LESS_EQUALS,
+        GREATER,
+        GREATER_EQUALS,
+    ]
+    .contains(&name)
         || functions.contains(&name)
 }
 
 pub(super) fn call(name: &str, args: Vec<IdedExpr>) -> IdedExpr {
-    IdedExpr { id: 0, expr: Expr::Call(CallExpr { func_name: name.to_owned(), target: None, args }) }
+    IdedExpr {
+        id: 0,
+        expr: Expr::Call(CallExpr {
+            func_name: name.to_owned(),
+            target: None,
+            args,
+        }),
+    }
 }
 
 /// A literal is no larger than its expression.
@@ -91,14 +122,21 @@ struct Counter {
 
 impl Counter {
     fn new(most: u64, unit: &'static str) -> Arc<Self> {
-        Arc::new(Self { used: AtomicU64::new(0), most, unit })
+        Arc::new(Self {
+            used: AtomicU64::new(0),
+            most,
+            unit,
+        })
     }
 
     fn add(&self, amount: u64) -> Result<(), ExecutionError> {
         if self.used.fetch_add(amount, Ordering::Relaxed) + amount <= self.most {
             Ok(())
         } else {
-            Err(ExecutionError::function_error(STEP, format!("more than {} {}", self.most, self.unit)))
+            Err(ExecutionError::function_error(
+                STEP,
+                format!("more than {} {}", self.most, self.unit),
+            ))
         }
     }
 
@@ -111,14 +149,20 @@ impl Counter {
                 "the bundle does not store a value that may be a secret",
             ));
         }
-        let bytes = text.map(str::len).or_else(|| Some(value.downcast_ref::<CelBytes>()?.inner().len()));
+        let bytes = text
+            .map(str::len)
+            .or_else(|| Some(value.downcast_ref::<CelBytes>()?.inner().len()));
         self.add(1 + (bytes.unwrap_or(0) / BYTES_OF_VALUE) as u64)?;
-        values::elements(value).iter().try_for_each(|element| self.add_size(element.as_ref(), must_be_stored))
+        values::elements(value)
+            .iter()
+            .try_for_each(|element| self.add_size(element.as_ref(), must_be_stored))
     }
 }
 
 type Function = Box<
-    dyn for<'a, 'b> Fn(&mut FunctionContext<'a, 'b>) -> Result<CowVal<'a, 'b>, ExecutionError> + Send + Sync,
+    dyn for<'a, 'b> Fn(&mut FunctionContext<'a, 'b>) -> Result<CowVal<'a, 'b>, ExecutionError>
+        + Send
+        + Sync,
 >;
 
 /// Adds the functions that [`count`] calls, with one budget for all evaluations in the context.
@@ -137,7 +181,10 @@ pub(super) fn add_functions(context: &mut Context<'_, '_>) {
 /// Returns its argument, and counts it.
 fn measuring(counter: Arc<Counter>, must_be_stored: bool) -> Function {
     Box::new(move |call| {
-        let value = call.args.pop().ok_or_else(|| ExecutionError::function_error(call.name, "no value"))?;
+        let value = call
+            .args
+            .pop()
+            .ok_or_else(|| ExecutionError::function_error(call.name, "no value"))?;
         counter.add_size(value.as_ref(), must_be_stored)?;
         Ok(value)
     })
@@ -147,9 +194,16 @@ fn measuring(counter: Arc<Counter>, must_be_stored: bool) -> Function {
 fn matching(read: Arc<Counter>) -> Function {
     let compiled: Mutex<BTreeMap<String, Regex>> = Mutex::default();
     Box::new(move |call| {
-        let texts: Vec<_> = call.args.iter().map(|arg| values::text(arg.as_ref())).collect();
+        let texts: Vec<_> = call
+            .args
+            .iter()
+            .map(|arg| values::text(arg.as_ref()))
+            .collect();
         let [Some(text), Some(pattern)] = texts[..] else {
-            return Err(ExecutionError::function_error(MATCHES, "matches takes a text and a pattern"));
+            return Err(ExecutionError::function_error(
+                MATCHES,
+                "matches takes a text and a pattern",
+            ));
         };
         let mut compiled = compiled.lock().unwrap_or_else(PoisonError::into_inner);
         if !compiled.contains_key(pattern) {
@@ -158,7 +212,9 @@ fn matching(read: Arc<Counter>) -> Function {
             }
             compiled.insert(pattern.to_owned(), compile(pattern, &read)?);
         }
-        let found = compiled.get(pattern).is_some_and(|regex| regex.is_match(text));
+        let found = compiled
+            .get(pattern)
+            .is_some_and(|regex| regex.is_match(text));
         Ok(CowVal::owned(CelBool::from(found)))
     })
 }
@@ -170,9 +226,13 @@ fn compile(pattern: &str, read: &Counter) -> Result<Regex, ExecutionError> {
             Err(regex::Error::CompiledTooBig(_)) => {}
             built => {
                 let invalid = |error| format!("'{pattern}' not a valid regex:\n{error}");
-                return built.map_err(|error| ExecutionError::function_error(MATCHES, invalid(error)));
+                return built
+                    .map_err(|error| ExecutionError::function_error(MATCHES, invalid(error)));
             }
         }
     }
-    Err(ExecutionError::function_error(MATCHES, format!("the pattern '{pattern}' is too large")))
+    Err(ExecutionError::function_error(
+        MATCHES,
+        format!("the pattern '{pattern}' is too large"),
+    ))
 }

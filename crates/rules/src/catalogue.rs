@@ -85,7 +85,14 @@ impl Catalogue {
                 self.programs.push(check);
             }
             Ok(Declared::Errors(rows)) => {
-                self.errors.own = self.errors.own.iter().copied().chain(rows).collect::<Vec<_>>().leak();
+                self.errors.own = self
+                    .errors
+                    .own
+                    .iter()
+                    .copied()
+                    .chain(rows)
+                    .collect::<Vec<_>>()
+                    .leak();
             }
             Err(faults) => {
                 if let Some(broken) = Broken::find(path, &faults) {
@@ -101,9 +108,16 @@ impl Catalogue {
         let ids: BTreeSet<&str> = self.metas().map(|meta| meta.id.as_ref()).collect();
         let mut faults = Vec::new();
         for meta in self.rules.iter().map(|rule| rule.meta()) {
-            for cause in meta.caused_by.iter().filter(|cause| !ids.contains(cause.as_ref())) {
+            for cause in meta
+                .caused_by
+                .iter()
+                .filter(|cause| !ids.contains(cause.as_ref()))
+            {
                 let hint = swarm_terminal::spelling::hint(cause, ids.iter().copied());
-                faults.push(RuleError::of_rule(&meta.id, format!("there is no check {cause:?}{hint}")));
+                faults.push(RuleError::of_rule(
+                    &meta.id,
+                    format!("there is no check {cause:?}{hint}"),
+                ));
             }
         }
         self.faults.extend(faults);
@@ -111,7 +125,9 @@ impl Catalogue {
 
     /// Every check, the built-in ones first.
     pub fn checks(&self) -> impl Iterator<Item = &'static dyn Check> {
-        built_in().map(|check| check as &dyn Check).chain(self.rules.iter().copied())
+        built_in()
+            .map(|check| check as &dyn Check)
+            .chain(self.rules.iter().copied())
     }
 
     /// The rules of the user.
@@ -132,7 +148,9 @@ impl Catalogue {
 
 impl fmt::Debug for Catalogue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.rules.iter().map(|rule| &rule.meta().id)).finish()
+        f.debug_list()
+            .entries(self.rules.iter().map(|rule| &rule.meta().id))
+            .finish()
     }
 }
 
@@ -147,7 +165,9 @@ pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     }
     files.sort();
     if files.len() > MAX_FILES {
-        Err(std::io::Error::other(format!("more than {MAX_FILES} rules")))
+        Err(std::io::Error::other(format!(
+            "more than {MAX_FILES} rules"
+        )))
     } else {
         Ok(files)
     }

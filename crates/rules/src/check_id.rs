@@ -30,22 +30,33 @@ impl Resolved {
 
     /// The message about a renamed id.
     pub fn notice(self) -> Option<String> {
-        self.old.map(|old| format!("check {old} was renamed to {}", self.id()))
+        self.old
+            .map(|old| format!("check {old} was renamed to {}", self.id()))
     }
 }
 
 /// The check of an id, or of an old id.
 pub fn exact(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
     let of_changes = || {
-        swarm_checks::what_if::metas()
-            .chain([&swarm_checks::interrupted_fix::META, &swarm_checks::temporary_fix::META])
+        swarm_checks::what_if::metas().chain([
+            &swarm_checks::interrupted_fix::META,
+            &swarm_checks::temporary_fix::META,
+        ])
     };
-    let by_id = |id: &str| catalogue.metas().chain(of_changes()).find(|meta| meta.id == id);
+    let by_id = |id: &str| {
+        catalogue
+            .metas()
+            .chain(of_changes())
+            .find(|meta| meta.id == id)
+    };
     if let Some(meta) = by_id(text) {
         return Ok(Resolved { meta, old: None });
     }
     if let Some(meta) = renamed(text).and_then(by_id) {
-        let old = swarm_checks::RENAMED.iter().find(|(old, _)| *old == text).map(|(old, _)| *old);
+        let old = swarm_checks::RENAMED
+            .iter()
+            .find(|(old, _)| *old == text)
+            .map(|(old, _)| *old);
         return Ok(Resolved { meta, old });
     }
     let hint = hint(text, catalogue.metas().map(|meta| meta.id.as_ref()));
@@ -60,14 +71,19 @@ pub fn about(topic: &str, catalogue: &Catalogue) -> impl Iterator<Item = &'stati
     let is_word = topic.len() >= MIN_TOPIC && !topic.contains('/');
     catalogue.metas().filter(move |meta| {
         let text = format!("{} {}", meta.id, meta.title).to_ascii_lowercase();
-        let has_word = text.match_indices(&topic).any(|(at, _)| !text[..at].ends_with(char::is_alphanumeric));
+        let has_word = text
+            .match_indices(&topic)
+            .any(|(at, _)| !text[..at].ends_with(char::is_alphanumeric));
         is_word && has_word || is_program && meta.id.starts_with("apps/")
     })
 }
 
 /// The check of an id, of an old id, or of a part that only one id has.
 pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
-    if let Some((_, id)) = RECOVERIES.iter().find(|(option, _)| *option == text.trim_start_matches('-')) {
+    if let Some((_, id)) = RECOVERIES
+        .iter()
+        .find(|(option, _)| *option == text.trim_start_matches('-'))
+    {
         return exact(id, catalogue);
     }
     let error = match exact(text, catalogue) {
@@ -75,18 +91,31 @@ pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
         Err(error) => error,
     };
     let name = |meta: &'static Meta| meta.id.rsplit('/').next().unwrap_or_default();
-    let whole: Vec<_> = catalogue.metas().filter(|meta| name(meta) == text).collect();
-    let part: Vec<_> = catalogue.metas().filter(|meta| !text.is_empty() && meta.id.contains(text)).collect();
+    let whole: Vec<_> = catalogue
+        .metas()
+        .filter(|meta| name(meta) == text)
+        .collect();
+    let part: Vec<_> = catalogue
+        .metas()
+        .filter(|meta| !text.is_empty() && meta.id.contains(text))
+        .collect();
     match (whole.as_slice(), part.as_slice()) {
         ([meta], _) | (_, [meta]) => Ok(Resolved { meta, old: None }),
         (_, []) => Err(error),
         (_, several) => {
-            let mut ids: Vec<&str> = several.iter().take(MAX_LISTED).map(|meta| meta.id.as_ref()).collect();
+            let mut ids: Vec<&str> = several
+                .iter()
+                .take(MAX_LISTED)
+                .map(|meta| meta.id.as_ref())
+                .collect();
             let more = format!("{} more", several.len().saturating_sub(MAX_LISTED));
             if several.len() > MAX_LISTED {
                 ids.push(&more);
             }
-            Err(format!("{text:?} matches several checks: {}", ids.join(", ")))
+            Err(format!(
+                "{text:?} matches several checks: {}",
+                ids.join(", ")
+            ))
         }
     }
 }
@@ -101,10 +130,16 @@ mod tests {
 
     #[test]
     fn a_check_is_found_by_its_id_its_name_a_part_or_an_old_id() {
-        for text in ["swarm/lost-quorum", "lost-quorum", "lost-q", "force-new-cluster"] {
+        for text in [
+            "swarm/lost-quorum",
+            "lost-quorum",
+            "lost-q",
+            "force-new-cluster",
+        ] {
             assert_eq!(found(text), Ok("swarm/lost-quorum"), "{text}");
         }
-        let old = find("swarm/locked", &Catalogue::default()).map(|found| (found.id(), found.notice()));
+        let old =
+            find("swarm/locked", &Catalogue::default()).map(|found| (found.id(), found.notice()));
         let notice = "check swarm/locked was renamed to swarm/autolock-locked".to_owned();
         assert_eq!(old, Ok(("swarm/autolock-locked", Some(notice))));
     }
@@ -112,7 +147,10 @@ mod tests {
     #[test]
     fn an_ambiguous_part_names_the_candidates_and_an_exact_id_takes_no_part() {
         let error = found("firewall-drops").unwrap_err();
-        assert!(error.starts_with("\"firewall-drops\" matches several checks: "), "{error}");
+        assert!(
+            error.starts_with("\"firewall-drops\" matches several checks: "),
+            "{error}"
+        );
         assert!(exact("lost-quorum", &Catalogue::default()).is_err());
         assert!(found("").is_err());
     }

@@ -49,42 +49,75 @@ pub(super) fn read(
 ) -> Result<&'static [Row], Vec<RuleError>> {
     let fault = |(at, what): (usize, String)| {
         let (line, column) = place(text, at);
-        RuleError { file: file.to_owned(), line, column, what, id: None }
+        RuleError {
+            file: file.to_owned(),
+            line,
+            column,
+            what,
+            id: None,
+        }
     };
-    let written: Written = toml::from_str(text).map_err(|error| vec![fault(wrong(text, &error))])?;
+    let written: Written =
+        toml::from_str(text).map_err(|error| vec![fault(wrong(text, &error))])?;
     let (starts, rows): (Vec<_>, Vec<_>) = written
         .error
         .into_iter()
-        .map(|row| (row.span().start, Row { is_own: true, ..row.into_inner() }))
+        .map(|row| {
+            (
+                row.span().start,
+                Row {
+                    is_own: true,
+                    ..row.into_inner()
+                },
+            )
+        })
         .unzip();
     let rows: &'static [Row] = rows.leak();
     let own: Vec<_> = rows.iter().collect();
     let errors = KnownErrors { own: own.leak() };
     let wrong = |(at, row): (usize, &'static Row)| {
-        let why = allowed(row, taken).and_then(|()| errors.verify(row)).err()?;
+        let why = allowed(row, taken)
+            .and_then(|()| errors.verify(row))
+            .err()?;
         Some(fault((at, format!("error {:?}: {why}", row.id))))
     };
     let faults: Vec<RuleError> = starts.into_iter().zip(rows).filter_map(wrong).collect();
-    if faults.is_empty() { Ok(rows) } else { Err(faults) }
+    if faults.is_empty() {
+        Ok(rows)
+    } else {
+        Err(faults)
+    }
 }
 
 /// Whether a row has only what takes effect in the row of a user.
 fn allowed(row: &Row, taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
     let Some(place) = row.place().filter(|place| PLACES.contains(place)) else {
         let names = PLACES.map(ErrorSource::name);
-        let hint = hint(row.id.split('/').next().unwrap_or_default(), names.into_iter());
-        return Err(format!("the id is PLACE/NAME, and the places are {}{hint}", names.join(", ")));
+        let hint = hint(
+            row.id.split('/').next().unwrap_or_default(),
+            names.into_iter(),
+        );
+        return Err(format!(
+            "the id is PLACE/NAME, and the places are {}{hint}",
+            names.join(", ")
+        ));
     };
     if taken(&row.id) {
         return Err("another row has this id".to_owned());
     }
     let is_explained = matches!(place, ErrorSource::Output | ErrorSource::Symptom);
-    if let Some(check) =
-        row.check.as_ref().filter(|id| is_explained && built_in().all(|it| it.meta.id != **id))
+    if let Some(check) = row
+        .check
+        .as_ref()
+        .filter(|id| is_explained && built_in().all(|it| it.meta.id != **id))
     {
         return Err(format!("there is no built-in check {check:?}"));
     }
-    if let Some(name) = row.condition.as_ref().filter(|name| swarm_model::Condition::named(name).is_none()) {
+    if let Some(name) = row
+        .condition
+        .as_ref()
+        .filter(|name| swarm_model::Condition::named(name).is_none())
+    {
         return Err(format!("there is no condition {name:?}"));
     }
     let of_checks = [
@@ -95,7 +128,10 @@ fn allowed(row: &Row, taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
         ("check", !is_explained && row.check.is_some()),
         ("severity", !is_explained && row.severity.is_some()),
         ("meaning", !is_explained && !row.meanings.is_empty()),
-        ("commands", place == ErrorSource::Pull && !row.commands.is_empty()),
+        (
+            "commands",
+            place == ErrorSource::Pull && !row.commands.is_empty(),
+        ),
     ];
     if let Some((field, _)) = of_checks.iter().find(|(_, is_set)| *is_set) {
         return Err(format!("`{field}` has no effect in this row"));

@@ -98,15 +98,22 @@ pub(super) struct Wrong {
 
 impl Expression {
     /// Parses an expression over these variables.
-    pub(super) fn parse(text: &str, variables: &BTreeMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
+    pub(super) fn parse(
+        text: &str,
+        variables: &BTreeMap<&'static str, Shape>,
+    ) -> Result<Self, Vec<Wrong>> {
         let whole = |what: String| vec![Wrong { at: 0, what }];
         if text.trim().is_empty() {
             return Err(whole("an expression is expected".into()));
         }
         if text.len() > MAX_BYTES {
-            return Err(whole(format!("the expression is longer than {MAX_BYTES} bytes")));
+            return Err(whole(format!(
+                "the expression is longer than {MAX_BYTES} bytes"
+            )));
         }
-        let parser = PrattParser::new().max_recursion_depth(DEEPEST).max_expression_node_count(2000);
+        let parser = PrattParser::new()
+            .max_recursion_depth(DEEPEST)
+            .max_expression_node_count(2000);
         // The parser is not ours: what it cannot read must not end the run.
         let parsed = catch_unwind(AssertUnwindSafe(|| parser.parse(text)))
             .map_err(|_| whole("the expression cannot be parsed".into()))?;
@@ -118,13 +125,19 @@ impl Expression {
             errors.errors.iter().take(3).map(wrong).collect::<Vec<_>>()
         })?;
         if depth(&mut tree) > DEEPEST_TREE {
-            return Err(whole(format!("the expression is nested more than {DEEPEST_TREE} levels deep")));
+            return Err(whole(format!(
+                "the expression is nested more than {DEEPEST_TREE} levels deep"
+            )));
         }
         if loops(&mut tree) > MAX_LOOPS {
-            return Err(whole(format!("more than {MAX_LOOPS} loops are inside each other")));
+            return Err(whole(format!(
+                "more than {MAX_LOOPS} loops are inside each other"
+            )));
         }
         if additions(&mut tree) > MAX_ADDITIONS {
-            return Err(whole(format!("the expression has more than {MAX_ADDITIONS} additions")));
+            return Err(whole(format!(
+                "the expression has more than {MAX_ADDITIONS} additions"
+            )));
         }
         let mut reader = Reader {
             text,
@@ -143,12 +156,26 @@ impl Expression {
         if !reader.wrong.is_empty() {
             return Err(reader.wrong);
         }
-        let (facts, values, parts) =
-            (reader.facts, reader.values.into_values().collect::<BTreeSet<_>>(), reader.parts);
-        let is_value = |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
+        let (facts, values, parts) = (
+            reader.facts,
+            reader.values.into_values().collect::<BTreeSet<_>>(),
+            reader.parts,
+        );
+        let is_value =
+            |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
         super::unset_text::make_empty(&mut tree, &reader.optional_texts);
-        budget::count(&mut tree, parts.keys().flat_map(|path| &path.steps).any(is_value));
-        Ok(Self { text: text.to_owned(), facts, values, parts, warnings: reader.warnings, tree })
+        budget::count(
+            &mut tree,
+            parts.keys().flat_map(|path| &path.steps).any(is_value),
+        );
+        Ok(Self {
+            text: text.to_owned(),
+            facts,
+            values,
+            parts,
+            warnings: reader.warnings,
+            tree,
+        })
     }
 
     /// Its value, or why it has none.
@@ -164,7 +191,10 @@ pub(super) fn context<'a>(now: Timestamp) -> Context<'a, 'a> {
     budget::add_functions(&mut context);
     let age = move |time: Arc<String>| match time.parse::<Timestamp>() {
         Ok(time) => Ok(now.duration_since(time).as_secs()),
-        Err(_) => Err(ExecutionError::function_error("age", format!("{time:?} is not a time"))),
+        Err(_) => Err(ExecutionError::function_error(
+            "age",
+            format!("{time:?} is not a time"),
+        )),
     };
     // The standard library does not declare the name, which is all that adding one can fail for.
     drop(context.add_function("age", age));
@@ -191,10 +221,21 @@ fn reason(error: &ExecutionError) -> String {
 
 /// The byte of a line and a column, each from 1.
 fn byte_of(text: &str, (line, column): (isize, isize)) -> usize {
-    let (line, column) = (usize::try_from(line).unwrap_or(1), usize::try_from(column).unwrap_or(1));
-    let before: usize = text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum();
+    let (line, column) = (
+        usize::try_from(line).unwrap_or(1),
+        usize::try_from(column).unwrap_or(1),
+    );
+    let before: usize = text
+        .split_inclusive('\n')
+        .take(line.saturating_sub(1))
+        .map(str::len)
+        .sum();
     let here = text.get(before..).unwrap_or_default();
-    let inside: usize = here.chars().take(column.saturating_sub(1)).map(char::len_utf8).sum();
+    let inside: usize = here
+        .chars()
+        .take(column.saturating_sub(1))
+        .map(char::len_utf8)
+        .sum();
     (before + inside).min(text.len())
 }
 
@@ -217,13 +258,19 @@ fn loops(node: &mut IdedExpr) -> usize {
 
 /// How many additions there are, those that `map` and `filter` are made of included.
 fn additions(node: &mut IdedExpr) -> usize {
-    let own = usize::from(matches!(&node.expr, Expr::Call(call) if call.func_name == operators::ADD));
+    let own =
+        usize::from(matches!(&node.expr, Expr::Call(call) if call.func_name == operators::ADD));
     own + children(node).into_iter().map(additions).sum::<usize>()
 }
 
 pub(super) fn children(node: &mut IdedExpr) -> Vec<&mut IdedExpr> {
     match &mut node.expr {
-        Expr::Call(call) => call.target.iter_mut().map(AsMut::as_mut).chain(&mut call.args).collect(),
+        Expr::Call(call) => call
+            .target
+            .iter_mut()
+            .map(AsMut::as_mut)
+            .chain(&mut call.args)
+            .collect(),
         Expr::Select(select) => vec![select.operand.as_mut()],
         Expr::List(list) => list.elements.iter_mut().collect(),
         Expr::Map(map) => map
@@ -235,7 +282,13 @@ pub(super) fn children(node: &mut IdedExpr) -> Vec<&mut IdedExpr> {
             })
             .collect(),
         Expr::Comprehension(it) => {
-            vec![&mut it.iter_range, &mut it.accu_init, &mut it.loop_cond, &mut it.loop_step, &mut it.result]
+            vec![
+                &mut it.iter_range,
+                &mut it.accu_init,
+                &mut it.loop_cond,
+                &mut it.loop_step,
+                &mut it.result,
+            ]
         }
         Expr::Ident(_) | Expr::Literal(_) | Expr::Struct(_) | Expr::Unspecified => Vec::new(),
     }
@@ -249,10 +302,19 @@ struct Typed {
 }
 
 impl Typed {
-    const ANY: Self = Self { shape: Shape::Any, path: None };
+    const ANY: Self = Self {
+        shape: Shape::Any,
+        path: None,
+    };
 
     fn root(name: &str, shape: Shape) -> Self {
-        Self { shape, path: Some(Path { root: name.to_owned(), steps: Vec::new() }) }
+        Self {
+            shape,
+            path: Some(Path {
+                root: name.to_owned(),
+                steps: Vec::new(),
+            }),
+        }
     }
 
     fn step(&self, shape: Shape, step: Step) -> Self {
@@ -291,8 +353,15 @@ impl Reader<'_> {
             }
             Expr::Call(call) => self.call(call),
             Expr::List(list) => {
-                let elements: Vec<Typed> = list.elements.iter().map(|element| self.read(element)).collect();
-                elements.first().map_or(Typed::ANY, |it| Typed { shape: it.shape.list(), path: listed(it) })
+                let elements: Vec<Typed> = list
+                    .elements
+                    .iter()
+                    .map(|element| self.read(element))
+                    .collect();
+                elements.first().map_or(Typed::ANY, |it| Typed {
+                    shape: it.shape.list(),
+                    path: listed(it),
+                })
             }
             // What is taken out of it again could be a fact with a gap.
             Expr::Map(_) => {
@@ -303,7 +372,11 @@ impl Reader<'_> {
                 let range = self.read(&it.iter_range);
                 // The elements of a map are its keys in a loop over one variable.
                 let is_map = matches!(range.shape, Shape::Of(_)) && !range.shape.is_list();
-                let element = if is_map { Typed::ANY } else { range.step(range.shape.element(), Step::Each) };
+                let element = if is_map {
+                    Typed::ANY
+                } else {
+                    range.step(range.shape.element(), Step::Each)
+                };
                 self.note(&element);
                 self.not_as_a_whole(&element);
                 if matches!(it.iter_range.expr, Expr::Ident(_) | Expr::Select(_)) {
@@ -321,7 +394,10 @@ impl Reader<'_> {
                 result
             }
             Expr::Struct(it) => {
-                self.wrong(&it.type_name, format!("there is no type {:?}", it.type_name));
+                self.wrong(
+                    &it.type_name,
+                    format!("there is no type {:?}", it.type_name),
+                );
                 Typed::ANY
             }
             Expr::Literal(_) | Expr::Unspecified => Typed::ANY,
@@ -334,10 +410,17 @@ impl Reader<'_> {
             return typed;
         }
         if !FUNCTIONS.contains(&name) {
-            let known: Vec<&str> =
-                self.scope.keys().map(String::as_str).filter(|name| !name.starts_with('@')).collect();
+            let known: Vec<&str> = self
+                .scope
+                .keys()
+                .map(String::as_str)
+                .filter(|name| !name.starts_with('@'))
+                .collect();
             let hint = hint(name, known.iter().copied());
-            let what = format!("there is no variable {name:?}{hint}; there are {}", known.join(", "));
+            let what = format!(
+                "there is no variable {name:?}{hint}; there are {}",
+                known.join(", ")
+            );
             self.wrong(name, what);
         }
         Typed::ANY
@@ -347,7 +430,8 @@ impl Reader<'_> {
         let shape = match operand.shape.fields() {
             // It could be a fact with a gap.
             Fields::Any
-                if is_any(operand) && operand.path.as_ref().is_none_or(|path| path.root != "line") =>
+                if is_any(operand)
+                    && operand.path.as_ref().is_none_or(|path| path.root != "line") =>
             {
                 self.wrong(
                     name,
@@ -360,18 +444,33 @@ impl Reader<'_> {
                 Some(schema) => Shape::Of(schema),
                 None => {
                     let hint = hint(name, known.keys().copied());
-                    let place = operand.path.as_ref().map_or_else(|| "the value".to_owned(), Path::to_string);
+                    let place = operand
+                        .path
+                        .as_ref()
+                        .map_or_else(|| "the value".to_owned(), Path::to_string);
                     let several: Vec<&str> = known.keys().copied().take(12).collect();
-                    let more = if known.len() > several.len() { ", ..." } else { "" };
-                    let what =
-                        format!("{place} has no field {name:?}{hint}; it has {}{more}", several.join(", "));
+                    let more = if known.len() > several.len() {
+                        ", ..."
+                    } else {
+                        ""
+                    };
+                    let what = format!(
+                        "{place} has no field {name:?}{hint}; it has {}{more}",
+                        several.join(", ")
+                    );
                     self.wrong(name, what);
                     Shape::Any
                 }
             },
             Fields::None => {
-                let place = operand.path.as_ref().map_or_else(|| "the value".to_owned(), Path::to_string);
-                self.wrong(name, format!("{place} has no fields, so it has no {name:?}"));
+                let place = operand
+                    .path
+                    .as_ref()
+                    .map_or_else(|| "the value".to_owned(), Path::to_string);
+                self.wrong(
+                    name,
+                    format!("{place} has no fields, so it has no {name:?}"),
+                );
                 Shape::Any
             }
         };
@@ -391,7 +490,9 @@ impl Reader<'_> {
         match (name, args.as_slice()) {
             (operators::INDEX, [of, _]) => {
                 // A literal key of an object is one of its fields.
-                if let Some(Expr::Literal(LiteralValue::String(key))) = call.args.get(1).map(|it| &it.expr) {
+                if let Some(Expr::Literal(LiteralValue::String(key))) =
+                    call.args.get(1).map(|it| &it.expr)
+                {
                     let key = key.inner().to_owned();
                     if matches!(of.shape.fields(), Fields::Known(_)) {
                         return self.field(of, &key);
@@ -404,10 +505,17 @@ impl Reader<'_> {
             (operators::EQUALS | operators::NOT_EQUALS, [_, _]) => {
                 for (value, other) in args.iter().zip(call.args.iter().rev()) {
                     if let (Some(path), Expr::Literal(constant)) = (&value.path, &other.expr)
-                        && let Some(reason) = super::never_equal::reason(path, value.shape, constant)
+                        && let Some(reason) =
+                            super::never_equal::reason(path, value.shape, constant)
                     {
-                        let when = if name == operators::EQUALS { "never" } else { "always" };
-                        self.warnings.push(format!("a comparison is {when} true, because {path} {reason}"));
+                        let when = if name == operators::EQUALS {
+                            "never"
+                        } else {
+                            "always"
+                        };
+                        self.warnings.push(format!(
+                            "a comparison is {when} true, because {path} {reason}"
+                        ));
                     }
                 }
                 Typed::ANY
@@ -430,8 +538,12 @@ impl Reader<'_> {
             _ => {
                 let operator = !name.starts_with(|char: char| char.is_ascii_alphabetic());
                 if !operator && !FUNCTIONS.contains(&name) {
-                    let hint =
-                        hint(name, FUNCTIONS.into_iter().chain(["all", "exists", "filter", "has", "map"]));
+                    let hint = hint(
+                        name,
+                        FUNCTIONS
+                            .into_iter()
+                            .chain(["all", "exists", "filter", "has", "map"]),
+                    );
                     self.wrong(name, format!("there is no function {name:?}{hint}"));
                 }
                 drop(target);
@@ -455,7 +567,11 @@ impl Reader<'_> {
 
     /// Notes that what was noted last is only the way to a part of it.
     fn not_as_a_whole(&mut self, typed: &Typed) {
-        if let Some(times) = typed.path.as_ref().and_then(|path| self.parts.get_mut(path)) {
+        if let Some(times) = typed
+            .path
+            .as_ref()
+            .and_then(|path| self.parts.get_mut(path))
+        {
             *times = times.saturating_sub(1);
         }
     }
@@ -465,10 +581,20 @@ impl Reader<'_> {
         let is_part = |char: char| char.is_ascii_alphanumeric() || char == '_';
         let whole = |at: &usize| {
             let before = self.text.get(..*at).unwrap_or_default().chars().next_back();
-            let after = self.text.get(at + name.len()..).unwrap_or_default().chars().next();
+            let after = self
+                .text
+                .get(at + name.len()..)
+                .unwrap_or_default()
+                .chars()
+                .next();
             !before.is_some_and(is_part) && !after.is_some_and(is_part)
         };
-        let at = self.text.match_indices(name).map(|(at, _)| at).find(whole).unwrap_or(0);
+        let at = self
+            .text
+            .match_indices(name)
+            .map(|(at, _)| at)
+            .find(whole)
+            .unwrap_or(0);
         self.wrong.push(Wrong { at, what });
     }
 }

@@ -61,9 +61,17 @@ pub(super) fn value_of<T: Serialize>(
     form: Option<&Form>,
     fields: Option<&BTreeSet<String>>,
 ) -> Result<Part, Gap> {
-    fact.serialize(Serializer { form, fields, is_element: false }).map_err(|error| Gap {
+    fact.serialize(Serializer {
+        form,
+        fields,
+        is_element: false,
+    })
+    .map_err(|error| Gap {
         source: source.clone(),
-        why: GapReason::Malformed { line: 0, what: error.to_string() },
+        why: GapReason::Malformed {
+            line: 0,
+            what: error.to_string(),
+        },
     })
 }
 
@@ -76,16 +84,28 @@ impl Facts {
         fields: &BTreeMap<&'static str, BTreeSet<String>>,
         host: &BTreeSet<String>,
     ) -> Self {
-        let mut wanted = Wanted { names: swarm, fields, form: Form::of_swarm, found: BTreeMap::new() };
+        let mut wanted = Wanted {
+            names: swarm,
+            fields,
+            form: Form::of_swarm,
+            found: BTreeMap::new(),
+        };
         snapshot.visit(&mut wanted);
         let hosts = snapshot.hosts.iter().map(|it| {
             let all = BTreeMap::new();
-            let mut wanted =
-                Wanted { names: host, fields: &all, form: Form::of_host, found: BTreeMap::new() };
+            let mut wanted = Wanted {
+                names: host,
+                fields: &all,
+                form: Form::of_host,
+                found: BTreeMap::new(),
+            };
             it.visit(&mut wanted);
             HostFacts::new(it, wanted.found)
         });
-        Self { hosts: hosts.collect(), swarm: wanted.found }
+        Self {
+            hosts: hosts.collect(),
+            swarm: wanted.found,
+        }
     }
 
     /// All hosts as one value.
@@ -110,11 +130,24 @@ impl Facts {
 
 impl HostFacts {
     fn new(host: &Host, fields: BTreeMap<&'static str, Valued>) -> Self {
-        let seen = fields.iter().filter_map(|(name, valued)| Some((*name, valued.as_ref().ok()?.0.clone())));
-        let own = [("name", host.name.to_string()), ("taken", host.taken.to_string())];
+        let seen = fields
+            .iter()
+            .filter_map(|(name, valued)| Some((*name, valued.as_ref().ok()?.0.clone())));
+        let own = [
+            ("name", host.name.to_string()),
+            ("taken", host.taken.to_string()),
+        ];
         let own = own.map(|(name, text)| (name, values::string(text)));
-        let value = values::map(seen.chain(own).map(|(name, value)| (values::key(name), value)).collect());
-        Self { name: host.name.clone(), fields, value }
+        let value = values::map(
+            seen.chain(own)
+                .map(|(name, value)| (values::key(name), value))
+                .collect(),
+        );
+        Self {
+            name: host.name.clone(),
+            fields,
+            value,
+        }
     }
 
     /// One of its facts.
@@ -124,7 +157,9 @@ impl HostFacts {
 
     /// The first gap on a path that begins at this host, and the source of what it leads to.
     pub(super) fn look_up(&self, steps: &[Step]) -> Result<Option<&Source>, Gap> {
-        leading_field(steps).map_or(Ok(None), |(field, rest)| source_of(self.fields.get(field), rest))
+        leading_field(steps).map_or(Ok(None), |(field, rest)| {
+            source_of(self.fields.get(field), rest)
+        })
     }
 }
 
@@ -152,7 +187,9 @@ fn gap_in<'a>(value: &'a (dyn Val + 'a), steps: &'a [Step]) -> Option<Gap> {
     match steps.split_first()? {
         (Step::Each, rest) => {
             let elements = values::elements(value).iter().map(AsRef::as_ref);
-            elements.chain(values::values(value)).find_map(|element| gap_in(element, rest))
+            elements
+                .chain(values::values(value))
+                .find_map(|element| gap_in(element, rest))
         }
         (Step::Field(name), rest) => gap_in(values::field(value, name)?, rest),
     }

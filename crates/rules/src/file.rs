@@ -58,7 +58,13 @@ impl fmt::Display for RuleError {
 impl RuleError {
     /// A fault that has no place in a file.
     pub(super) fn of_rule(rule: &str, what: String) -> Self {
-        Self { file: format!("rule {rule}"), line: 0, column: 0, what, id: Some(rule.to_owned()) }
+        Self {
+            file: format!("rule {rule}"),
+            line: 0,
+            column: 0,
+            what,
+            id: Some(rule.to_owned()),
+        }
     }
 
     /// All of them, one on each line.
@@ -119,14 +125,23 @@ pub enum Declared {
 pub fn read(path: &Path, taken: &dyn Fn(&str) -> bool) -> Result<Declared, Vec<RuleError>> {
     let text = swarm_os::input::RULE.text(path).map_err(|error| {
         let what = format!("cannot read the file: {error}");
-        vec![RuleError { file: path.display().to_string(), line: 0, column: 0, what, id: None }]
+        vec![RuleError {
+            file: path.display().to_string(),
+            line: 0,
+            column: 0,
+            what,
+            id: None,
+        }]
     })?;
     let file = path.display().to_string();
     if super::errors::has_errors(&text) {
         return super::errors::read(&text, &file, taken).map(Declared::Errors);
     }
     if names_program(&text) {
-        checked(&text, &file, |reading, written| reading.program(written, path, taken)).map(Declared::Program)
+        checked(&text, &file, |reading, written| {
+            reading.program(written, path, taken)
+        })
+        .map(Declared::Program)
     } else {
         parse(&text, &file, taken).map(Declared::Rule)
     }
@@ -141,7 +156,11 @@ fn names_program(text: &str) -> bool {
     toml::from_str::<RuleKind>(text).is_ok_and(|kind| kind.program.is_some())
 }
 
-pub(super) fn parse(text: &str, file: &str, taken: &dyn Fn(&str) -> bool) -> Result<Rule, Vec<RuleError>> {
+pub(super) fn parse(
+    text: &str,
+    file: &str,
+    taken: &dyn Fn(&str) -> bool,
+) -> Result<Rule, Vec<RuleError>> {
     checked(text, file, |reading, written| reading.rule(written, taken))
 }
 
@@ -151,7 +170,12 @@ fn checked<W: DeserializeOwned, T>(
     file: &str,
     make: impl FnOnce(&mut Reading<'_>, W) -> Option<T>,
 ) -> Result<T, Vec<RuleError>> {
-    let mut reading = Reading { text, file, id: None, faults: Vec::new() };
+    let mut reading = Reading {
+        text,
+        file,
+        id: None,
+        faults: Vec::new(),
+    };
     let made = match toml::from_str(text) {
         Ok(written) => make(&mut reading, written),
         Err(error) => {
@@ -204,7 +228,13 @@ struct Reading<'a> {
 impl Reading<'_> {
     fn fault(&mut self, at: usize, what: String) {
         let (line, column) = place(self.text, at);
-        self.faults.push(RuleError { file: self.file.to_owned(), line, column, what, id: self.id.clone() });
+        self.faults.push(RuleError {
+            file: self.file.to_owned(),
+            line,
+            column,
+            what,
+            id: self.id.clone(),
+        });
     }
 
     fn rule(&mut self, written: Written, taken: &dyn Fn(&str) -> bool) -> Option<Rule> {
@@ -219,10 +249,16 @@ impl Reading<'_> {
         let subjects = subjects?;
         let is_log = subjects == Subjects::Log;
         if is_log && log.is_none() && self.faults.is_empty() {
-            self.fault(written.subject.span().start, "a rule about log lines needs a [log] table".to_owned());
+            self.fault(
+                written.subject.span().start,
+                "a rule about log lines needs a [log] table".to_owned(),
+            );
         }
         if !is_log && log.is_some() {
-            self.fault(written.subject.span().start, "a [log] table needs subject = \"log\"".to_owned());
+            self.fault(
+                written.subject.span().start,
+                "a [log] table needs subject = \"log\"".to_owned(),
+            );
         }
         let variables = subjects.variables();
         let when = match &written.when {
@@ -237,7 +273,10 @@ impl Reading<'_> {
         if let (Some(when), Some(written)) = (&when, &written.when)
             && when.facts.is_empty()
         {
-            self.fault(written.span().start, "the condition reads no fact".to_owned());
+            self.fault(
+                written.span().start,
+                "the condition reads no fact".to_owned(),
+            );
         }
         let message = self.parsed(&written.message, |text| Message::parse(text, &variables));
         let evidence: Vec<Expression> = written
@@ -248,12 +287,18 @@ impl Reading<'_> {
         let remedy = written.remedy.and_then(|remedy| {
             let text = self.parsed(&remedy.text, |text| Message::parse(text, &variables))?;
             let commands = remedy.commands.iter();
-            let commands =
-                commands.filter_map(|command| self.parsed(command, |text| Message::parse(text, &variables)));
-            Some(Remedy { text, commands: commands.collect() })
+            let commands = commands.filter_map(|command| {
+                self.parsed(command, |text| Message::parse(text, &variables))
+            });
+            Some(Remedy {
+                text,
+                commands: commands.collect(),
+            })
         });
         let values = when.iter().flat_map(|when| &when.values);
-        let values = values.filter_map(|text| Expression::parse(text, &variables).ok()).collect();
+        let values = values
+            .filter_map(|text| Expression::parse(text, &variables).ok())
+            .collect();
         let mut rule = Rule {
             meta: Meta {
                 id: Cow::Owned(id),
@@ -287,16 +332,29 @@ impl Reading<'_> {
         let id = self.id(written.id, taken);
         let title = self.title(written.title);
         let severity = self.one_of(&written.severity, &SEVERITIES);
-        let WrittenProgram { command, facts, timeout, user } = written.program;
+        let WrittenProgram {
+            command,
+            facts,
+            timeout,
+            user,
+        } = written.program;
         if command.get_ref().first().is_none_or(String::is_empty) {
             self.fault(command.span().start, "a program is expected".to_owned());
         }
         let readable: BTreeMap<String, FactGroup> = Program::readable().collect();
-        for fact in facts.iter().filter(|fact| !readable.contains_key(fact.get_ref())) {
+        for fact in facts
+            .iter()
+            .filter(|fact| !readable.contains_key(fact.get_ref()))
+        {
             let hint = hint(fact.get_ref(), readable.keys().map(String::as_str));
-            self.fault(fact.span().start, format!("there is no fact {:?}{hint}", fact.get_ref()));
+            self.fault(
+                fact.span().start,
+                format!("there is no fact {:?}{hint}", fact.get_ref()),
+            );
         }
-        let limit = timeout.as_ref().map_or(Some(TIMEOUT), |timeout| self.duration(timeout))?;
+        let limit = timeout
+            .as_ref()
+            .map_or(Some(TIMEOUT), |timeout| self.duration(timeout))?;
         if let Some(timeout) = timeout
             && limit > MAX_TIMEOUT
         {
@@ -311,7 +369,11 @@ impl Reading<'_> {
             user,
             timeout: limit,
         };
-        let needs = program.needs().into_iter().chain([FactGroup::Programs]).collect();
+        let needs = program
+            .needs()
+            .into_iter()
+            .chain([FactGroup::Programs])
+            .collect();
         let meta = Meta {
             id: Cow::Owned(id),
             title: Cow::Owned(title),
@@ -323,7 +385,11 @@ impl Reading<'_> {
             role: swarm_model::Role::NONE,
             remaining: false,
         };
-        Some(ProgramCheck { meta, program, remedy: written.remedy })
+        Some(ProgramCheck {
+            meta,
+            program,
+            remedy: written.remedy,
+        })
     }
 
     fn id(&mut self, written: Spanned<String>, taken: &dyn Fn(&str) -> bool) -> String {
@@ -353,11 +419,18 @@ impl Reading<'_> {
     }
 
     fn one_of<T: Copy>(&mut self, written: &Spanned<String>, known: &[(&str, T)]) -> Option<T> {
-        let found = known.iter().find(|(name, _)| name == written.get_ref()).map(|(_, value)| *value);
+        let found = known
+            .iter()
+            .find(|(name, _)| name == written.get_ref())
+            .map(|(_, value)| *value);
         if found.is_none() {
             let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
             let hint = hint(written.get_ref(), names.iter().copied());
-            let what = format!("{:?} is not one of {}{hint}", written.get_ref(), names.join(", "));
+            let what = format!(
+                "{:?} is not one of {}{hint}",
+                written.get_ref(),
+                names.join(", ")
+            );
             self.fault(written.span().start, what);
         }
         found
@@ -384,17 +457,28 @@ impl Reading<'_> {
     /// Where a byte of a text stands in the file. A text with escapes is longer there; then it is where the text begins.
     fn byte_in_file(&self, span: Range<usize>, text: &str, at: usize) -> usize {
         let raw = self.text.get(span.clone()).unwrap_or_default();
-        raw.find(text).map_or(span.start, |begin| span.start + begin + at)
+        raw.find(text)
+            .map_or(span.start, |begin| span.start + begin + at)
     }
 
     fn log(&mut self, written: &WrittenLog) -> Option<LogLines> {
-        let built = RegexBuilder::new(written.r#match.get_ref()).size_limit(MAX_PATTERN_BYTES).build();
+        let built = RegexBuilder::new(written.r#match.get_ref())
+            .size_limit(MAX_PATTERN_BYTES)
+            .build();
         let pattern = match built {
             Ok(pattern) => Some(pattern),
             Err(error) => {
                 let text = error.to_string();
-                let last = text.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned();
-                self.fault(written.r#match.span().start, format!("the pattern is not valid: {last}"));
+                let last = text
+                    .lines()
+                    .last()
+                    .unwrap_or_default()
+                    .trim_start_matches("error: ")
+                    .to_owned();
+                self.fault(
+                    written.r#match.span().start,
+                    format!("the pattern is not valid: {last}"),
+                );
                 None
             }
         };
@@ -402,16 +486,29 @@ impl Reading<'_> {
         if let Some(written) = written.count.as_ref()
             && count == 0
         {
-            self.fault(written.span().start, "a count of at least 1 is expected".to_owned());
+            self.fault(
+                written.span().start,
+                "a count of at least 1 is expected".to_owned(),
+            );
         }
-        let window = written.window.as_ref().and_then(|window| self.duration(window));
+        let window = written
+            .window
+            .as_ref()
+            .and_then(|window| self.duration(window));
         let window = window.and_then(|window| SignedDuration::try_from(window).ok());
-        Some(LogLines { pattern: pattern?, count, window })
+        Some(LogLines {
+            pattern: pattern?,
+            count,
+            window,
+        })
     }
 }
 
-const SEVERITIES: [(&str, Severity); 3] =
-    [("info", Severity::Info), ("warning", Severity::Warning), ("error", Severity::Error)];
+const SEVERITIES: [(&str, Severity); 3] = [
+    ("info", Severity::Info),
+    ("warning", Severity::Warning),
+    ("error", Severity::Error),
+];
 
 const SUBJECTS: [(&str, Subjects); 8] = [
     ("swarm", Subjects::Swarm),
@@ -428,17 +525,25 @@ const SUBJECTS: [(&str, Subjects); 8] = [
 fn id_fault(id: &str, taken: &dyn Fn(&str) -> bool) -> Option<String> {
     let word = |word: &str| {
         !word.is_empty()
-            && word.chars().all(|char| char.is_ascii_lowercase() || char.is_ascii_digit() || char == '-')
+            && word
+                .chars()
+                .all(|char| char.is_ascii_lowercase() || char.is_ascii_digit() || char == '-')
     };
-    let Some((category, _)) = id.split_once('/').filter(|(category, name)| word(category) && word(name))
+    let Some((category, _)) = id
+        .split_once('/')
+        .filter(|(category, name)| word(category) && word(name))
     else {
         return Some(format!(
             "{id:?} is not an id: a category and a name in lower case are expected, such as site/nifi-ports"
         ));
     };
-    let ours = built_in().filter_map(|check| check.meta.id.split('/').next()).any(|ours| ours == category);
+    let ours = built_in()
+        .filter_map(|check| check.meta.id.split('/').next())
+        .any(|ours| ours == category);
     if ours || category == "rules" {
-        return Some(format!("the category {category:?} belongs to swarm-doctor; use another, such as site"));
+        return Some(format!(
+            "the category {category:?} belongs to swarm-doctor; use another, such as site"
+        ));
     }
     taken(id).then(|| format!("another rule has the id {id:?}"))
 }
@@ -448,7 +553,9 @@ impl Subjects {
     pub(super) fn variables(self) -> BTreeMap<&'static str, Shape> {
         let mut variables = BTreeMap::new();
         variables.insert("hosts", Shape::named("Host").list());
-        variables.extend(["cluster", "nodes", "services", "tasks"].map(|name| (name, Shape::root(name))));
+        variables.extend(
+            ["cluster", "nodes", "services", "tasks"].map(|name| (name, Shape::root(name))),
+        );
         let host = ("host", Shape::named("Host"));
         match self {
             Self::Swarm => {}

@@ -29,7 +29,10 @@ impl LogLines {
             error => self.pattern.is_match(&format!("{} {error}", line.message)),
         };
         let found: Vec<&Line> = log.lines.iter().filter(recent).filter(matching).collect();
-        let count = found.iter().map(|line| u64::from(line.repeated.max(1))).sum();
+        let count = found
+            .iter()
+            .map(|line| u64::from(line.repeated.max(1)))
+            .sum();
         if count < self.count {
             Log::gap_since(log, since)?;
             return Ok(None);

@@ -21,7 +21,10 @@ enum Part {
 
 impl Message {
     /// Parses a text over these variables.
-    pub(super) fn parse(text: &str, variables: &BTreeMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
+    pub(super) fn parse(
+        text: &str,
+        variables: &BTreeMap<&'static str, Shape>,
+    ) -> Result<Self, Vec<Wrong>> {
         let mut parts = Vec::new();
         let mut plain = String::new();
         let mut rest = text;
@@ -36,7 +39,9 @@ impl Message {
                 plain.push('}');
                 rest = next;
             } else {
-                let inside = after.strip_prefix('{').and_then(|inside| Some((inside, closing(inside)?)));
+                let inside = after
+                    .strip_prefix('{')
+                    .and_then(|inside| Some((inside, closing(inside)?)));
                 let Some((inside, end)) = inside else {
                     let what = "a brace is not closed; write {{ or }} for a brace".to_owned();
                     return Err(vec![Wrong { at: here, what }]);
@@ -65,13 +70,19 @@ impl Message {
     }
 
     /// The text with its values, each changed by `quote`; `?` stands for one that cannot be evaluated.
-    pub(super) fn rendered(&self, context: &Context<'_, '_>, quote: impl Fn(&str) -> String) -> String {
+    pub(super) fn rendered(
+        &self,
+        context: &Context<'_, '_>,
+        quote: impl Fn(&str) -> String,
+    ) -> String {
         self.parts
             .iter()
             .map(|part| match part {
                 Part::Text(text) => text.clone(),
                 Part::Value(expression) => quote(
-                    &expression.evaluate(context).map_or_else(|_| "?".to_owned(), |value| shown(&value)),
+                    &expression
+                        .evaluate(context)
+                        .map_or_else(|_| "?".to_owned(), |value| shown(&value)),
                 ),
             })
             .collect()
@@ -125,8 +136,11 @@ fn write(value: &Value, out: &mut String) {
         }
         Value::Map(map) => {
             let name = |key: &Key| key.to_string();
-            let mut entries: Vec<(String, &Value)> =
-                map.map.iter().map(|(key, value)| (name(key), value)).collect();
+            let mut entries: Vec<(String, &Value)> = map
+                .map
+                .iter()
+                .map(|(key, value)| (name(key), value))
+                .collect();
             entries.sort_by(|one, other| one.0.cmp(&other.0));
             for (at, (key, value)) in entries.into_iter().enumerate() {
                 out.push_str(if at > 0 { ", " } else { "" });
@@ -135,6 +149,8 @@ fn write(value: &Value, out: &mut String) {
                 write(value, out);
             }
         }
-        Value::Bytes(_) | Value::Function(..) | Value::Opaque(_) | Value::Struct(_) => out.push('?'),
+        Value::Bytes(_) | Value::Function(..) | Value::Opaque(_) | Value::Struct(_) => {
+            out.push('?')
+        }
     }
 }

@@ -51,24 +51,44 @@ impl Check for ProgramCheck {
 impl ProgramCheck {
     fn judge_host(&self, host: &Host, out: &mut Findings<'_>) -> Result<(), Gap> {
         let runs = host.programs.get()?;
-        let gap = |why| Gap { source: runs.source.clone(), why };
+        let gap = |why| Gap {
+            source: runs.source.clone(),
+            why,
+        };
         let Some(run) = runs.iter().find(|run| run.check == self.meta.id) else {
             let reason = "the program is not installed on this node".to_owned();
             return Err(gap(GapReason::NotApplicable { reason }));
         };
         let answer = match &run.end {
-            ProgramEnd::Exited { status, output, errors } => Answer::read(*status, output, errors),
+            ProgramEnd::Exited {
+                status,
+                output,
+                errors,
+            } => Answer::read(*status, output, errors),
             ProgramEnd::Failed { why } => Err(why.clone()),
         };
         let answer = answer.map_err(gap)?;
         for found in answer.findings.into_iter().take(MAX_FINDINGS) {
             self.report(found, host, runs, out);
         }
-        answer.unknown.map_or(Ok(()), |what| Err(gap(GapReason::Undecidable { what })))
+        answer
+            .unknown
+            .map_or(Ok(()), |what| Err(gap(GapReason::Undecidable { what })))
     }
 
-    fn report(&self, found: Found, host: &Host, runs: &Sourced<Vec<ProgramRun>>, out: &mut Findings<'_>) {
-        let Found { summary, severity, service, evidence } = found;
+    fn report(
+        &self,
+        found: Found,
+        host: &Host,
+        runs: &Sourced<Vec<ProgramRun>>,
+        out: &mut Findings<'_>,
+    ) {
+        let Found {
+            summary,
+            severity,
+            service,
+            evidence,
+        } = found;
         let subject = service.map_or_else(|| Subject::Node(host.name.clone()), Subject::Service);
         let mut shown = evidence.into_iter().take(MAX_EVIDENCE);
         let first = shown.next().unwrap_or_else(|| summary.clone());

@@ -9,7 +9,9 @@ use cel::common::value::Val;
 use cel::{Context, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::{FactGroup, Gap, GapReason, Host, NodeName, Snapshot, Source};
-use swarm_model::{Check, CheckContext, Effect, Evidence, Findings, Meta, Subject, Target, shell_quote};
+use swarm_model::{
+    Check, CheckContext, Effect, Evidence, Findings, Meta, Subject, Target, shell_quote,
+};
 
 /// The most findings of one rule; the last one says how many more there are.
 const MAX_FINDINGS: usize = 100;
@@ -47,7 +49,11 @@ pub(super) struct Remedy {
 
 /// What a user wrote as the remedy. It is shown and never carried out.
 pub(super) fn by_hand(title: String, commands: Vec<String>, node: Target) -> swarm_model::Remedy {
-    let text = if commands.is_empty() { title.clone() } else { "run these commands".to_owned() };
+    let text = if commands.is_empty() {
+        title.clone()
+    } else {
+        "run these commands".to_owned()
+    };
     let step = swarm_model::Step::manual(node, Effect::Varies, text, commands);
     swarm_model::Remedy::new(title, "The rule does not state the effect.", vec![step])
 }
@@ -84,7 +90,10 @@ impl Check for Rule {
     }
 
     fn each_host(&self) -> bool {
-        matches!(self.subjects, Subjects::Host | Subjects::Network | Subjects::Link | Subjects::Log)
+        matches!(
+            self.subjects,
+            Subjects::Host | Subjects::Network | Subjects::Link | Subjects::Log
+        )
     }
 
     fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
@@ -98,12 +107,17 @@ impl Check for Rule {
         let mut context = expression::context(ctx.snapshot.taken);
         for (name, valued) in &facts.swarm {
             if let Ok((value, _)) = valued
-                && self.expressions().any(|it| it.facts.iter().any(|path| path.root == *name))
+                && self
+                    .expressions()
+                    .any(|it| it.facts.iter().any(|path| path.root == *name))
             {
                 context.add_variable_as_val(*name, value.clone());
             }
         }
-        if self.expressions().any(|it| it.facts.iter().any(|path| path.root == "hosts")) {
+        if self
+            .expressions()
+            .any(|it| it.facts.iter().any(|path| path.root == "hosts"))
+        {
             context.add_variable_as_val("hosts", facts.host_list());
         }
         let mut more = 0_usize;
@@ -113,7 +127,8 @@ impl Check for Rule {
         if let Some(last) = out.found.last_mut()
             && more > 0
         {
-            last.summary.push_str(&format!("; {more} more subjects have the same problem"));
+            last.summary
+                .push_str(&format!("; {more} more subjects have the same problem"));
         }
     }
 }
@@ -125,16 +140,30 @@ impl Rule {
     }
 
     fn expressions(&self) -> impl Iterator<Item = &Expression> {
-        let remedy =
-            self.remedy.iter().flat_map(|remedy| std::iter::once(&remedy.text).chain(&remedy.commands));
-        let messages = std::iter::once(&self.message).chain(remedy).flat_map(Message::expressions);
+        let remedy = self
+            .remedy
+            .iter()
+            .flat_map(|remedy| std::iter::once(&remedy.text).chain(&remedy.commands));
+        let messages = std::iter::once(&self.message)
+            .chain(remedy)
+            .flat_map(Message::expressions);
         self.when.iter().chain(&self.evidence).chain(messages)
     }
 
     /// The names of the facts that it reads: of the swarm, and of hosts.
     fn fields(&self) -> (BTreeSet<String>, BTreeSet<String>) {
-        let mut swarm: BTreeSet<String> = self.subjects.root().map(str::to_owned).into_iter().collect();
-        let mut host: BTreeSet<String> = self.subjects.host_field().map(str::to_owned).into_iter().collect();
+        let mut swarm: BTreeSet<String> = self
+            .subjects
+            .root()
+            .map(str::to_owned)
+            .into_iter()
+            .collect();
+        let mut host: BTreeSet<String> = self
+            .subjects
+            .host_field()
+            .map(str::to_owned)
+            .into_iter()
+            .collect();
         for path in self.expressions().flat_map(|it| &it.facts) {
             let mut fields = path.steps.iter().filter_map(|step| match step {
                 Step::Field(name) => Some(name.clone()),
@@ -181,10 +210,18 @@ impl Rule {
             facts.iter().filter(read).map(|(_, need)| *need)
         };
         let log = self.log.iter().map(|_| FactGroup::EngineLog);
-        known(swarm, Snapshot::FACTS).chain(known(host, Host::FACTS)).chain(log).collect::<BTreeSet<_>>()
+        known(swarm, Snapshot::FACTS)
+            .chain(known(host, Host::FACTS))
+            .chain(log)
+            .collect::<BTreeSet<_>>()
     }
 
-    fn cases<'a>(&self, snapshot: &Snapshot, facts: &'a Facts, out: &mut Findings<'_>) -> Vec<Case<'a>> {
+    fn cases<'a>(
+        &self,
+        snapshot: &Snapshot,
+        facts: &'a Facts,
+        out: &mut Findings<'_>,
+    ) -> Vec<Case<'a>> {
         let case = |subject: Subject, host, variables| Case {
             subject,
             host,
@@ -235,14 +272,23 @@ impl Rule {
         };
         if let Some(pattern) = &self.log {
             let log = host.log.get()?;
-            let Some((lines, count)) = pattern.find(log, host.taken)? else { return Ok(Vec::new()) };
+            let Some((lines, count)) = pattern.find(log, host.taken)? else {
+                return Ok(Vec::new());
+            };
             let variables = vec![
                 own,
-                ("count", values::int(i64::try_from(count).unwrap_or(i64::MAX))),
+                (
+                    "count",
+                    values::int(i64::try_from(count).unwrap_or(i64::MAX)),
+                ),
                 ("line", value_of(&lines.last(), &log.source, None, None)?),
             ];
             let shown = lines.iter().rev().take(LINES_SHOWN).rev();
-            return Ok(vec![case(node, variables, shown.map(|line| Evidence::log(log, line)).collect())]);
+            return Ok(vec![case(
+                node,
+                variables,
+                shown.map(|line| Evidence::log(log, line)).collect(),
+            )]);
         }
         let Some(field) = self.subjects.host_field() else {
             return Ok(vec![case(node, vec![own], Vec::new())]);
@@ -252,12 +298,17 @@ impl Rule {
                 .iter()
                 .map(|element| {
                     let subject = match self.subjects {
-                        Subjects::Link => {
-                            Subject::Link { from: known.name.clone(), to: peer(element.as_ref()) }
-                        }
+                        Subjects::Link => Subject::Link {
+                            from: known.name.clone(),
+                            to: peer(element.as_ref()),
+                        },
                         _ => Subject::Network(text(element.as_ref(), &["name"])),
                     };
-                    case(subject, vec![own.clone(), (self.subjects.variable(), element.clone())], Vec::new())
+                    case(
+                        subject,
+                        vec![own.clone(), (self.subjects.variable(), element.clone())],
+                        Vec::new(),
+                    )
                 })
                 .collect()),
             Some(Err(gap)) => Err(gap.clone()),
@@ -279,12 +330,18 @@ impl Rule {
         }
         if let Some(when) = &self.when {
             let fires = self.source(when, facts, case.host).and_then(|source| {
-                let undecided =
-                    |what: String| Gap { source: self.or_own(source), why: GapReason::Undecidable { what } };
+                let undecided = |what: String| Gap {
+                    source: self.or_own(source),
+                    why: GapReason::Undecidable { what },
+                };
                 match when.evaluate(&context) {
                     Ok(Value::Bool(fires)) => Ok(fires),
-                    Ok(_) => Err(undecided("the condition of the rule is neither true nor false".to_owned())),
-                    Err(what) => Err(undecided(format!("the condition of the rule has no value: {what}"))),
+                    Ok(_) => Err(undecided(
+                        "the condition of the rule is neither true nor false".to_owned(),
+                    )),
+                    Err(what) => Err(undecided(format!(
+                        "the condition of the rule has no value: {what}"
+                    ))),
                 }
             });
             match fires {
@@ -297,7 +354,11 @@ impl Rule {
         evidence.extend(self.evidence(facts, case.host, &context));
         evidence.truncate(MAX_EVIDENCE);
         // Several probes of one link are one finding.
-        if let Some(same) = out.found.iter_mut().find(|finding| finding.subject == case.subject) {
+        if let Some(same) = out
+            .found
+            .iter_mut()
+            .find(|finding| finding.subject == case.subject)
+        {
             let room = MAX_EVIDENCE.saturating_sub(same.evidence().len());
             for piece in evidence.into_iter().take(room) {
                 same.with(piece);
@@ -312,7 +373,9 @@ impl Rule {
         let Some(first) = evidence.next() else { return };
         // What the managers list is changed on a manager.
         let node = match (self.subjects, case.host) {
-            (Subjects::Host | Subjects::Link | Subjects::Log, Some(host)) => Target::Node(host.name.clone()),
+            (Subjects::Host | Subjects::Link | Subjects::Log, Some(host)) => {
+                Target::Node(host.name.clone())
+            }
             _ => Target::AnyManager,
         };
         let summary = self.message.rendered(&context, str::to_owned);
@@ -322,8 +385,15 @@ impl Rule {
             finding.with(piece);
         }
         if let Some(remedy) = &self.remedy {
-            let commands = remedy.commands.iter().map(|command| command.rendered(&context, shell_quote));
-            finding.remedy(by_hand(remedy.text.rendered(&context, str::to_owned), commands.collect(), node));
+            let commands = remedy
+                .commands
+                .iter()
+                .map(|command| command.rendered(&context, shell_quote));
+            finding.remedy(by_hand(
+                remedy.text.rendered(&context, str::to_owned),
+                commands.collect(),
+                node,
+            ));
         }
     }
 
@@ -373,28 +443,47 @@ impl Rule {
     }
 
     /// The values that the rule names as evidence, else those that its condition reads.
-    fn evidence(&self, facts: &Facts, host: Option<&HostFacts>, context: &Context<'_, '_>) -> Vec<Evidence> {
+    fn evidence(
+        &self,
+        facts: &Facts,
+        host: Option<&HostFacts>,
+        context: &Context<'_, '_>,
+    ) -> Vec<Evidence> {
         let named = self.evidence.iter().filter_map(|it| {
             let value = it.evaluate(context).ok()?;
             let source = self.or_own(self.source(it, facts, host).ok()?);
-            Some(Evidence::Value { source, shown: format!("{} = {}", it.text, shown(&value)) })
+            Some(Evidence::Value {
+                source,
+                shown: format!("{} = {}", it.text, shown(&value)),
+            })
         });
         let mut evidence: Vec<Evidence> = named.collect();
         if !evidence.is_empty() {
             return evidence;
         }
-        let Some(when) = self.when.as_ref() else { return evidence };
-        let Ok(source) = self.source(when, facts, host).map(|source| self.or_own(source)) else {
+        let Some(when) = self.when.as_ref() else {
+            return evidence;
+        };
+        let Ok(source) = self
+            .source(when, facts, host)
+            .map(|source| self.or_own(source))
+        else {
             return evidence;
         };
         for read in &self.values {
             if let Ok(value) = read.evaluate(context) {
                 let shown = format!("{} = {}", read.text, shown(&value));
-                evidence.push(Evidence::Value { source: source.clone(), shown });
+                evidence.push(Evidence::Value {
+                    source: source.clone(),
+                    shown,
+                });
             }
         }
         if evidence.is_empty() {
-            evidence.push(Evidence::Value { source, shown: when.text.trim().to_owned() });
+            evidence.push(Evidence::Value {
+                source,
+                shown: when.text.trim().to_owned(),
+            });
         }
         evidence
     }
@@ -436,7 +525,9 @@ impl Subjects {
 /// A text inside a value; empty where it is not there.
 fn text(value: &dyn Val, path: &[&str]) -> String {
     match path.split_first() {
-        Some((name, rest)) => values::field(value, name).map(|inside| text(inside, rest)).unwrap_or_default(),
+        Some((name, rest)) => values::field(value, name)
+            .map(|inside| text(inside, rest))
+            .unwrap_or_default(),
         None => values::text(value).unwrap_or_default().to_owned(),
     }
 }
@@ -444,7 +535,11 @@ fn text(value: &dyn Val, path: &[&str]) -> String {
 /// The other end of a probe: its hostname, else its address.
 fn peer(probe: &dyn Val) -> NodeName {
     let name = text(probe, &["peer", "name"]);
-    NodeName(if name.is_empty() { text(probe, &["peer", "addr"]) } else { name })
+    NodeName(if name.is_empty() {
+        text(probe, &["peer", "addr"])
+    } else {
+        name
+    })
 }
 
 /// The names of services and nodes by their ids.
@@ -458,7 +553,9 @@ impl<'a> Names<'a> {
         let services = snapshot.services.items().iter();
         let nodes = snapshot.nodes.items().iter();
         Self {
-            services: services.map(|service| (service.id.as_str(), service.name.as_str())).collect(),
+            services: services
+                .map(|service| (service.id.as_str(), service.name.as_str()))
+                .collect(),
             nodes: nodes.map(|node| (node.id.as_str(), &node.name)).collect(),
         }
     }
@@ -466,11 +563,20 @@ impl<'a> Names<'a> {
     /// What a finding about an element is about, and the nodes on which it shows.
     fn subject(&self, subjects: Subjects, element: &dyn Val) -> (Subject, Vec<NodeName>) {
         match subjects {
-            Subjects::Node => (Subject::Node(NodeName(text(element, &["name"]))), Vec::new()),
+            Subjects::Node => (
+                Subject::Node(NodeName(text(element, &["name"]))),
+                Vec::new(),
+            ),
             Subjects::Task => {
                 let id = text(element, &["service"]);
-                let name = self.services.get(id.as_str()).map_or(id.clone(), |name| (*name).to_owned());
-                let node = self.nodes.get(text(element, &["node"]).as_str()).map(|name| (*name).clone());
+                let name = self
+                    .services
+                    .get(id.as_str())
+                    .map_or(id.clone(), |name| (*name).to_owned());
+                let node = self
+                    .nodes
+                    .get(text(element, &["node"]).as_str())
+                    .map(|name| (*name).clone());
                 (Subject::Service(name), node.into_iter().collect())
             }
             _ => (Subject::Service(text(element, &["name"])), Vec::new()),

@@ -39,12 +39,16 @@ pub(super) enum Fields {
 impl Shape {
     /// A definition of the schema, such as `Host`.
     pub(super) fn named(name: &str) -> Self {
-        SCHEMA.pointer(&format!("/$defs/{name}")).map_or(Self::Any, Self::Of)
+        SCHEMA
+            .pointer(&format!("/$defs/{name}"))
+            .map_or(Self::Any, Self::Of)
     }
 
     /// A fact about the swarm, such as `nodes`.
     pub(super) fn root(name: &str) -> Self {
-        SCHEMA.pointer(&format!("/properties/{name}")).map_or(Self::Any, Self::Of)
+        SCHEMA
+            .pointer(&format!("/properties/{name}"))
+            .map_or(Self::Any, Self::Of)
     }
 
     /// What its elements are, where it is a list or a map; itself where its schema leaves them open.
@@ -53,7 +57,9 @@ impl Shape {
             Self::ListOf(schema) => Self::Of(schema),
             Self::Of(schema) => {
                 let schema = resolved(schema);
-                let element = schema.get("items").or_else(|| schema.get("additionalProperties"));
+                let element = schema
+                    .get("items")
+                    .or_else(|| schema.get("additionalProperties"));
                 element.map_or(self, Self::Of)
             }
             Self::Any => Self::Any,
@@ -97,7 +103,10 @@ pub(super) fn resolved(schema: &'static Value) -> &'static Value {
     let mut schema = schema;
     // A chain of references is short; the limit keeps a cycle from being endless.
     for _ in 0..16 {
-        let reference = schema.get("$ref").and_then(Value::as_str).and_then(|name| name.strip_prefix('#'));
+        let reference = schema
+            .get("$ref")
+            .and_then(Value::as_str)
+            .and_then(|name| name.strip_prefix('#'));
         let next = match reference {
             Some(pointer) => SCHEMA.pointer(pointer),
             None => optional(schema),
@@ -111,15 +120,25 @@ pub(super) fn resolved(schema: &'static Value) -> &'static Value {
 /// The only other alternative than null.
 fn optional(schema: &'static Value) -> Option<&'static Value> {
     let alternatives = schema.get("anyOf")?.as_array()?;
-    let values = alternatives.iter().filter(|it| it.get("type").and_then(Value::as_str) != Some("null"));
+    let values = alternatives
+        .iter()
+        .filter(|it| it.get("type").and_then(Value::as_str) != Some("null"));
     only(values)
 }
 
 fn fields(schema: &'static Value) -> Fields {
     let mut known: BTreeMap<&'static str, &'static Value> = BTreeMap::new();
     let properties = schema.get("properties").and_then(Value::as_object);
-    known.extend(properties.into_iter().flatten().map(|(name, schema)| (name.as_str(), schema)));
-    for alternative in ["oneOf", "anyOf"].into_iter().filter_map(|key| schema.get(key)?.as_array()).flatten()
+    known.extend(
+        properties
+            .into_iter()
+            .flatten()
+            .map(|(name, schema)| (name.as_str(), schema)),
+    );
+    for alternative in ["oneOf", "anyOf"]
+        .into_iter()
+        .filter_map(|key| schema.get(key)?.as_array())
+        .flatten()
     {
         match fields(resolved(alternative)) {
             Fields::Known(more) => known.extend(more),
@@ -129,7 +148,12 @@ fn fields(schema: &'static Value) -> Fields {
     }
     let is = |name: &str| {
         let types = schema.get("type");
-        types.is_some_and(|it| it == name || it.as_array().is_some_and(|all| all.iter().any(|it| it == name)))
+        types.is_some_and(|it| {
+            it == name
+                || it
+                    .as_array()
+                    .is_some_and(|all| all.iter().any(|it| it == name))
+        })
     };
     if !known.is_empty() {
         Fields::Known(known)
@@ -151,11 +175,16 @@ pub(super) struct Form {
 /// The facts about the swarm.
 static SWARM: LazyLock<Form> = LazyLock::new(|| Form::of(&SCHEMA));
 /// The facts of a host.
-static HOST: LazyLock<Form> = LazyLock::new(|| Form::of(SCHEMA.pointer("/$defs/Host").unwrap_or(&SCHEMA)));
+static HOST: LazyLock<Form> =
+    LazyLock::new(|| Form::of(SCHEMA.pointer("/$defs/Host").unwrap_or(&SCHEMA)));
 
 impl Form {
     fn of(schema: &'static Value) -> Self {
-        Self { schema: resolved(schema), fields: OnceLock::new(), element: OnceLock::new() }
+        Self {
+            schema: resolved(schema),
+            fields: OnceLock::new(),
+            element: OnceLock::new(),
+        }
     }
 
     /// The form of a fact about the swarm, such as `nodes`.
@@ -183,8 +212,15 @@ impl Form {
     /// The form of the elements of a list, or of the values of a map.
     pub(super) fn element(&self) -> Option<&Self> {
         let element = || {
-            let values = || self.schema.get("additionalProperties").filter(|values| values.is_object());
-            self.schema.get("items").or_else(values).map(|schema| Box::new(Self::of(schema)))
+            let values = || {
+                self.schema
+                    .get("additionalProperties")
+                    .filter(|values| values.is_object())
+            };
+            self.schema
+                .get("items")
+                .or_else(values)
+                .map(|schema| Box::new(Self::of(schema)))
         };
         self.element.get_or_init(element).as_deref()
     }

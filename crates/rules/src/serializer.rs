@@ -22,7 +22,11 @@ pub(super) struct Serializer<'a> {
 impl<'a> Serializer<'a> {
     /// A whole value of this form.
     fn whole(form: Option<&'a Form>) -> Self {
-        Self { form, fields: None, is_element: false }
+        Self {
+            form,
+            fields: None,
+            is_element: false,
+        }
     }
 
     /// One of the named variants of an enum that has a value: a map with the name.
@@ -127,7 +131,11 @@ impl<'a> ser::Serializer for Serializer<'a> {
         Ok(Box::new(CelString::from(variant)))
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Written {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(
+        self,
+        _: &'static str,
+        value: &T,
+    ) -> Written {
         value.serialize(self)
     }
 
@@ -138,20 +146,34 @@ impl<'a> ser::Serializer for Serializer<'a> {
         variant: &'static str,
         value: &T,
     ) -> Written {
-        Ok(Self::variant(variant, value.serialize(Serializer::whole(None))?))
+        Ok(Self::variant(
+            variant,
+            value.serialize(Serializer::whole(None))?,
+        ))
     }
 
     fn serialize_seq(self, length: Option<usize>) -> Result<List<'a>, Unwritable> {
         let form = self.form.and_then(Form::element);
-        let element = Serializer { form, fields: self.fields, is_element: true };
-        Ok(List { element, elements: Vec::with_capacity(length.unwrap_or_default()) })
+        let element = Serializer {
+            form,
+            fields: self.fields,
+            is_element: true,
+        };
+        Ok(List {
+            element,
+            elements: Vec::with_capacity(length.unwrap_or_default()),
+        })
     }
 
     fn serialize_tuple(self, length: usize) -> Result<List<'a>, Unwritable> {
         self.serialize_seq(Some(length))
     }
 
-    fn serialize_tuple_struct(self, _: &'static str, length: usize) -> Result<List<'a>, Unwritable> {
+    fn serialize_tuple_struct(
+        self,
+        _: &'static str,
+        length: usize,
+    ) -> Result<List<'a>, Unwritable> {
         self.serialize_seq(Some(length))
     }
 
@@ -162,13 +184,20 @@ impl<'a> ser::Serializer for Serializer<'a> {
         _: &'static str,
         _: usize,
     ) -> Result<Self::SerializeTupleVariant, Unwritable> {
-        Err(ser::Error::custom("a variant with several values has no names for them"))
+        Err(ser::Error::custom(
+            "a variant with several values has no names for them",
+        ))
     }
 
     fn serialize_map(self, length: Option<usize>) -> Result<Map<'a>, Unwritable> {
         let fields = if self.is_element { self.fields } else { None };
         let size = fields.map_or(length.unwrap_or_default(), BTreeSet::len);
-        Ok(Map { form: self.form, fields, entries: HashMap::with_capacity(size), key: None })
+        Ok(Map {
+            form: self.form,
+            fields,
+            entries: HashMap::with_capacity(size),
+            key: None,
+        })
     }
 
     fn serialize_struct(self, _: &'static str, length: usize) -> Result<Map<'a>, Unwritable> {
@@ -182,7 +211,10 @@ impl<'a> ser::Serializer for Serializer<'a> {
         variant: &'static str,
         length: usize,
     ) -> Result<Variant<'a>, Unwritable> {
-        Ok(Variant { name: variant, map: Serializer::whole(None).serialize_map(Some(length))? })
+        Ok(Variant {
+            name: variant,
+            map: Serializer::whole(None).serialize_map(Some(length))?,
+        })
     }
 }
 
@@ -265,18 +297,27 @@ impl SerializeMap for Map<'_> {
         let name = self.key.take().unwrap_or_default();
         if self.wants(&name) {
             let value = value.serialize(Serializer::whole(self.form_of(&name)))?;
-            self.entries.insert(CelMapKey::String(CelString::from(name)), value);
+            self.entries
+                .insert(CelMapKey::String(CelString::from(name)), value);
         }
         Ok(())
     }
 
     fn end(mut self) -> Written {
         // A gap is no value with fields.
-        let form =
-            if self.entries.contains_key(&values::key(swarm_facts::GAP_KEY)) { None } else { self.form };
+        let form = if self
+            .entries
+            .contains_key(&values::key(swarm_facts::GAP_KEY))
+        {
+            None
+        } else {
+            self.form
+        };
         for (name, form) in form.into_iter().flat_map(Form::fields) {
             if self.wants(name) {
-                self.entries.entry(values::key(name)).or_insert_with(|| form.absent());
+                self.entries
+                    .entry(values::key(name))
+                    .or_insert_with(|| form.absent());
             }
         }
         Ok(values::map(self.entries))

@@ -30,17 +30,26 @@ fn judged<'a>(rule: &'a Rule, snapshot: &Snapshot) -> Findings<'a> {
 
 #[track_caller]
 fn refused(text: &str, expected: &str) {
-    let faults = parse(text, "rule.toml", &|id| id == "site/taken").err().unwrap_or_default();
+    let faults = parse(text, "rule.toml", &|id| id == "site/taken")
+        .err()
+        .unwrap_or_default();
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
-    assert_eq!(messages.first().map(String::as_str), Some(expected), "{messages:?}\n{text}");
+    assert_eq!(
+        messages.first().map(String::as_str),
+        Some(expected),
+        "{messages:?}\n{text}"
+    );
 }
 
 /// A rule in which one line is replaced.
 #[track_caller]
 fn with_line(line: usize, text: &str, expected: &str) {
     let whole = written("host", "host.disk.inodes == 0");
-    let lines: Vec<&str> =
-        whole.lines().enumerate().map(|(at, old)| if at + 1 == line { text } else { old }).collect();
+    let lines: Vec<&str> = whole
+        .lines()
+        .enumerate()
+        .map(|(at, old)| if at + 1 == line { text } else { old })
+        .collect();
     refused(&lines.join("\n"), expected);
 }
 
@@ -61,8 +70,16 @@ fn each_fault_of_a_file_has_its_place_and_what_may_have_been_meant() {
     with_line(5, "", "rule.toml:1:1: missing field `message`");
     with_line(6, "", "rule.toml:1:1: missing field `when`");
     with_line(2, "title = \" \"", "rule.toml:2:9: a title is expected");
-    with_line(2, "title = 5", "rule.toml:2:9: invalid type: integer `5`, expected a string");
-    with_line(3, "severity = \"warn\"", "rule.toml:3:12: \"warn\" is not one of info, warning, error");
+    with_line(
+        2,
+        "title = 5",
+        "rule.toml:2:9: invalid type: integer `5`, expected a string",
+    );
+    with_line(
+        3,
+        "severity = \"warn\"",
+        "rule.toml:3:12: \"warn\" is not one of info, warning, error",
+    );
     with_line(
         3,
         "severity = \"waring\"",
@@ -73,7 +90,11 @@ fn each_fault_of_a_file_has_its_place_and_what_may_have_been_meant() {
         "subject = \"hosts\"",
         "rule.toml:4:11: \"hosts\" is not one of swarm, host, node, service, task, network, link, log; did you mean host?",
     );
-    with_line(4, "subject = \"log\"", "rule.toml:4:11: a rule about log lines needs a [log] table");
+    with_line(
+        4,
+        "subject = \"log\"",
+        "rule.toml:4:11: a rule about log lines needs a [log] table",
+    );
     with_line(
         1,
         "id = \"rule\"",
@@ -84,7 +105,11 @@ fn each_fault_of_a_file_has_its_place_and_what_may_have_been_meant() {
         "id = \"host/rule\"",
         "rule.toml:1:6: the category \"host\" belongs to swarm-doctor; use another, such as site",
     );
-    with_line(1, "id = \"site/taken\"", "rule.toml:1:6: another rule has the id \"site/taken\"");
+    with_line(
+        1,
+        "id = \"site/taken\"",
+        "rule.toml:1:6: another rule has the id \"site/taken\"",
+    );
     with_line(
         5,
         "message = \"{host.disk.inode}\"",
@@ -98,10 +123,19 @@ fn each_fault_of_a_file_has_its_place_and_what_may_have_been_meant() {
     );
     with_line(6, "when = [", "rule.toml:6:9: unclosed array, expected `]`");
     let log = |table: &str| {
-        format!("{}[log]\n{table}", written("log", "count > 1").replace("when = 'count > 1'\n", ""))
+        format!(
+            "{}[log]\n{table}",
+            written("log", "count > 1").replace("when = 'count > 1'\n", "")
+        )
     };
-    refused(&log("match = \"(\""), "rule.toml:7:9: the pattern is not valid: unclosed group");
-    refused(&log("match = \"x\"\ncount = 0"), "rule.toml:8:9: a count of at least 1 is expected");
+    refused(
+        &log("match = \"(\""),
+        "rule.toml:7:9: the pattern is not valid: unclosed group",
+    );
+    refused(
+        &log("match = \"x\"\ncount = 0"),
+        "rule.toml:8:9: a count of at least 1 is expected",
+    );
     refused(
         &log("match = \"x\"\nwindow = \"soon\""),
         "rule.toml:8:10: \"soon\" is not a duration, such as 10m",
@@ -111,7 +145,10 @@ fn each_fault_of_a_file_has_its_place_and_what_may_have_been_meant() {
         "rule.toml:8:1: unknown field `widow`, expected one of `match`, `count`, `window`; did you mean window?",
     );
     refused(
-        &format!("{}[log]\nmatch = \"x\"", written("host", "host.disk.inodes == 0")),
+        &format!(
+            "{}[log]\nmatch = \"x\"",
+            written("host", "host.disk.inodes == 0")
+        ),
         "rule.toml:4:11: a [log] table needs subject = \"log\"",
     );
 }
@@ -145,38 +182,80 @@ fn each_fault_of_a_condition_has_its_place_and_what_may_have_been_meant() {
         "host.name == \"a\"",
         "rule.toml:6:9: there is no variable \"host\"; did you mean hosts?; there are cluster, hosts, node, nodes, services, tasks",
     );
-    condition("node", "node.name.beginsWith(\"a\")", "rule.toml:6:19: there is no function \"beginsWith\"");
+    condition(
+        "node",
+        "node.name.beginsWith(\"a\")",
+        "rule.toml:6:19: there is no function \"beginsWith\"",
+    );
     condition(
         "node",
         "node.name.matchs(\"a\")",
         "rule.toml:6:19: there is no function \"matchs\"; did you mean matches?",
     );
-    condition("node", "1 == 1", "rule.toml:6:8: the condition reads no fact");
-    condition("host", "{\"a\": host}[\"a\"].name == \"\"", "rule.toml:6:9: a rule cannot build maps");
+    condition(
+        "node",
+        "1 == 1",
+        "rule.toml:6:8: the condition reads no fact",
+    );
+    condition(
+        "host",
+        "{\"a\": host}[\"a\"].name == \"\"",
+        "rule.toml:6:9: a rule cannot build maps",
+    );
     condition(
         "host",
         "[[host]][0][0].name == \"\"",
         "rule.toml:6:24: the fields of this value are not known, so \"name\" cannot be read",
     );
     condition("node", " ", "rule.toml:6:9: an expression is expected");
-    condition("node", "Node{name: 1}.x", "rule.toml:6:9: there is no type \"Node\"");
+    condition(
+        "node",
+        "Node{name: 1}.x",
+        "rule.toml:6:9: there is no type \"Node\"",
+    );
     let long = format!("node.name == \"{}\"", "a".repeat(5000));
-    condition("node", &long, "rule.toml:6:9: the expression is longer than 4096 bytes");
-    for wrong in ["node.name ==", "node.name == \"", "node..name", "(node.name", "node.name = 1", "&&"] {
-        let faults = parse(&written("node", wrong), "rule.toml", &|_| false).err().unwrap_or_default();
-        assert!(faults[0].line == 6 && faults[0].what.contains("cannot be parsed"), "{wrong}: {faults:?}");
+    condition(
+        "node",
+        &long,
+        "rule.toml:6:9: the expression is longer than 4096 bytes",
+    );
+    for wrong in [
+        "node.name ==",
+        "node.name == \"",
+        "node..name",
+        "(node.name",
+        "node.name = 1",
+        "&&",
+    ] {
+        let faults = parse(&written("node", wrong), "rule.toml", &|_| false)
+            .err()
+            .unwrap_or_default();
+        assert!(
+            faults[0].line == 6 && faults[0].what.contains("cannot be parsed"),
+            "{wrong}: {faults:?}"
+        );
     }
 }
 
 #[test]
 fn an_expression_that_is_nested_too_deeply_is_refused() {
     let grown = format!("[node.name]{} != []", ".map(a, a + a)".repeat(5));
-    condition("node", &grown, "rule.toml:6:9: more than 4 loops are inside each other");
+    condition(
+        "node",
+        &grown,
+        "rule.toml:6:9: more than 4 loops are inside each other",
+    );
     let added = format!("node.name{} == \"\"", " + node.name".repeat(33));
-    condition("node", &added, "rule.toml:6:9: the expression has more than 32 additions");
+    condition(
+        "node",
+        &added,
+        "rule.toml:6:9: the expression has more than 32 additions",
+    );
     for (open, close) in [("[", "]"), ("[0].exists(x, ", ")"), ("true ? true : ", "")] {
         let when = format!("{}node.name{} == 1", open.repeat(200), close.repeat(200));
-        let faults = parse(&written("node", &when), "rule.toml", &|_| false).err().unwrap_or_default();
+        let faults = parse(&written("node", &when), "rule.toml", &|_| false)
+            .err()
+            .unwrap_or_default();
         assert!(!faults.is_empty(), "{open}");
     }
 }
@@ -186,9 +265,18 @@ fn a_gap_in_what_is_read_leaves_the_rule_unknown_for_the_subject() {
     let mut snapshot = snapshot();
     let firing = rule("host", "host.memory.total_bytes > 0");
     assert_eq!(judged(&firing, &snapshot).found.len(), 1);
-    let why = GapReason::Denied { what: "a test".into() };
-    let source = Source { need: FactGroup::Memory, artifact: String::new(), origin: String::new() };
-    snapshot.hosts[0].memory = Fact::Unseen(Gap { source, why: why.clone() });
+    let why = GapReason::Denied {
+        what: "a test".into(),
+    };
+    let source = Source {
+        need: FactGroup::Memory,
+        artifact: String::new(),
+        origin: String::new(),
+    };
+    snapshot.hosts[0].memory = Fact::Unseen(Gap {
+        source,
+        why: why.clone(),
+    });
     for when in [
         "host.memory.total_bytes > 0",
         "host.memory == host.memory",
@@ -200,7 +288,11 @@ fn a_gap_in_what_is_read_leaves_the_rule_unknown_for_the_subject() {
         let rule = rule("host", when);
         let out = judged(&rule, &snapshot);
         assert!(out.found.is_empty(), "{when}");
-        assert_eq!(out.unknown.first().map(|(_, gap)| &gap.why), Some(&why), "{when}");
+        assert_eq!(
+            out.unknown.first().map(|(_, gap)| &gap.why),
+            Some(&why),
+            "{when}"
+        );
     }
 }
 
@@ -216,7 +308,11 @@ fn a_condition_without_a_value_is_unknown_and_not_healthy() {
     ] {
         let rule = rule("host", when);
         let out = judged(&rule, &snapshot);
-        assert!(out.found.is_empty() && out.unknown.len() == 1, "{when}: {:?}", out.found);
+        assert!(
+            out.found.is_empty() && out.unknown.len() == 1,
+            "{when}: {:?}",
+            out.found
+        );
     }
 }
 
@@ -230,7 +326,15 @@ fn loops_end_after_their_limit_of_steps() {
     let rule = rule("host", &when);
     let out = judged(&rule, &snapshot());
     assert!(out.found.is_empty());
-    assert!(out.unknown[0].1.why.to_string().contains("more than 20000 loop steps"), "{:?}", out.unknown);
+    assert!(
+        out.unknown[0]
+            .1
+            .why
+            .to_string()
+            .contains("more than 20000 loop steps"),
+        "{:?}",
+        out.unknown
+    );
     // 200^4 steps would take minutes.
     assert!(began.elapsed().as_secs() < 60);
 }
@@ -269,7 +373,8 @@ fn every_fact_that_a_rule_reads_is_in_the_schema_with_the_need_it_comes_from() {
 /// The snapshot of a manager whose swarm has nodes, services and tasks.
 fn healthy() -> Snapshot {
     let mut bundle = swarm_diagnosis::demo::without_leader().unwrap();
-    let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/healthy/one-manager/node1");
+    let recorded =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/healthy/one-manager/node1");
     for entry in &mut bundle.manifest.entries {
         if let Ok(content) = std::fs::read(recorded.join(&entry.artifact)) {
             entry.status = swarm_facts::bundle::ArtifactStatus::Collected;
@@ -288,7 +393,10 @@ fn a_fact_has_the_same_value_as_its_json() {
             let form = Form::of_swarm(name).or(Form::of_host(name));
             let json = serde_json::to_value(&seen.value).unwrap();
             let own = value_of(&seen.value, &seen.source, form, None).unwrap();
-            assert!(own.equals(value_of(&json, &seen.source, form, None).unwrap().as_ref()), "{name}");
+            assert!(
+                own.equals(value_of(&json, &seen.source, form, None).unwrap().as_ref()),
+                "{name}"
+            );
             self.0 += 1;
         }
     }
@@ -296,7 +404,10 @@ fn a_fact_has_the_same_value_as_its_json() {
     let snapshot = healthy();
     snapshot.visit(&mut compared);
     assert!(compared.0 >= 3, "{}", compared.0);
-    snapshot.hosts.iter().for_each(|host| host.visit(&mut compared));
+    snapshot
+        .hosts
+        .iter()
+        .for_each(|host| host.visit(&mut compared));
     assert!(compared.0 > 20, "{}", compared.0);
 }
 
@@ -333,13 +444,28 @@ fn a_folder_that_is_named_has_to_exist() {
 #[test]
 fn a_comparison_that_can_never_be_true_gets_a_warning() {
     for (subject, when, warning) in [
-        ("service", "service.health_test == null", "never true, because service.health_test is a list"),
-        ("service", r#""3" != service.replicas"#, "always true, because service.replicas is a number"),
-        ("service", r#"service.env["PORT"] == 80"#, "put the value in quotes"),
+        (
+            "service",
+            "service.health_test == null",
+            "never true, because service.health_test is a list",
+        ),
+        (
+            "service",
+            r#""3" != service.replicas"#,
+            "always true, because service.replicas is a number",
+        ),
+        (
+            "service",
+            r#"service.env["PORT"] == 80"#,
+            "put the value in quotes",
+        ),
         ("task", r#"task.state == "Pending""#, "in lower case"),
         ("node", r#"node.state == "Down""#, "is one of"),
     ] {
-        assert!(rule(subject, when).warnings().concat().contains(warning), "{when}");
+        assert!(
+            rule(subject, when).warnings().concat().contains(warning),
+            "{when}"
+        );
     }
     for when in [
         "service.replicas == null",
@@ -354,42 +480,89 @@ fn a_comparison_that_can_never_be_true_gets_a_warning() {
 #[test]
 fn the_examples_in_the_table_of_facts_are_valid() {
     let page = include_str!("../../../docs/rules/README.md");
-    let table = page.split("\n## ").find(|section| section.starts_with("The facts")).unwrap();
-    let rows: Vec<&str> = table.lines().filter_map(|row| row.strip_prefix("| `")).collect();
+    let table = page
+        .split("\n## ")
+        .find(|section| section.starts_with("The facts"))
+        .unwrap();
+    let rows: Vec<&str> = table
+        .lines()
+        .filter_map(|row| row.strip_prefix("| `"))
+        .collect();
     assert!(rows.len() > 10);
     for row in rows {
-        assert_eq!(rule(row.split('.').next().unwrap(), row.rsplit('`').nth(1).unwrap()).warnings(), [""; 0]);
+        assert_eq!(
+            rule(
+                row.split('.').next().unwrap(),
+                row.rsplit('`').nth(1).unwrap()
+            )
+            .warnings(),
+            [""; 0]
+        );
     }
 }
 
 #[test]
 fn each_fact_in_the_table_has_the_type_and_the_default_that_it_states() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/inquiry/services.tar.zst");
+    let path = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../fixtures/inquiry/services.tar.zst"
+    );
     let (snapshot, _) = swarm_diagnosis::offline(&[path.into()], &Default::default()).unwrap();
     for (subject, when) in [
-        ("service", r#"service.name == "db" && service.image.contains("busybox")"#),
-        ("service", r#"service.hostname == "" && size(service.hostname) == 0 && service.hostname == null"#),
+        (
+            "service",
+            r#"service.name == "db" && service.image.contains("busybox")"#,
+        ),
+        (
+            "service",
+            r#"service.hostname == "" && size(service.hostname) == 0 && service.hostname == null"#,
+        ),
         ("service", r#"service.hostname.startsWith("db")"#),
-        ("service", r#"service.name == "agent" && service.replicas == null"#),
+        (
+            "service",
+            r#"service.name == "agent" && service.replicas == null"#,
+        ),
         ("service", "service.replicas == 1"),
         (
             "service",
             r#""DB_PORT" in service.env && service.env["DB_PORT"] == "5432" && !("team" in service.labels)"#,
         ),
         ("service", "size(service.health_test) == 0"),
-        ("service", "service.limits.memory_bytes == 0 && service.reserved.nano_cpus == 0"),
-        ("service", "!service.ports.exists(p, p.published == p.target && p.ingress)"),
+        (
+            "service",
+            "service.limits.memory_bytes == 0 && service.reserved.nano_cpus == 0",
+        ),
+        (
+            "service",
+            "!service.ports.exists(p, p.published == p.target && p.ingress)",
+        ),
         (
             "service",
             r#"service.mounts.exists(m, m.kind == "bind" && m.source == "/srv/data" && m.target == "/data" && !m.read_only)"#,
         ),
-        ("service", r#""node.hostname==node1" in service.placement.constraints"#),
-        ("node", r#"!("zone" in node.labels) && node.state == "ready" && node.availability == "active""#),
-        ("task", r#"task.state == "failed" && task.desired == "shutdown""#),
-        ("network", r#"network.name == "app" && network.driver == "overlay""#),
+        (
+            "service",
+            r#""node.hostname==node1" in service.placement.constraints"#,
+        ),
+        (
+            "node",
+            r#"!("zone" in node.labels) && node.state == "ready" && node.availability == "active""#,
+        ),
+        (
+            "task",
+            r#"task.state == "failed" && task.desired == "shutdown""#,
+        ),
+        (
+            "network",
+            r#"network.name == "app" && network.driver == "overlay""#,
+        ),
     ] {
         let rule = rule(subject, when);
         let out = judged(&rule, &snapshot);
-        assert!(!out.found.is_empty() && out.unknown.is_empty(), "{when}: {:?}", out.unknown);
+        assert!(
+            !out.found.is_empty() && out.unknown.is_empty(),
+            "{when}: {:?}",
+            out.unknown
+        );
     }
 }

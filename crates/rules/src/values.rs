@@ -106,18 +106,26 @@ pub(super) fn int(number: i64) -> Part {
 
 /// The elements of a list.
 pub(super) fn elements<'a, 'v>(value: &'a (dyn Val + 'v)) -> &'a [Box<dyn Val + 'v>] {
-    value.downcast_ref::<CelList>().map(CelList::inner).unwrap_or_default()
+    value
+        .downcast_ref::<CelList>()
+        .map(CelList::inner)
+        .unwrap_or_default()
 }
 
 /// The values of a map.
 pub(super) fn values<'a>(value: &'a (dyn Val + 'a)) -> impl Iterator<Item = &'a (dyn Val + 'a)> {
-    value.downcast_ref::<CelMap>().into_iter().flat_map(|map| map.inner().values().map(AsRef::as_ref))
+    value
+        .downcast_ref::<CelMap>()
+        .into_iter()
+        .flat_map(|map| map.inner().values().map(AsRef::as_ref))
 }
 
 /// A field of a map.
 pub(super) fn field<'a>(value: &'a (dyn Val + 'a), name: &'a str) -> Option<&'a (dyn Val + 'a)> {
     let map = value.downcast_ref::<CelMap>()?;
-    map.inner().get(&CelMapKey::String(CelString::from(name))).map(AsRef::as_ref)
+    map.inner()
+        .get(&CelMapKey::String(CelString::from(name)))
+        .map(AsRef::as_ref)
 }
 
 /// The text that a value is.

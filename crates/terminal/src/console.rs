@@ -47,7 +47,9 @@ impl Console {
         drop(match self.stream {
             Stream::Discard => Ok(()),
             Stream::Error => io::stderr().write_all(&text),
-            Stream::Output => io::stdout().write_all(&text).and_then(|()| io::stdout().flush()),
+            Stream::Output => io::stdout()
+                .write_all(&text)
+                .and_then(|()| io::stdout().flush()),
         });
     }
 
@@ -63,7 +65,11 @@ impl Console {
 
     /// Writes lines, never wrapped.
     pub fn lines(&self, lines: &[String]) {
-        self.write(|writer| lines.iter().try_for_each(|line| writer.line(4, Style::Cyan, line)));
+        self.write(|writer| {
+            lines
+                .iter()
+                .try_for_each(|line| writer.line(4, Style::Cyan, line))
+        });
     }
 
     /// Asks a question and returns the answer without surrounding blanks, or `None` at the end of the input. The wait
@@ -75,7 +81,8 @@ impl Console {
         let answer = tokio::task::spawn_blocking(|| {
             let mut line = String::new();
             let read = io::stdin().lock().read_line(&mut line);
-            read.is_ok_and(|length| length > 0).then(|| line.trim().to_owned())
+            read.is_ok_and(|length| length > 0)
+                .then(|| line.trim().to_owned())
         });
         answer.await.ok()?
     }

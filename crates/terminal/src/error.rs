@@ -17,17 +17,26 @@ pub struct ExpectedError {
 impl ExpectedError {
     /// The command line or a file that it names is wrong.
     pub fn usage(text: impl AsRef<str>) -> Self {
-        Self { text: Printable::line(text.as_ref()), exit: ExitCode::Usage }
+        Self {
+            text: Printable::line(text.as_ref()),
+            exit: ExitCode::Usage,
+        }
     }
 
     /// A fix is not allowed or not possible.
     pub fn refused(text: String) -> Self {
-        Self { text: Printable::line(&text), exit: ExitCode::Refused }
+        Self {
+            text: Printable::line(&text),
+            exit: ExitCode::Refused,
+        }
     }
 
     /// A signal ended a fix, which gives the exit code.
     pub fn interrupted(what: &str, exit: ExitCode) -> Self {
-        Self { text: Printable::new(what), exit }
+        Self {
+            text: Printable::new(what),
+            exit,
+        }
     }
 
     /// A file could not be read or written.
@@ -54,7 +63,11 @@ impl fmt::Display for ExpectedError {
 
 /// Writes a message to standard error. One that cannot be written is lost: there is no other place for it.
 pub fn notice(text: &str) {
-    drop(writeln!(std::io::stderr(), "swarm-doctor: {}", Printable::new(text.trim_end())));
+    drop(writeln!(
+        std::io::stderr(),
+        "swarm-doctor: {}",
+        Printable::new(text.trim_end())
+    ));
 }
 
 #[cfg(test)]
@@ -63,8 +76,14 @@ mod tests {
 
     #[test]
     fn an_error_cannot_steer_the_terminal() {
-        let error = ExpectedError::bundle(Path::new("a\u{1b}[2J.tar.zst"), "host \"\u{9b}31m\u{202e}\"");
+        let error = ExpectedError::bundle(
+            Path::new("a\u{1b}[2J.tar.zst"),
+            "host \"\u{9b}31m\u{202e}\"",
+        );
         let shown = error.to_string();
-        assert_eq!(shown, "cannot read the bundle a\\u{1b}[2J.tar.zst: host \"\\u{9b}31m\\u{202e}\"");
+        assert_eq!(
+            shown,
+            "cannot read the bundle a\\u{1b}[2J.tar.zst: host \"\\u{9b}31m\\u{202e}\""
+        );
     }
 }

@@ -38,7 +38,11 @@ pub enum FailOn {
 impl FailOn {
     /// The same for a monitoring plugin, which has a state for warnings.
     pub fn of_plugin(self) -> Self {
-        if self == Self::Never { Self::Never } else { Self::Warning }
+        if self == Self::Never {
+            Self::Never
+        } else {
+            Self::Warning
+        }
     }
 }
 

@@ -32,7 +32,14 @@ pub enum When {
 const WIDTH: u16 = 80;
 
 /// Terminals that follow OSC 8 links, by `TERM_PROGRAM`.
-const LINKING: [&str; 6] = ["iTerm.app", "WezTerm", "vscode", "ghostty", "Hyper", "Tabby"];
+const LINKING: [&str; 6] = [
+    "iTerm.app",
+    "WezTerm",
+    "vscode",
+    "ghostty",
+    "Hyper",
+    "Tabby",
+];
 
 /// What standard output can show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,12 +56,20 @@ pub struct Terminal {
 
 impl Terminal {
     /// A file.
-    pub const PLAIN: Self = Self { width: WIDTH, color: false, links: false, ascii: false };
+    pub const PLAIN: Self = Self {
+        width: WIDTH,
+        color: false,
+        links: false,
+        ascii: false,
+    };
 
     /// What standard output can show, by the environment and the option.
     pub fn stdout(when: When) -> Self {
         let terminal = io::stdout().is_terminal();
-        let size = terminal.then(terminal_size::terminal_size).flatten().map(|(width, _)| width.0);
+        let size = terminal
+            .then(terminal_size::terminal_size)
+            .flatten()
+            .map(|(width, _)| width.0);
         let set = |name: &str| env::var(name).unwrap_or_default();
         let locale = ["LC_ALL", "LC_CTYPE", "LANG"].map(set);
         let color = color_wanted(when, terminal, &set);
@@ -83,27 +98,45 @@ pub fn color_wanted(when: When, terminal: bool, set: &dyn Fn(&str) -> String) ->
 /// How the user would start this program again with the same rights.
 pub fn own_command() -> &'static str {
     // In a shell from `sudo -i` the prefix is needless, but works.
-    if env::var_os("SUDO_UID").is_some() { "sudo swarm-doctor" } else { "swarm-doctor" }
+    if env::var_os("SUDO_UID").is_some() {
+        "sudo swarm-doctor"
+    } else {
+        "swarm-doctor"
+    }
 }
 
 /// Whether the terminal is one that follows OSC 8 links. Others may print the escape.
 fn follows_links(set: &dyn Fn(&str) -> String) -> bool {
     LINKING.contains(&set("TERM_PROGRAM").as_str())
-        || set("VTE_VERSION").parse().is_ok_and(|version: u32| version >= 5000)
-        || set("KONSOLE_VERSION").parse().is_ok_and(|version: u32| version >= 201_200)
+        || set("VTE_VERSION")
+            .parse()
+            .is_ok_and(|version: u32| version >= 5000)
+        || set("KONSOLE_VERSION")
+            .parse()
+            .is_ok_and(|version: u32| version >= 201_200)
         || !set("WT_SESSION").is_empty()
-        || matches!(set("TERM").as_str(), "xterm-kitty" | "xterm-ghostty" | "foot" | "alacritty")
+        || matches!(
+            set("TERM").as_str(),
+            "xterm-kitty" | "xterm-ghostty" | "foot" | "alacritty"
+        )
 }
 
 /// The width of the page: what `COLUMNS` says, else the terminal, else 80.
 pub fn width(columns: Option<&str>, terminal: Option<u16>) -> u16 {
     let columns = columns.and_then(|columns| columns.trim().parse().ok());
-    columns.or(terminal).filter(|width| *width > 0).unwrap_or(WIDTH)
+    columns
+        .or(terminal)
+        .filter(|width| *width > 0)
+        .unwrap_or(WIDTH)
 }
 
 /// Whether the locale (`LC_ALL`, `LC_CTYPE`, `LANG`, of which the first that is set counts) is not UTF-8.
 pub fn ascii_wanted(locale: [&str; 3]) -> bool {
-    let set = locale.into_iter().find(|value| !value.is_empty()).unwrap_or_default().to_ascii_lowercase();
+    let set = locale
+        .into_iter()
+        .find(|value| !value.is_empty())
+        .unwrap_or_default()
+        .to_ascii_lowercase();
     !(set.contains("utf-8") || set.contains("utf8"))
 }
 
@@ -114,7 +147,10 @@ mod tests {
     fn wanted(when: When, terminal: bool, variables: &[(&str, &str)]) -> bool {
         let set = |name: &str| {
             let mut found = variables.iter().filter(|(other, _)| *other == name);
-            found.next().map(|(_, value)| (*value).to_owned()).unwrap_or_default()
+            found
+                .next()
+                .map(|(_, value)| (*value).to_owned())
+                .unwrap_or_default()
         };
         color_wanted(when, terminal, &set)
     }
@@ -134,7 +170,11 @@ mod tests {
             assert!(!wanted(When::Auto, true, &[(name, "1"), ("NO_COLOR", "1")]));
         }
         assert!(!wanted(When::Auto, true, &[("TERM", "dumb")]));
-        assert!(wanted(When::Auto, true, &[("TERM", "dumb"), ("FORCE_COLOR", "1")]));
+        assert!(wanted(
+            When::Auto,
+            true,
+            &[("TERM", "dumb"), ("FORCE_COLOR", "1")]
+        ));
     }
 
     #[test]

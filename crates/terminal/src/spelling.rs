@@ -7,7 +7,9 @@ const TYPOS: usize = 3;
 
 /// `; did you mean ...?`, where a known name is near enough.
 pub fn hint<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> String {
-    nearest(text, known).map(|near| format!("; did you mean {near}?")).unwrap_or_default()
+    nearest(text, known)
+        .map(|near| format!("; did you mean {near}?"))
+        .unwrap_or_default()
 }
 
 /// The known name that was probably meant: one with a few typing errors, or without its category.
@@ -26,10 +28,23 @@ mod tests {
 
     #[test]
     fn a_misspelt_name_gets_a_hint() {
-        let ids = ["swarm/lost-quorum", "swarm/even-managers", "host/ipvs-missing"];
-        assert_eq!(nearest("swarm/lost-qorum", ids.into_iter()), Some("swarm/lost-quorum"));
-        assert_eq!(nearest("even-managers", ids.into_iter()), Some("swarm/even-managers"));
-        assert_eq!(nearest("ipvs-mising", ids.into_iter()), Some("host/ipvs-missing"));
+        let ids = [
+            "swarm/lost-quorum",
+            "swarm/even-managers",
+            "host/ipvs-missing",
+        ];
+        assert_eq!(
+            nearest("swarm/lost-qorum", ids.into_iter()),
+            Some("swarm/lost-quorum")
+        );
+        assert_eq!(
+            nearest("even-managers", ids.into_iter()),
+            Some("swarm/even-managers")
+        );
+        assert_eq!(
+            nearest("ipvs-mising", ids.into_iter()),
+            Some("host/ipvs-missing")
+        );
         assert_eq!(nearest("network/whatever", ids.into_iter()), None);
         assert_eq!(nearest("", ids.into_iter()), None);
     }

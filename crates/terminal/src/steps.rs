@@ -9,10 +9,16 @@ use swarm_model::{Remedy, Risk, Step};
 pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io::Result<()> {
     // The order of the steps matters, so only consecutive ones are grouped.
     let repeats = |one: &Step, next: &Step| {
-        one.target() != next.target() && one.text() == next.text() && one.commands() == next.commands()
+        one.target() != next.target()
+            && one.text() == next.text()
+            && one.commands() == next.commands()
     };
     let groups: Vec<&[Step]> = steps.chunk_by(repeats).collect();
-    let is_numbered = groups.iter().filter(|group| !group[0].is_alternative()).count() > 1;
+    let is_numbered = groups
+        .iter()
+        .filter(|group| !group[0].is_alternative())
+        .count()
+        > 1;
     let (mut place, mut count) = (Vec::new(), 0);
     for group in groups {
         let step = &group[0];
@@ -21,21 +27,35 @@ pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io
             place = nodes;
             writer.flow(
                 Indent(indent + 2, indent + 4),
-                &[Span::plain("On "), Span::new(Style::Bold, place.join(", then ")), Span::plain(":")],
+                &[
+                    Span::plain("On "),
+                    Span::new(Style::Bold, place.join(", then ")),
+                    Span::plain(":"),
+                ],
             )?;
         }
         // An alternative is no further step, and has no number.
         count += usize::from(!step.is_alternative());
-        let number = if is_numbered && !step.is_alternative() { format!("{count}. ") } else { String::new() };
+        let number = if is_numbered && !step.is_alternative() {
+            format!("{count}. ")
+        } else {
+            String::new()
+        };
         let hang = indent + 4 + number.len();
-        writer.flow(Indent(indent + 4, hang), &[Span::plain(number), Span::plain(labelled(step))])?;
+        writer.flow(
+            Indent(indent + 4, hang),
+            &[Span::plain(number), Span::plain(labelled(step))],
+        )?;
         // The risk above the steps is that of the first way.
         if let Some(warning) = step.effect().warning()
             && step.is_alternative()
             && step.effect().needs_two_facts()
         {
             let risk = format!("{} {warning}", risk_label(step.effect().risk()));
-            writer.flow(Indent(hang + 2, hang + 2), &[Span::new(Style::Yellow, risk)])?;
+            writer.flow(
+                Indent(hang + 2, hang + 2),
+                &[Span::new(Style::Yellow, risk)],
+            )?;
         }
         for command in step.commands() {
             writer.line(hang + 2, Style::Cyan, &command)?;
@@ -47,7 +67,10 @@ pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io
 /// The text of a step, with a label in place of the "or" of an alternative.
 fn labelled(step: &Step) -> String {
     let text = step.text();
-    match text.strip_prefix("or, ").or_else(|| text.strip_prefix("or ")) {
+    match text
+        .strip_prefix("or, ")
+        .or_else(|| text.strip_prefix("or "))
+    {
         Some(way) if step.is_alternative() => format!("Alternative: {way}"),
         _ => text,
     }
@@ -63,5 +86,7 @@ pub fn risk_label(risk: Risk) -> String {
 
 /// The risk of a remedy with its impact: `Risk: safe. Running tasks are not affected.`
 pub fn risk_line(remedy: &Remedy) -> String {
-    format!("{} {}", risk_label(remedy.risk()), sentence(&remedy.impact)).trim_end().to_owned()
+    format!("{} {}", risk_label(remedy.risk()), sentence(&remedy.impact))
+        .trim_end()
+        .to_owned()
 }

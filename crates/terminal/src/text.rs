@@ -149,7 +149,11 @@ pub fn cut(text: &str, limit: usize, ascii: bool) -> Cow<'_, str> {
     let head = whole_words_before(head, rest);
     let skipped = text.len() - tail.len();
     let tail = whole_words_after(text.get(..skipped).unwrap_or_default(), tail);
-    Cow::Owned(format!("{}{ellipsis}{}", head.trim_end(), tail.trim_start()))
+    Cow::Owned(format!(
+        "{}{ellipsis}{}",
+        head.trim_end(),
+        tail.trim_start()
+    ))
 }
 
 /// Shortens a text to `limit` columns at its end, between words where possible.
@@ -159,7 +163,10 @@ pub fn cut_end(text: &str, limit: usize, ascii: bool) -> Cow<'_, str> {
     }
     let ellipsis = if ascii { " ..." } else { " …" };
     let (head, rest) = split_at_column(text, limit.saturating_sub(columns(ellipsis)));
-    Cow::Owned(format!("{}{ellipsis}", whole_words_before(head, rest).trim_end()))
+    Cow::Owned(format!(
+        "{}{ellipsis}",
+        whole_words_before(head, rest).trim_end()
+    ))
 }
 
 /// `head` without the word that goes on in `rest`. A word that is most of the text stays cut.
@@ -226,7 +233,11 @@ pub fn duration(millis: u64) -> String {
 
 /// A number with its noun.
 pub fn count(number: usize, noun: &str) -> String {
-    if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
+    if number == 1 {
+        format!("1 {noun}")
+    } else {
+        format!("{number} {noun}s")
+    }
 }
 
 #[cfg(test)]
@@ -235,7 +246,10 @@ mod tests {
 
     #[test]
     fn an_escape_sequence_is_shown_and_not_obeyed() {
-        assert_eq!(clean("a\u{1b}[2Jb\u{7}\u{9b}c", false), "a\\u{1b}[2Jb\\u{7}\\u{9b}c");
+        assert_eq!(
+            clean("a\u{1b}[2Jb\u{7}\u{9b}c", false),
+            "a\\u{1b}[2Jb\\u{7}\\u{9b}c"
+        );
     }
 
     #[test]
@@ -256,7 +270,10 @@ mod tests {
 
     #[test]
     fn a_line_break_does_not_break_the_line() {
-        assert_eq!(clean("one\ntwo\r\tthree\u{2028}", false), "one⏎two\\r\\tthree\\u{2028}");
+        assert_eq!(
+            clean("one\ntwo\r\tthree\u{2028}", false),
+            "one⏎two\\r\\tthree\\u{2028}"
+        );
         assert_eq!(clean("one\ntwo", true), "one\\ntwo");
     }
 
@@ -275,13 +292,19 @@ mod tests {
     #[test]
     fn an_ascii_terminal_gets_our_own_signs_in_ascii() {
         let text = "ports: 80:8080/tcp → 80:80/tcp · and…";
-        assert_eq!(clean(text, true), "ports: 80:8080/tcp -> 80:80/tcp | and...");
+        assert_eq!(
+            clean(text, true),
+            "ports: 80:8080/tcp -> 80:80/tcp | and..."
+        );
         assert_eq!(clean(text, false), text);
     }
 
     #[test]
     fn a_printable_text_keeps_its_lines_and_no_escape() {
-        assert_eq!(Printable::new("a\u{1b}[2J\nb\r").to_string(), "a\\u{1b}[2J\nb\\r");
+        assert_eq!(
+            Printable::new("a\u{1b}[2J\nb\r").to_string(),
+            "a\\u{1b}[2J\nb\\r"
+        );
     }
 
     #[test]
@@ -296,15 +319,22 @@ mod tests {
         for ascii in [false, true] {
             let shown = cut(&line, 40, ascii);
             assert!(columns(&shown) <= 40, "{shown}");
-            assert!(shown.starts_with("begin") && shown.ends_with(" end"), "{shown}");
+            assert!(
+                shown.starts_with("begin") && shown.ends_with(" end"),
+                "{shown}"
+            );
         }
         assert_eq!(cut("short", 40, false), "short");
     }
 
     #[test]
     fn what_is_cut_is_cut_between_words() {
-        let line = "the swarm does not have a leader; make sure more than half of the managers are online";
-        assert_eq!(cut(line, 50, false), "the swarm does not have a … are online");
+        let line =
+            "the swarm does not have a leader; make sure more than half of the managers are online";
+        assert_eq!(
+            cut(line, 50, false),
+            "the swarm does not have a … are online"
+        );
         assert_eq!(cut_end(line, 30, false), "the swarm does not have a …");
         assert_eq!(cut_end(line, 30, true), "the swarm does not have a ...");
         assert_eq!(cut_end(&"x".repeat(40), 10, false), "xxxxxxxx …");
@@ -312,7 +342,10 @@ mod tests {
 
     #[test]
     fn an_impact_reads_as_a_sentence() {
-        assert_eq!(sentence("Running tasks are not affected."), "Running tasks are not affected.");
+        assert_eq!(
+            sentence("Running tasks are not affected."),
+            "Running tasks are not affected."
+        );
         assert_eq!(
             sentence("--force-new-cluster removes the others."),
             "--force-new-cluster removes the others."
@@ -322,8 +355,28 @@ mod tests {
 
     #[test]
     fn a_duration_has_its_two_largest_units() {
-        let shown = [84, 1_540, 59_900, 125_000, 3_600_000, 12_000_000, 349_200_000].map(duration);
-        assert_eq!(shown, ["84 ms", "1.5 s", "59 s", "2 min 5 s", "1 h", "3 h 20 min", "4 d 1 h"]);
+        let shown = [
+            84,
+            1_540,
+            59_900,
+            125_000,
+            3_600_000,
+            12_000_000,
+            349_200_000,
+        ]
+        .map(duration);
+        assert_eq!(
+            shown,
+            [
+                "84 ms",
+                "1.5 s",
+                "59 s",
+                "2 min 5 s",
+                "1 h",
+                "3 h 20 min",
+                "4 d 1 h"
+            ]
+        );
     }
 
     #[test]

@@ -71,7 +71,12 @@ pub struct Span<'a> {
 
 impl<'a> Span<'a> {
     pub fn new(style: Style, text: impl Into<Cow<'a, str>>) -> Self {
-        Self { style, text: text.into(), solid: false, link: None }
+        Self {
+            style,
+            text: text.into(),
+            solid: false,
+            link: None,
+        }
     }
 
     pub fn plain(text: impl Into<Cow<'a, str>>) -> Self {
@@ -79,12 +84,18 @@ impl<'a> Span<'a> {
     }
 
     pub fn solid(style: Style, text: impl Into<Cow<'a, str>>) -> Self {
-        Self { solid: true, ..Self::new(style, text) }
+        Self {
+            solid: true,
+            ..Self::new(style, text)
+        }
     }
 
     /// A text that leads to a page.
     pub fn link(style: Style, text: &'a str, page: &str) -> Self {
-        Self { link: Some(page.into()), ..Self::new(style, text) }
+        Self {
+            link: Some(page.into()),
+            ..Self::new(style, text)
+        }
     }
 }
 
@@ -114,8 +125,19 @@ type Word = Vec<Stretch>;
 
 impl<'a> ReportWriter<'a> {
     pub fn new(out: &'a mut dyn Write, terminal: Terminal) -> Self {
-        let Terminal { width, color, links, ascii } = terminal;
-        Self { out, width: usize::from(width).clamp(*WIDTHS.start(), *WIDTHS.end()), color, links, ascii }
+        let Terminal {
+            width,
+            color,
+            links,
+            ascii,
+        } = terminal;
+        Self {
+            out,
+            width: usize::from(width).clamp(*WIDTHS.start(), *WIDTHS.end()),
+            color,
+            links,
+            ascii,
+        }
     }
 
     /// The columns left of a line that stands in so far.
@@ -149,13 +171,22 @@ impl<'a> ReportWriter<'a> {
     /// One line as it is, however long: for commands, which could not be copied once they are wrapped.
     pub fn line(&mut self, indent: usize, style: Style, text: &str) -> io::Result<()> {
         let text = clean(text, self.ascii).into_owned();
-        self.put(indent, &[Stretch { style, link: None, text }])
+        self.put(
+            indent,
+            &[Stretch {
+                style,
+                link: None,
+                text,
+            }],
+        )
     }
 
     /// Spans on one line, however long.
     pub fn whole(&mut self, spans: &[Span<'_>]) -> io::Result<()> {
-        let line: Word =
-            spans.iter().map(|span| self.stretch(span, &clean(&span.text, self.ascii))).collect();
+        let line: Word = spans
+            .iter()
+            .map(|span| self.stretch(span, &clean(&span.text, self.ascii)))
+            .collect();
         self.put(0, &line)
     }
 
@@ -165,7 +196,10 @@ impl<'a> ReportWriter<'a> {
         let mut spans = Vec::new();
         let last = items.len().saturating_sub(1);
         for (at, item) in items.into_iter().enumerate() {
-            spans.push(Span { solid: true, ..item });
+            spans.push(Span {
+                solid: true,
+                ..item
+            });
             if at != last {
                 spans.push(Span::solid(Style::Faint, between.clone()));
                 spans.push(Span::plain(" "));
@@ -184,7 +218,14 @@ impl<'a> ReportWriter<'a> {
             let room = self.room(start).max(1);
             let fits = !line.is_empty() && taken + 1 + wide <= room;
             if fits {
-                join(&mut line, Stretch { style: Style::Plain, link: None, text: " ".into() });
+                join(
+                    &mut line,
+                    Stretch {
+                        style: Style::Plain,
+                        link: None,
+                        text: " ".into(),
+                    },
+                );
                 taken += 1;
             } else if !line.is_empty() {
                 self.put(start, &line)?;
@@ -193,12 +234,20 @@ impl<'a> ReportWriter<'a> {
                 start = indent.1;
             }
             for stretch in word {
-                let piece = |text: &str| Stretch { text: text.to_owned(), ..stretch.clone() };
+                let piece = |text: &str| Stretch {
+                    text: text.to_owned(),
+                    ..stretch.clone()
+                };
                 let mut rest = stretch.text.as_str();
                 while is_wider(rest, self.room(start).max(1).saturating_sub(taken)) {
-                    let (head, tail) = split_at_column(rest, self.room(start).saturating_sub(taken));
+                    let (head, tail) =
+                        split_at_column(rest, self.room(start).saturating_sub(taken));
                     // A wide letter may have no room left on this line, and still has to go somewhere.
-                    let head = if taken > 0 && taken + columns(head) > self.room(start) { "" } else { head };
+                    let head = if taken > 0 && taken + columns(head) > self.room(start) {
+                        ""
+                    } else {
+                        head
+                    };
                     let tail = if head.is_empty() { rest } else { tail };
                     join(&mut line, piece(head));
                     self.put(start, &line)?;
@@ -211,19 +260,31 @@ impl<'a> ReportWriter<'a> {
                 taken += columns(rest);
             }
         }
-        if line.is_empty() { Ok(()) } else { self.put(start, &line) }
+        if line.is_empty() {
+            Ok(())
+        } else {
+            self.put(start, &line)
+        }
     }
 
     fn stretch(&self, span: &Span<'_>, text: &str) -> Stretch {
         let link = if self.links { span.link.clone() } else { None };
-        Stretch { style: span.style, link, text: text.to_owned() }
+        Stretch {
+            style: span.style,
+            link,
+            text: text.to_owned(),
+        }
     }
 
     fn words(&self, spans: &[Span<'_>]) -> Vec<Word> {
         let mut words: Vec<Word> = vec![Word::new()];
         for span in spans {
             let text = clean(&span.text, self.ascii);
-            let pieces = if span.solid { vec![text.as_ref()] } else { text.split(' ').collect() };
+            let pieces = if span.solid {
+                vec![text.as_ref()]
+            } else {
+                text.split(' ').collect()
+            };
             for (at, piece) in pieces.into_iter().enumerate() {
                 if at > 0 {
                     words.push(Word::new());
@@ -238,7 +299,8 @@ impl<'a> ReportWriter<'a> {
 
     fn put(&mut self, indent: usize, line: &[Stretch]) -> io::Result<()> {
         let mut shown = " ".repeat(indent);
-        for Stretch { style, link, text } in line.iter().filter(|stretch| !stretch.text.is_empty()) {
+        for Stretch { style, link, text } in line.iter().filter(|stretch| !stretch.text.is_empty())
+        {
             let styled = self.color && *style != Style::Plain && !text.trim().is_empty();
             if let Some(link) = link {
                 shown.push_str(&format!("\u{1b}]8;;{link}\u{1b}\\"));
@@ -272,8 +334,14 @@ mod tests {
 
     fn flowed(width: u16, color: bool, spans: &[Span<'_>]) -> String {
         let mut out = Vec::new();
-        let terminal = Terminal { width, color, ..Terminal::PLAIN };
-        ReportWriter::new(&mut out, terminal).flow(Indent(2, 4), spans).unwrap();
+        let terminal = Terminal {
+            width,
+            color,
+            ..Terminal::PLAIN
+        };
+        ReportWriter::new(&mut out, terminal)
+            .flow(Indent(2, 4), spans)
+            .unwrap();
         String::from_utf8(out).unwrap()
     }
 
@@ -281,19 +349,35 @@ mod tests {
     fn a_text_leads_to_its_page_where_the_terminal_follows_links() {
         let shown = |links| {
             let mut out = Vec::new();
-            let terminal = Terminal { links, ..Terminal::PLAIN };
-            let span = Span::link(Style::Plain, "swarm/lost-quorum", "https://example.com/quorum");
-            ReportWriter::new(&mut out, terminal).flow(Indent(0, 0), &[span]).unwrap();
+            let terminal = Terminal {
+                links,
+                ..Terminal::PLAIN
+            };
+            let span = Span::link(
+                Style::Plain,
+                "swarm/lost-quorum",
+                "https://example.com/quorum",
+            );
+            ReportWriter::new(&mut out, terminal)
+                .flow(Indent(0, 0), &[span])
+                .unwrap();
             String::from_utf8(out).unwrap()
         };
         assert_eq!(shown(false), "swarm/lost-quorum\n");
         let link = "\u{1b}]8;;https://example.com/quorum\u{1b}\\";
-        assert_eq!(shown(true), format!("{link}swarm/lost-quorum\u{1b}]8;;\u{1b}\\\n"));
+        assert_eq!(
+            shown(true),
+            format!("{link}swarm/lost-quorum\u{1b}]8;;\u{1b}\\\n")
+        );
     }
 
     #[test]
     fn no_line_is_wider_than_the_page() {
-        let text = format!("one 節点節点 {} {} end", "word ".repeat(40), "節".repeat(120));
+        let text = format!(
+            "one 節点節点 {} {} end",
+            "word ".repeat(40),
+            "節".repeat(120)
+        );
         for line in flowed(40, false, &[Span::plain(text)]).lines() {
             assert!(columns(line) <= 40, "{line}");
         }
@@ -303,20 +387,31 @@ mod tests {
     fn nothing_is_lost_by_wrapping() {
         let text = format!("{} {}", "a bc def ".repeat(20).trim(), "x".repeat(200));
         let squeezed = |text: &str| text.replace([' ', '\n'], "");
-        assert_eq!(squeezed(&flowed(40, false, &[Span::plain(text.as_str())])), squeezed(&text));
+        assert_eq!(
+            squeezed(&flowed(40, false, &[Span::plain(text.as_str())])),
+            squeezed(&text)
+        );
     }
 
     #[test]
     fn colour_takes_no_room() {
         let text = "several words ".repeat(12);
-        let spans = [Span::new(Style::Red, text.as_str()), Span::solid(Style::Bold, "and more")];
+        let spans = [
+            Span::new(Style::Red, text.as_str()),
+            Span::solid(Style::Bold, "and more"),
+        ];
         let plain = flowed(60, false, &spans);
         let mut painted = flowed(60, true, &spans);
         assert!(painted.contains("\u{1b}[1;31m"));
         for code in ["\u{1b}[1;31m", "\u{1b}[1m", "\u{1b}[0m"] {
             painted = painted.replace(code, "");
         }
-        let trimmed = |text: &str| text.lines().map(str::trim_end).collect::<Vec<_>>().join("\n");
+        let trimmed = |text: &str| {
+            text.lines()
+                .map(str::trim_end)
+                .collect::<Vec<_>>()
+                .join("\n")
+        };
         assert_eq!(trimmed(&painted), trimmed(&plain));
     }
 
@@ -326,13 +421,20 @@ mod tests {
         let shown = flowed(
             40,
             false,
-            &[Span::plain(lead), Span::plain(" "), Span::solid(Style::Plain, "kept as one")],
+            &[
+                Span::plain(lead),
+                Span::plain(" "),
+                Span::solid(Style::Plain, "kept as one"),
+            ],
         );
         assert!(shown.ends_with("    kept as one\n"), "{shown}");
     }
 
     #[test]
     fn untrusted_text_cannot_paint() {
-        assert_eq!(flowed(40, true, &[Span::plain("a\u{1b}[31mb")]), "  a\\u{1b}[31mb\n");
+        assert_eq!(
+            flowed(40, true, &[Span::plain("a\u{1b}[31mb")]),
+            "  a\\u{1b}[31mb\n"
+        );
     }
 }

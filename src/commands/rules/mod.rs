@@ -28,7 +28,9 @@ fn lint(files: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
             lines.push(format!("{}: valid", file.display()));
             if let Ok(Declared::Rule(rule)) = swarm_rules::read(file, &|_| false) {
                 lines.extend(
-                    rule.warnings().iter().map(|warning| format!("{}: warning: {warning}", file.display())),
+                    rule.warnings()
+                        .iter()
+                        .map(|warning| format!("{}: warning: {warning}", file.display())),
                 );
             }
         }
@@ -49,10 +51,24 @@ fn new(file: &Path) -> Result<ExitCode, ExpectedError> {
     created
         .and_then(|mut created| created.write_all(TEMPLATE.as_bytes()))
         .map_err(|error| ExpectedError::file("write", file, &error))?;
-    written(&[format!("Wrote {}; check it with `swarm-doctor rules lint`.", file.display())], true)
+    written(
+        &[format!(
+            "Wrote {}; check it with `swarm-doctor rules lint`.",
+            file.display()
+        )],
+        true,
+    )
 }
 
 fn written(lines: &[String], passed: bool) -> Result<ExitCode, ExpectedError> {
-    print(|out| lines.iter().try_for_each(|line| writeln!(out, "{}", Printable::new(line))))?;
-    Ok(if passed { ExitCode::Healthy } else { ExitCode::Errors })
+    print(|out| {
+        lines
+            .iter()
+            .try_for_each(|line| writeln!(out, "{}", Printable::new(line)))
+    })?;
+    Ok(if passed {
+        ExitCode::Healthy
+    } else {
+        ExitCode::Errors
+    })
 }

@@ -31,22 +31,46 @@ impl fmt::Display for Trial {
 pub fn test(folder: &Path) -> Result<Vec<Trial>, ExpectedError> {
     let files = files_in(folder).map_err(|error| ExpectedError::file("read", folder, &error))?;
     if files.is_empty() {
-        return Err(ExpectedError::usage(format!("{} has no rules (*.toml)", folder.display())));
+        return Err(ExpectedError::usage(format!(
+            "{} has no rules (*.toml)",
+            folder.display()
+        )));
     }
     Ok(files.iter().flat_map(|file| test_one(file)).collect())
 }
 
 fn test_one(file: &Path) -> Vec<Trial> {
     let catalogue = Catalogue::without_others(&[file.to_owned()]);
-    let rule = catalogue.rules().next().map(|rule| rule.meta().id.to_string()).unwrap_or_default();
-    let trial = |bundle: &str, outcome| Trial { rule: rule.clone(), bundle: bundle.to_owned(), outcome };
+    let rule = catalogue
+        .rules()
+        .next()
+        .map(|rule| rule.meta().id.to_string())
+        .unwrap_or_default();
+    let trial = |bundle: &str, outcome| Trial {
+        rule: rule.clone(),
+        bundle: bundle.to_owned(),
+        outcome,
+    };
     if !catalogue.faults.is_empty() {
-        return catalogue.faults.iter().map(|fault| trial("", Err(fault.to_string()))).collect();
+        return catalogue
+            .faults
+            .iter()
+            .map(|fault| trial("", Err(fault.to_string())))
+            .collect();
     }
     // Known errors were run on their samples when the file was read.
     if catalogue.rules().next().is_none() {
-        let passed = |id: &String| Trial { rule: id.clone(), bundle: String::new(), outcome: Ok(()) };
-        return catalogue.errors.own.iter().map(|row| passed(&row.id)).collect();
+        let passed = |id: &String| Trial {
+            rule: id.clone(),
+            bundle: String::new(),
+            outcome: Ok(()),
+        };
+        return catalogue
+            .errors
+            .own
+            .iter()
+            .map(|row| passed(&row.id))
+            .collect();
     }
     let policy = match Selection::of(std::slice::from_ref(&rule), "rules test", &catalogue) {
         Ok(selection) => Policy::of_checks(catalogue, selection),
@@ -63,7 +87,10 @@ fn test_one(file: &Path) -> Vec<Trial> {
         if !any {
             trials.push(trial(
                 "",
-                Err(format!("there is no bundle {}/{kind}*", file.with_extension("").display())),
+                Err(format!(
+                    "there is no bundle {}/{kind}*",
+                    file.with_extension("").display()
+                )),
             ));
         }
     }
@@ -73,22 +100,37 @@ fn test_one(file: &Path) -> Vec<Trial> {
 /// The bundles of a rule, by name.
 fn bundles(folder: &Path) -> Vec<(String, PathBuf)> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    let mut bundles: Vec<(String, PathBuf)> =
-        entries.map(|entry| (entry.file_name().to_string_lossy().into_owned(), entry.path())).collect();
+    let mut bundles: Vec<(String, PathBuf)> = entries
+        .map(|entry| {
+            (
+                entry.file_name().to_string_lossy().into_owned(),
+                entry.path(),
+            )
+        })
+        .collect();
     bundles.sort();
     bundles
 }
 
 fn judged(path: &Path, rule: &str, policy: &Policy, fires: bool) -> Result<(), String> {
     let bundle = [path.to_owned()];
-    let (_, diagnosis) = swarm_examine::offline(&bundle, policy).map_err(|error| error.to_string())?;
-    let mut found = diagnosis.all_findings().filter(|finding| finding.check == rule);
-    let unknown =
-        diagnosis.verdicts.iter().filter(|verdict| verdict.check == rule).flat_map(|verdict| verdict.open());
+    let (_, diagnosis) =
+        swarm_examine::offline(&bundle, policy).map_err(|error| error.to_string())?;
+    let mut found = diagnosis
+        .all_findings()
+        .filter(|finding| finding.check == rule);
+    let unknown = diagnosis
+        .verdicts
+        .iter()
+        .filter(|verdict| verdict.check == rule)
+        .flat_map(|verdict| verdict.open());
     match (found.next(), fires) {
         (Some(_), true) => Ok(()),
         (Some(finding), false) => Err(format!("finds {}: {}", finding.subject, finding.summary)),
-        (None, _) => match unknown.map(|(subject, gap)| format!("{subject}: {}", gap.why)).next() {
+        (None, _) => match unknown
+            .map(|(subject, gap)| format!("{subject}: {}", gap.why))
+            .next()
+        {
             Some(why) => Err(format!("is unknown: {why}")),
             None if fires => Err("finds nothing".to_owned()),
             None => Ok(()),

@@ -56,7 +56,11 @@ enum Act {
 }
 
 const fn on_manager(name: &'static str, script: &'static str) -> Change {
-    Change { name, node: "node1", act: Act::Shell(script) }
+    Change {
+        name,
+        node: "node1",
+        act: Act::Shell(script),
+    }
 }
 
 /// Nothing listens on that port of the node, so each message stays in the file of its channel. The lab's kernel lacks IPVS.
@@ -75,8 +79,19 @@ const SETTLED: Duration = Duration::from_secs(120);
 /// # Errors
 ///
 /// If the swarm does not start or a change fails.
-pub fn churn(bench: &Bench, time: Duration, progress: impl Fn(&str)) -> Result<(usize, Vec<String>)> {
-    let scene = Scene::up(Swarm { managers: 1, workers: 2, nodes: 0 }, bench)?;
+pub fn churn(
+    bench: &Bench,
+    time: Duration,
+    progress: impl Fn(&str),
+) -> Result<(usize, Vec<String>)> {
+    let scene = Scene::up(
+        Swarm {
+            managers: 1,
+            workers: 2,
+            nodes: 0,
+        },
+        bench,
+    )?;
     let lab = &scene.lab;
     lab.node("node1").shell(WATCH, &[])?;
     let end = Instant::now() + time;
@@ -106,7 +121,10 @@ pub fn churn(bench: &Bench, time: Duration, progress: impl Fn(&str)) -> Result<(
             let change = during[0].name;
             for (key, line) in alarms(&report) {
                 // During its restart, an engine is reported as down; that is correct.
-                if during.iter().any(|it| matches!(it.act, Act::Restart) && key.1.contains(it.node)) {
+                if during
+                    .iter()
+                    .any(|it| matches!(it.act, Act::Restart) && key.1.contains(it.node))
+                {
                     continue;
                 }
                 let line = format!("{}, during {change}: {line}", node.name());
@@ -114,7 +132,9 @@ pub fn churn(bench: &Bench, time: Duration, progress: impl Fn(&str)) -> Result<(
                 reported.entry(key).or_insert(line);
             }
         }
-        let changed = changes.join().map_err(|_| anyhow::anyhow!("the changes panicked"))?;
+        let changed = changes
+            .join()
+            .map_err(|_| anyhow::anyhow!("the changes panicked"))?;
         changed.map(|()| (runs, reported))
     })?;
     let mut settled = Vec::new();
@@ -122,19 +142,30 @@ pub fn churn(bench: &Bench, time: Duration, progress: impl Fn(&str)) -> Result<(
     let _ = lab.wait("silence", SETTLED, || {
         settled.clear();
         for node in lab.nodes() {
-            settled.extend(alarms(&Report::of(node, &[])?).into_iter().map(|(key, _)| key));
+            settled.extend(
+                alarms(&Report::of(node, &[])?)
+                    .into_iter()
+                    .map(|(key, _)| key),
+            );
         }
         Ok(settled.is_empty())
     });
-    let unconfirmed = reported.into_iter().filter(|(key, _)| !settled.contains(key));
-    let outbox: Value =
-        serde_json::from_str(&lab.node("node1").shell("kill $(cat /watch.pid); cat /notify/*.json", &[])?)?;
+    let unconfirmed = reported
+        .into_iter()
+        .filter(|(key, _)| !settled.contains(key));
+    let outbox: Value = serde_json::from_str(
+        &lab.node("node1")
+            .shell("kill $(cat /watch.pid); cat /notify/*.json", &[])?,
+    )?;
     let messages = outbox["waiting"]
         .as_array()
         .context("no list of messages")?
         .iter()
         .map(|event| format!("notified: {event}"));
-    Ok((runs, unconfirmed.map(|(_, line)| line).chain(messages).collect()))
+    Ok((
+        runs,
+        unconfirmed.map(|(_, line)| line).chain(messages).collect(),
+    ))
 }
 
 impl Change {
@@ -152,7 +183,11 @@ impl Change {
 
 /// The warnings and errors, by check and subject, each with its line.
 fn alarms(report: &Report) -> Vec<((String, String), String)> {
-    let alarming = report.findings().filter(|finding| finding["severity"] != "info");
+    let alarming = report
+        .findings()
+        .filter(|finding| finding["severity"] != "info");
     let check = |finding: &Value| finding["check"].as_str().unwrap_or_default().to_owned();
-    alarming.map(|finding| ((check(finding), subject_of(finding)), line(finding))).collect()
+    alarming
+        .map(|finding| ((check(finding), subject_of(finding)), line(finding)))
+        .collect()
 }

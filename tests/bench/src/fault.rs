@@ -83,7 +83,11 @@ pub struct Swarm {
 
 impl Default for Swarm {
     fn default() -> Self {
-        Self { managers: 1, workers: 2, nodes: 0 }
+        Self {
+            managers: 1,
+            workers: 2,
+            nodes: 0,
+        }
     }
 }
 
@@ -139,9 +143,19 @@ impl Step {
             self.wait.is_some(),
         ];
         let count = kinds.iter().filter(|given| **given).count();
-        ensure!(count == 1, "a step on {} has {count} actions instead of one", self.on);
-        ensure!(self.file.is_some() == self.text.is_some(), "a file needs its text");
-        ensure!(self.packages.is_some() == self.image.is_some(), "packages need the name of an image");
+        ensure!(
+            count == 1,
+            "a step on {} has {count} actions instead of one",
+            self.on
+        );
+        ensure!(
+            self.file.is_some() == self.text.is_some(),
+            "a file needs its text"
+        );
+        ensure!(
+            self.packages.is_some() == self.image.is_some(),
+            "packages need the name of an image"
+        );
         Ok(())
     }
 }
@@ -219,10 +233,18 @@ pub struct Expect {
 impl Expect {
     /// The same with the values of the variables in its arguments and texts.
     pub(crate) fn with(&self, variables: &Variables) -> Self {
-        let all = |texts: &[String]| texts.iter().map(|text| variables.substitute(text)).collect();
+        let all = |texts: &[String]| {
+            texts
+                .iter()
+                .map(|text| variables.substitute(text))
+                .collect()
+        };
         Self {
             run: all(&self.run),
-            subject: self.subject.as_ref().map(|subject| variables.substitute(subject)),
+            subject: self
+                .subject
+                .as_ref()
+                .map(|subject| variables.substitute(subject)),
             words: all(&self.words),
             proof: all(&self.proof),
             remedy: all(&self.remedy),
@@ -282,7 +304,10 @@ impl Fault {
         for (key, values) in &plan.vary {
             let extend = |(name, variables): &(String, Variables)| {
                 let one = |value: &String| {
-                    (format!("{name} {value}"), variables.clone().with(&key.to_uppercase(), value))
+                    (
+                        format!("{name} {value}"),
+                        variables.clone().with(&key.to_uppercase(), value),
+                    )
                 };
                 values.iter().map(one).collect::<Vec<_>>()
             };
@@ -294,7 +319,13 @@ impl Fault {
             for check in expect.iter_mut().filter_map(|expect| expect.check.as_mut()) {
                 *check = values.substitute(check);
             }
-            Self { name, say, expect, values, ..plan.clone() }
+            Self {
+                name,
+                say,
+                expect,
+                values,
+                ..plan.clone()
+            }
         };
         Ok(combinations.into_iter().map(named).collect())
     }
@@ -303,8 +334,9 @@ impl Fault {
     #[must_use]
     pub fn from_another_node(&self) -> Option<Self> {
         let sick: Vec<&str> = self.make.iter().map(|step| step.on.as_str()).collect();
-        let members: Vec<String> =
-            (1..=self.swarm.managers + self.swarm.workers).map(|number| format!("node{number}")).collect();
+        let members: Vec<String> = (1..=self.swarm.managers + self.swarm.workers)
+            .map(|number| format!("node{number}"))
+            .collect();
         let is_from_sick = |expect: &&Expect| {
             sick.contains(&expect.from.as_str())
                 && members.contains(&expect.from)
@@ -314,37 +346,69 @@ impl Fault {
         let candidates = || self.expect.iter().filter(is_from_sick);
         // What a node with the fault reports of itself, where it reports of others, too.
         let of_itself = |expect: &&Expect| expect.subject.as_ref() == Some(&expect.from);
-        let expect = candidates().find(of_itself).or_else(|| candidates().next())?;
+        let expect = candidates()
+            .find(of_itself)
+            .or_else(|| candidates().next())?;
         // A script that names another node may cut the way between the two.
         let is_named = |name: &str| {
             let variable = format!("${}", name.to_uppercase());
-            self.make.iter().filter_map(|step| step.sh.as_ref()).any(|script| script.contains(&variable))
+            self.make
+                .iter()
+                .filter_map(|step| step.sh.as_ref())
+                .any(|script| script.contains(&variable))
         };
         let healthy = || members.iter().filter(|name| !sick.contains(&name.as_str()));
         // In a swarm of two, a fault of the worker has its services deployed on the manager.
-        let manager_of_two = members.first().filter(|first| members.len() == 2 && **first != expect.from);
-        let from =
-            healthy().find(|name| !is_named(name)).or_else(|| healthy().next()).or(manager_of_two)?.clone();
-        let run = ["run", "--all-nodes", "--via", "ssh"].map(str::to_owned).to_vec();
-        Some(Self { expect: vec![Expect { from, run, fix: None, ..expect.clone() }], ..self.clone() })
+        let manager_of_two = members
+            .first()
+            .filter(|first| members.len() == 2 && **first != expect.from);
+        let from = healthy()
+            .find(|name| !is_named(name))
+            .or_else(|| healthy().next())
+            .or(manager_of_two)?
+            .clone();
+        let run = ["run", "--all-nodes", "--via", "ssh"]
+            .map(str::to_owned)
+            .to_vec();
+        Some(Self {
+            expect: vec![Expect {
+                from,
+                run,
+                fix: None,
+                ..expect.clone()
+            }],
+            ..self.clone()
+        })
     }
 
     /// The same fault with the one expectation whose remedy an operator would type: that of the node with the fault. `None`
     /// if `run` has nothing to report.
     #[must_use]
     pub fn with_remedy(&self) -> Option<Self> {
-        let reports = || self.expect.iter().filter(|it| it.check.is_some() && it.run.is_empty());
-        let is_sick = |expect: &&Expect| self.make.last().is_some_and(|step| step.on == expect.from);
+        let reports = || {
+            self.expect
+                .iter()
+                .filter(|it| it.check.is_some() && it.run.is_empty())
+        };
+        let is_sick =
+            |expect: &&Expect| self.make.last().is_some_and(|step| step.on == expect.from);
         let expect = reports()
             .find(|it| it.fix.is_some())
             .or_else(|| reports().find(is_sick))
             .or_else(|| reports().next())?;
-        self.owed.is_none().then(|| Self { expect: vec![expect.clone()], ..self.clone() })
+        self.owed.is_none().then(|| Self {
+            expect: vec![expect.clone()],
+            ..self.clone()
+        })
     }
 
     /// Whether the fault exists with an engine of this version.
     pub(crate) fn exists_with(&self, version: &str) -> bool {
-        let numbers = |text: &str| text.split('.').map_while(|part| part.parse().ok()).collect::<Vec<u32>>();
+        let numbers = |text: &str| {
+            text.split('.')
+                .map_while(|part| part.parse().ok())
+                .collect::<Vec<u32>>()
+        };
         let names = |engine: &String| match engine.strip_suffix('+') {
             Some(first) => numbers(version) >= numbers(first),
             None => engine == version,
@@ -354,14 +418,22 @@ impl Fault {
 
     /// Its name as the name of a folder.
     pub(crate) fn folder(&self) -> String {
-        self.name.replace(|char: char| !char.is_ascii_alphanumeric(), "-")
+        self.name
+            .replace(|char: char| !char.is_ascii_alphanumeric(), "-")
     }
 
     fn check(&self) -> Result<()> {
         ensure!(!self.expect.is_empty(), "nothing is expected");
-        self.make.iter().chain(&self.undo).chain(&self.healed).try_for_each(Step::check)?;
+        self.make
+            .iter()
+            .chain(&self.undo)
+            .chain(&self.healed)
+            .try_for_each(Step::check)?;
         for expect in &self.expect {
-            ensure!(expect.silent != expect.check.is_some(), "either a check or silence is expected");
+            ensure!(
+                expect.silent != expect.check.is_some(),
+                "either a check or silence is expected"
+            );
         }
         Ok(())
     }
@@ -374,7 +446,10 @@ impl Fault {
 pub fn faults(folder: &Path) -> Result<Vec<Fault>> {
     let mut faults = Vec::new();
     for path in files(folder)? {
-        let name = path.strip_prefix(folder).unwrap_or(&path).with_extension("");
+        let name = path
+            .strip_prefix(folder)
+            .unwrap_or(&path)
+            .with_extension("");
         let read = Fault::of_file(&path, &name.to_string_lossy());
         faults.append(&mut read.with_context(|| format!("failed to read {}", path.display()))?);
     }
@@ -384,7 +459,8 @@ pub fn faults(folder: &Path) -> Result<Vec<Fault>> {
 /// The TOML files below a folder, sorted by path.
 pub(crate) fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
-    let entries = fs::read_dir(folder).with_context(|| format!("failed to list {}", folder.display()))?;
+    let entries =
+        fs::read_dir(folder).with_context(|| format!("failed to list {}", folder.display()))?;
     for entry in entries {
         let path = entry?.path();
         if path.is_dir() {
@@ -410,7 +486,8 @@ mod tests {
 
     #[test]
     fn an_engine_with_a_plus_stands_for_all_later_ones() {
-        let fault: Fault = toml::from_str("say = 'x'\nexpect = []\nengines = ['26.1.5', '29.6+']").unwrap();
+        let fault: Fault =
+            toml::from_str("say = 'x'\nexpect = []\nengines = ['26.1.5', '29.6+']").unwrap();
         let versions = ["26.1.5", "28.5.2", "29.5.3", "29.6.0", "29.10.1", "30.0.0"];
         assert_eq!(
             versions.map(|version| fault.exists_with(version)),
@@ -426,7 +503,10 @@ mod tests {
         assert!(read("say = 'x'\nexpect = []").is_err());
         assert!(read(&format!("say = 'x'\n[[make]]\non = 'node1'\n{expect}")).is_err());
         assert!(
-            read(&format!("say = 'x'\n[[make]]\non = 'node1'\nsh = 'a'\npower = 'off'\n{expect}")).is_err()
+            read(&format!(
+                "say = 'x'\n[[make]]\non = 'node1'\nsh = 'a'\npower = 'off'\n{expect}"
+            ))
+            .is_err()
         );
     }
 }

@@ -83,49 +83,79 @@ impl Fix {
     ///
     /// # Errors
     /// If the finding stays, or undo does not restore the previous state.
-    pub(crate) fn verify(&self, scene: &Scene, expect: &Expect, variables: &Variables) -> Result<Fixed> {
+    pub(crate) fn verify(
+        &self,
+        scene: &Scene,
+        expect: &Expect,
+        variables: &Variables,
+    ) -> Result<Fixed> {
         let node = scene.lab.node(&expect.from);
         node.remove_file("/var/lib/swarm-doctor")?;
         let before = state(node)?;
         let began = Instant::now();
         let output = self.run(node, variables)?;
         let seconds = began.elapsed().as_secs_f64();
-        let fixed = |undone| Fixed { level: self.level.clone(), undone, seconds };
+        let fixed = |undone| Fixed {
+            level: self.level.clone(),
+            undone,
+            seconds,
+        };
         if let Some(wanted) = &self.refused {
-            ensure!(output.contains(wanted.as_str()), "no {wanted:?} in {output}");
+            ensure!(
+                output.contains(wanted.as_str()),
+                "no {wanted:?} in {output}"
+            );
             same(&before, &state(node)?)?;
             return Ok(fixed(Undone::Refused));
         }
         let history = node.exec(&["swarm-doctor", "history"])?.stdout;
         let receipts: Vec<&str> = history
             .lines()
-            .filter(|line| line.contains("  fixed") || self.leaves.is_some() && line.contains("  done here"))
+            .filter(|line| {
+                line.contains("  fixed") || self.leaves.is_some() && line.contains("  done here")
+            })
             .collect();
-        ensure!(!receipts.is_empty(), "nothing was fixed: {output}; history: {history:?}");
+        ensure!(
+            !receipts.is_empty(),
+            "nothing was fixed: {output}; history: {history:?}"
+        );
         let mut remaining = Vec::new();
         let clean = scene.lab.wait("silence", CLEAN, || {
             let report = Report::of(node, &[])?;
             remaining = report.lines();
             let check = expect.check.as_deref().unwrap_or_default();
-            remaining.retain(|line| !self.leaves.as_ref().is_some_and(|leaves| line.starts_with(leaves)));
+            remaining.retain(|line| {
+                !self
+                    .leaves
+                    .as_ref()
+                    .is_some_and(|leaves| line.starts_with(leaves))
+            });
             // After an irreversible fix, errors about what was given up remain.
             Ok(!remaining
                 .iter()
                 .any(|line| line.starts_with(check) || (line.contains("(error)") && !self.last)))
         });
-        clean
-            .with_context(|| format!("findings after the fix: {remaining:?}; output of the fix: {output}"))?;
+        clean.with_context(|| {
+            format!("findings after the fix: {remaining:?}; output of the fix: {output}")
+        })?;
         if let Some(script) = &self.then {
             let mut command = node.command(&["sh", "-euc", script])?;
             for (name, value) in variables.iter() {
                 command = command.env(name, value);
             }
             let output = command.run()?;
-            ensure!(output.success(), "`{script}` afterwards: {}{}", output.stdout, output.stderr);
+            ensure!(
+                output.success(),
+                "`{script}` afterwards: {}{}",
+                output.stdout,
+                output.stderr
+            );
         }
         if self.last {
             ensure!(
-                receipts.iter().any(|line| line.contains("cannot be undone")),
+                receipts
+                    .iter()
+                    .any(|line| line.contains("cannot be undone")),
                 "undo is offered: {history}"
             );
             return Ok(fixed(Undone::Final));
@@ -136,10 +166,23 @@ impl Fix {
         for line in receipts.iter().rev() {
             let receipt = line.split_whitespace().next().unwrap_or_default();
             let confirm = format!("{receipt}={}", node.name());
-            let undo =
-                ["swarm-doctor", "undo", receipt, "--yes", "--level", "destructive", "--confirm", &confirm];
+            let undo = [
+                "swarm-doctor",
+                "undo",
+                receipt,
+                "--yes",
+                "--level",
+                "destructive",
+                "--confirm",
+                &confirm,
+            ];
             let output = node.operator(&undo)?.timeout(FIXING).run()?;
-            ensure!(output.success(), "undo {receipt}: {}{}", output.stdout, output.stderr);
+            ensure!(
+                output.success(),
+                "undo {receipt}: {}{}",
+                output.stdout,
+                output.stderr
+            );
         }
         same(&before, &state(node)?)?;
         Ok(fixed(Undone::ToTheByte))
@@ -148,7 +191,11 @@ impl Fix {
     fn run(&self, node: &Node, variables: &Variables) -> Result<String> {
         let level = format!("--fix={}", self.level);
         let mut command = vec!["swarm-doctor", "run", &level, "--yes"];
-        let flags: Vec<String> = self.flags.iter().map(|flag| variables.substitute(flag)).collect();
+        let flags: Vec<String> = self
+            .flags
+            .iter()
+            .map(|flag| variables.substitute(flag))
+            .collect();
         command.extend(flags.iter().map(String::as_str));
         let mut command = node.operator(&command)?.timeout(FIXING);
         if let Some(text) = &self.stdin {
@@ -156,11 +203,18 @@ impl Fix {
         }
         let output = command.run()?;
         if output.status.code().is_none_or(|code| code > 5) {
-            bail!("the fix ended with {}: {}{}", output.status, output.stdout, output.stderr);
+            bail!(
+                "the fix ended with {}: {}{}",
+                output.status,
+                output.stdout,
+                output.stderr
+            );
         }
         let text = format!("{}{}", output.stdout, output.stderr);
         // If nothing was applied, the plans have the reason.
-        Ok(Some(fix_lines(&text)).filter(|lines| !lines.is_empty()).unwrap_or(text))
+        Ok(Some(fix_lines(&text))
+            .filter(|lines| !lines.is_empty())
+            .unwrap_or(text))
     }
 }
 
@@ -179,7 +233,8 @@ fn fix_lines(output: &str) -> String {
     let mut lines = Vec::new();
     let mut inside = false;
     for line in output.lines() {
-        inside = starts.iter().any(|start| line.starts_with(start)) || (inside && line.starts_with("  "));
+        inside = starts.iter().any(|start| line.starts_with(start))
+            || (inside && line.starts_with("  "));
         lines.extend(inside.then(|| line.trim()));
     }
     lines.join(" ")
@@ -190,8 +245,14 @@ fn state(node: &Node) -> Result<String> {
 }
 
 fn same(before: &str, after: &str) -> Result<()> {
-    let removed: Vec<_> = before.lines().filter(|line| !after.lines().any(|other| other == *line)).collect();
-    let added: Vec<_> = after.lines().filter(|line| !before.lines().any(|other| other == *line)).collect();
+    let removed: Vec<_> = before
+        .lines()
+        .filter(|line| !after.lines().any(|other| other == *line))
+        .collect();
+    let added: Vec<_> = after
+        .lines()
+        .filter(|line| !before.lines().any(|other| other == *line))
+        .collect();
     ensure!(
         removed.is_empty() && added.is_empty(),
         "the state differs from before the fix; removed: {removed:?}; added: {added:?}"

@@ -23,7 +23,17 @@ struct Shape {
 }
 
 const fn formed(name: &'static str, managers: usize, workers: usize) -> Shape {
-    Shape { name, swarm: Swarm { managers, workers, nodes: 0 }, prepare: "", init: "", each: "" }
+    Shape {
+        name,
+        swarm: Swarm {
+            managers,
+            workers,
+            nodes: 0,
+        },
+        prepare: "",
+        init: "",
+        each: "",
+    }
 }
 
 /// Three nodes that form their swarm with options.
@@ -33,7 +43,17 @@ const fn with_options(
     init: &'static str,
     each: &'static str,
 ) -> Shape {
-    Shape { name, swarm: Swarm { managers: 0, workers: 0, nodes: 3 }, prepare, init, each }
+    Shape {
+        name,
+        swarm: Swarm {
+            managers: 0,
+            workers: 0,
+            nodes: 3,
+        },
+        prepare,
+        init,
+        each,
+    }
 }
 
 /// The shapes, used in turn.
@@ -42,7 +62,12 @@ const SHAPES: [Shape; 8] = [
     formed("three managers", 3, 0),
     formed("one manager, two workers", 1, 2),
     formed("three managers, two workers", 3, 2),
-    with_options("IPv6 addresses", "ip -6 addr add 2001:db8::$1/64 dev eth0 nodad", "", ""),
+    with_options(
+        "IPv6 addresses",
+        "ip -6 addr add 2001:db8::$1/64 dev eth0 nodad",
+        "",
+        "",
+    ),
     with_options(
         "an interface for overlay packets",
         "ip link add link eth0 name data0 type macvlan mode bridge
@@ -64,7 +89,15 @@ const SHAPES: [Shape; 8] = [
 const SERVICES: [(&str, &[&str]); 4] = [
     ("vip", &["--replicas", "2"]),
     ("dnsrr", &["--endpoint-mode", "dnsrr"]),
-    ("host", &["--publish", "mode=host,target=80,published=8081", "--mode", "global"]),
+    (
+        "host",
+        &[
+            "--publish",
+            "mode=host,target=80,published=8081",
+            "--mode",
+            "global",
+        ],
+    ),
     ("ingress", &["--publish", "8080:80", "--replicas", "2"]),
 ];
 
@@ -72,9 +105,15 @@ const DRAIN: &str = "a drain";
 
 /// Changes that are in progress while the doctor runs.
 const CHANGES: [(&str, &str); 4] = [
-    ("a rolling update", "docker service update -d -q --no-resolve-image --env-add A=1 ingress"),
+    (
+        "a rolling update",
+        "docker service update -d -q --no-resolve-image --env-add A=1 ingress",
+    ),
     ("a start of tasks", "docker service scale -d vip=6"),
-    (DRAIN, "docker node update --availability drain $(docker node ls -q | tail -n 1)"),
+    (
+        DRAIN,
+        "docker node update --availability drain $(docker node ls -q | tail -n 1)",
+    ),
     ("a removal", "docker service rm dnsrr host"),
 ];
 
@@ -95,13 +134,25 @@ pub fn healthy(bench: &Bench, runs: usize, progress: impl Fn(&str)) -> Result<Ve
             done += 1;
             let place = format!("{} of {}, {state}", node.name(), shape.name);
             let findings = report.lines();
-            progress(&format!("{place}: exit {}, {} findings", report.exit, findings.len()));
+            progress(&format!(
+                "{place}: exit {}, {} findings",
+                report.exit,
+                findings.len()
+            ));
             alarms.extend(findings.into_iter().map(|line| format!("{place}: {line}")));
             // What a change leaves unknown, time resolves.
             let wait = ["run", "--wait", "60s"].map(str::to_owned);
-            let settled = if report.exit == 0 { report } else { Report::of(node, &wait)? };
+            let settled = if report.exit == 0 {
+                report
+            } else {
+                Report::of(node, &wait)?
+            };
             if settled.exit != 0 {
-                alarms.push(format!("{place}: exit {}: {:?}", settled.exit, settled.unknown()));
+                alarms.push(format!(
+                    "{place}: exit {}: {:?}",
+                    settled.exit,
+                    settled.unknown()
+                ));
             }
             Ok(())
         };
@@ -128,13 +179,23 @@ fn start_services(lab: &Lab) -> Result<()> {
     let manager = lab.node("node1");
     manager.docker(&["network", "create", "-d", "overlay", "app"])?;
     for (name, flags) in SERVICES {
-        let common = ["service", "create", "-q", "-d", "--no-resolve-image", "--network", "app"];
+        let common = [
+            "service",
+            "create",
+            "-q",
+            "-d",
+            "--no-resolve-image",
+            "--network",
+            "app",
+        ];
         let task = ["--name", name, IMAGE, "httpd", "-f", "-p", "80"];
         manager.docker(&[&common[..], flags, &task].concat())?;
     }
     lab.wait("running services", Duration::from_secs(60), || {
         let states = manager.docker(&["service", "ls", "--format", "{{.Replicas}}"])?;
-        Ok(states.lines().all(|line| line.split('/').next() == line.split('/').nth(1)))
+        Ok(states
+            .lines()
+            .all(|line| line.split('/').next() == line.split('/').nth(1)))
     })
 }
 
@@ -145,16 +206,28 @@ impl Shape {
         for (node, number) in lab.nodes().iter().zip(1..) {
             node.shell(self.prepare, &[&number.to_string()])?;
         }
-        let init = format!("docker swarm init --advertise-addr $1 {} {}", self.init, self.each);
+        let init = format!(
+            "docker swarm init --advertise-addr $1 {} {}",
+            self.init, self.each
+        );
         first.shell(&init, &[first.address()])?;
         let token = first.docker(&["swarm", "join-token", "--quiet", "worker"])?;
         for node in &lab.nodes()[1..] {
-            let join = format!("docker swarm join --token $1 --advertise-addr $2 {} $3:2377", self.each);
+            let join = format!(
+                "docker swarm join --token $1 --advertise-addr $2 {} $3:2377",
+                self.each
+            );
             node.shell(&join, &[&token, node.address(), first.address()])?;
         }
         for node in lab.nodes() {
             lab.wait("full gossip", Duration::from_secs(60), || {
-                let peers = node.docker(&["network", "inspect", "ingress", "--format", "{{len .Peers}}"])?;
+                let peers = node.docker(&[
+                    "network",
+                    "inspect",
+                    "ingress",
+                    "--format",
+                    "{{len .Peers}}",
+                ])?;
                 Ok(peers == lab.nodes().len().to_string())
             })?;
         }

@@ -65,17 +65,28 @@ pub(crate) fn heal(lab: &Lab, from: &Node, members: &[&Node]) -> Result<()> {
         while let Err(trouble) = trouble(from, members, &typed) {
             // A fault may have two causes, or hit several nodes or services.
             let is_new = |node: &&Node| {
-                let first =
-                    Report::of(node, &[]).ok().and_then(|it| it.findings().next().map(subject_and_check));
+                let first = Report::of(node, &[])
+                    .ok()
+                    .and_then(|it| it.findings().next().map(subject_and_check));
                 first.is_some_and(|it| typed.iter().all(|step| step.finding != it))
             };
             let is_due = more > 0 && began.elapsed() > swarm_lab::slowed(SECOND);
-            if is_due && let Some(node) = std::iter::once(from).chain(members.iter().copied()).find(is_new) {
+            if is_due
+                && let Some(node) = std::iter::once(from)
+                    .chain(members.iter().copied())
+                    .find(is_new)
+            {
                 more -= 1;
                 type_remedy(lab, node, &[], &mut typed, true)?;
                 began = Instant::now();
             }
-            if began.elapsed() > swarm_lab::slowed(if trouble.is::<Logged>() { FADING } else { RECOVERY }) {
+            if began.elapsed()
+                > swarm_lab::slowed(if trouble.is::<Logged>() {
+                    FADING
+                } else {
+                    RECOVERY
+                })
+            {
                 return Err(trouble);
             }
             std::thread::sleep(Duration::from_secs(8));
@@ -124,7 +135,10 @@ fn type_remedy(
         }
         Ok(report.findings().next().is_some())
     })?;
-    let finding = report.findings().next().with_context(|| format!("no finding on {}", from.name()))?;
+    let finding = report
+        .findings()
+        .next()
+        .with_context(|| format!("no finding on {}", from.name()))?;
     let steps = finding["remedy"]["steps"].as_array().into_iter().flatten();
     // Whether the step before had no command, or asked another node that had nothing to say.
     let mut unanswered = false;
@@ -132,11 +146,19 @@ fn type_remedy(
         if step["alternative"] == true && !std::mem::take(&mut unanswered) {
             continue;
         }
-        let commands: Vec<&str> =
-            step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        let commands: Vec<&str> = step["commands"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+            .collect();
         // No command edits JSON: the report offers `--fix` for it.
         let edits = step["kind"] == "edit-json" || step["kind"] == "repair-json";
-        let commands = if edits { vec!["swarm-doctor run --fix=disruptive --yes"] } else { commands };
+        let commands = if edits {
+            vec!["swarm-doctor run --fix=disruptive --yes"]
+        } else {
+            commands
+        };
         if commands.is_empty() {
             unanswered = true;
             continue;
@@ -144,8 +166,9 @@ fn type_remedy(
         let nodes = named(lab, from, step["node"].as_str().unwrap_or_default())?;
         // The remedy that the other node prints takes over.
         if may_follow && commands.contains(&"sudo swarm-doctor run") {
-            let has_finding =
-                |node: &&&Node| Report::of(node, &[]).is_ok_and(|it| it.findings().next().is_some());
+            let has_finding = |node: &&&Node| {
+                Report::of(node, &[]).is_ok_and(|it| it.findings().next().is_some())
+            };
             if let Some(node) = nodes.iter().find(has_finding) {
                 return type_remedy(lab, node, &[], typed, false);
             }
@@ -153,17 +176,37 @@ fn type_remedy(
         }
         if may_follow && commands == ["swarm-doctor run --all-nodes"] {
             lab.start_ssh()?;
-            return type_remedy(lab, nodes[0], &["run", "--all-nodes"].map(str::to_owned), typed, false);
+            return type_remedy(
+                lab,
+                nodes[0],
+                &["run", "--all-nodes"].map(str::to_owned),
+                typed,
+                false,
+            );
         }
-        let script =
-            with_token(&commands.join("\n"), step["text"].as_str().unwrap_or_default(), lab, &nodes)?;
+        let script = with_token(
+            &commands.join("\n"),
+            step["text"].as_str().unwrap_or_default(),
+            lab,
+            &nodes,
+        )?;
         for node in nodes {
             let prelude = if node.is_server() { "" } else { HOST };
-            let run = node.operator(&["bash", "-c", &format!("{prelude}{script}")])?.timeout(TYPING).run();
+            let run = node
+                .operator(&["bash", "-c", &format!("{prelude}{script}")])?
+                .timeout(TYPING)
+                .run();
             let said = run.map_or_else(|error| format!("{error:#}"), |output| output.stderr);
-            let said = said.lines().last().map(|line| format!(" ({line})")).unwrap_or_default();
+            let said = said
+                .lines()
+                .last()
+                .map(|line| format!(" ({line})"))
+                .unwrap_or_default();
             let log = format!("{}: {}{said}", node.name(), commands.join("; "));
-            typed.push(Typed { finding: subject_and_check(finding), log });
+            typed.push(Typed {
+                finding: subject_and_check(finding),
+                log,
+            });
         }
     }
     ensure!(!typed.is_empty(), "the remedy has no command");
@@ -181,7 +224,9 @@ pub(crate) fn named<'a>(lab: &'a Lab, from: &'a Node, place: &str) -> Result<Vec
         "every worker" => on().filter(|node| !leads(node)).collect(),
         "another manager" => others().find(|node| leads(node)).into_iter().collect(),
         _ if place.contains("manager") => on().find(|node| leads(node)).into_iter().collect(),
-        _ => on().filter(|node| node.name() == place || has(node, place)).collect(),
+        _ => on()
+            .filter(|node| node.name() == place || has(node, place))
+            .collect(),
     };
     if nodes.is_empty() {
         bail!("no node that runs is {place:?}");
@@ -190,7 +235,10 @@ pub(crate) fn named<'a>(lab: &'a Lab, from: &'a Node, place: &str) -> Result<Vec
 }
 
 fn has(node: &Node, address: &str) -> bool {
-    node.address() == address || node.shell(r#"ip -o address | grep -F " $1/""#, &[address]).is_ok()
+    node.address() == address
+        || node
+            .shell(r#"ip -o address | grep -F " $1/""#, &[address])
+            .is_ok()
 }
 
 /// Whether the node is a manager that answers.
@@ -203,9 +251,19 @@ fn with_token(script: &str, text: &str, lab: &Lab, joining: &[&Node]) -> Result<
     if !script.contains("--token TOKEN") {
         return Ok(script.to_owned());
     }
-    let role = if text.contains("join-token -q manager") { "manager" } else { "worker" };
-    let others = lab.nodes().iter().filter(|node| joining.iter().all(|it| it.name() != node.name()));
-    let manager = others.into_iter().find(|node| leads(node)).context("no manager prints a token")?;
+    let role = if text.contains("join-token -q manager") {
+        "manager"
+    } else {
+        "worker"
+    };
+    let others = lab
+        .nodes()
+        .iter()
+        .filter(|node| joining.iter().all(|it| it.name() != node.name()));
+    let manager = others
+        .into_iter()
+        .find(|node| leads(node))
+        .context("no manager prints a token")?;
     let token = manager.docker(&["swarm", "join-token", "-q", role])?;
     Ok(script
         .replace("--token TOKEN", &format!("--token {token}"))
@@ -215,26 +273,50 @@ fn with_token(script: &str, text: &str, lab: &Lab, joining: &[&Node]) -> Result<
 /// What Docker or the doctor still finds.
 fn trouble(from: &Node, members: &[&Node], typed: &[Typed]) -> Result<()> {
     for node in members {
-        let output = node.command(&["sh", "-ec", WORKS])?.timeout(Duration::from_secs(20)).run()?;
-        ensure!(output.success(), "{} does not work: {}{}", node.name(), output.stdout, output.stderr);
+        let output = node
+            .command(&["sh", "-ec", WORKS])?
+            .timeout(Duration::from_secs(20))
+            .run()?;
+        ensure!(
+            output.success(),
+            "{} does not work: {}{}",
+            node.name(),
+            output.stdout,
+            output.stderr
+        );
     }
-    for node in
-        std::iter::once(from).chain(members.iter().copied().filter(|member| member.name() != from.name()))
-    {
+    for node in std::iter::once(from).chain(
+        members
+            .iter()
+            .copied()
+            .filter(|member| member.name() != from.name()),
+    ) {
         let report = Report::of(node, &[])?;
         let remains = |value: &&Value| {
-            value["severity"] == "error" || typed.iter().any(|step| step.finding == subject_and_check(value))
+            value["severity"] == "error"
+                || typed
+                    .iter()
+                    .any(|step| step.finding == subject_and_check(value))
         };
         if let Some(finding) = report.findings().find(remains) {
             let text = format!("{} reports {}", node.name(), crate::report::line(finding));
             let is_logged = finding["evidence"][0]["line"].is_number();
-            return Err(if is_logged { anyhow!(Logged(text)) } else { anyhow!(text) });
+            return Err(if is_logged {
+                anyhow!(Logged(text))
+            } else {
+                anyhow!(text)
+            });
         }
     }
     Ok(())
 }
 
 fn possessions(lab: &Lab) -> BTreeSet<String> {
-    let listed = lab.nodes().iter().filter_map(|node| node.exec(&["sh", "-c", POSSESSIONS]).ok());
-    listed.flat_map(|output| output.stdout.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
+    let listed = lab
+        .nodes()
+        .iter()
+        .filter_map(|node| node.exec(&["sh", "-c", POSSESSIONS]).ok());
+    listed
+        .flat_map(|output| output.stdout.lines().map(str::to_owned).collect::<Vec<_>>())
+        .collect()
 }

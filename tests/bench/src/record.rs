@@ -32,10 +32,17 @@ struct Expectation<'a> {
 impl Recording {
     /// Runs the doctor in a node with `--save`.
     pub(crate) fn of(node: &Node, arguments: &[String]) -> Result<Self> {
-        let mut arguments = if arguments.is_empty() { vec!["run".to_owned()] } else { arguments.to_vec() };
+        let mut arguments = if arguments.is_empty() {
+            vec!["run".to_owned()]
+        } else {
+            arguments.to_vec()
+        };
         arguments.extend(["--save", BUNDLE].map(str::to_owned));
         let report = Report::of(node, &arguments)?;
-        Ok(Self { report, bundle: node.read_file(BUNDLE)? })
+        Ok(Self {
+            report,
+            bundle: node.read_file(BUNDLE)?,
+        })
     }
 
     /// Writes `bundle.tar.zst`, `report.json` and `expectation.json` to the folder.
@@ -46,14 +53,29 @@ impl Recording {
         expect: &Expect,
         outcome: &Outcome,
     ) -> Result<()> {
-        let expectation = Expectation { say: &fault.say, expect, exit: self.report.exit, outcome };
+        let expectation = Expectation {
+            say: &fault.say,
+            expect,
+            exit: self.report.exit,
+            outcome,
+        };
         let files = [
             ("bundle.tar.zst", &self.bundle),
-            ("report.json", &serde_json::to_vec_pretty(&self.report.json)?),
-            ("expectation.json", &serde_json::to_vec_pretty(&expectation)?),
+            (
+                "report.json",
+                &serde_json::to_vec_pretty(&self.report.json)?,
+            ),
+            (
+                "expectation.json",
+                &serde_json::to_vec_pretty(&expectation)?,
+            ),
         ];
         fs::create_dir_all(folder)
-            .and_then(|()| files.iter().try_for_each(|(name, bytes)| fs::write(folder.join(name), bytes)))
+            .and_then(|()| {
+                files
+                    .iter()
+                    .try_for_each(|(name, bytes)| fs::write(folder.join(name), bytes))
+            })
             .with_context(|| format!("failed to record in {}", folder.display()))
     }
 }

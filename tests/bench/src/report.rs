@@ -52,16 +52,31 @@ impl Report {
         }
         command.extend(["-o", "json"]);
         let timeout = format!("{}s", swarm_lab::slowed(API_TIMEOUT).as_secs());
-        let output = node.operator(&command)?.env("SWARM_DOCTOR_TIMEOUT", &timeout).run()?;
+        let output = node
+            .operator(&command)?
+            .env("SWARM_DOCTOR_TIMEOUT", &timeout)
+            .run()?;
         let json = serde_json::from_str(&output.stdout).with_context(|| {
-            format!("{}: no report but {:?} {:?}", node.name(), output.stdout, output.stderr)
+            format!(
+                "{}: no report but {:?} {:?}",
+                node.name(),
+                output.stdout,
+                output.stderr
+            )
         })?;
-        Ok(Self { exit: output.status.code().unwrap_or(-1), json })
+        Ok(Self {
+            exit: output.status.code().unwrap_or(-1),
+            json,
+        })
     }
 
     /// The findings in order of display, without consequences and without a missing IPVS.
     pub fn findings(&self) -> impl Iterator<Item = &Value> {
-        self.json["findings"].as_array().into_iter().flatten().filter(|finding| finding["check"] != KERNEL)
+        self.json["findings"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|finding| finding["check"] != KERNEL)
     }
 
     /// One line for each finding.
@@ -73,17 +88,24 @@ impl Report {
     pub(crate) fn unknown(&self) -> Vec<String> {
         let checks = self.json["checks"].as_array().into_iter().flatten();
         let unknown = checks.filter(|check| check["status"] == "unknown");
-        unknown.map(|check| format!("{} is unknown: {}", check["id"], check["unknown"])).collect()
+        unknown
+            .map(|check| format!("{} is unknown: {}", check["id"], check["unknown"]))
+            .collect()
     }
 
     pub(crate) fn against(&self, expect: &Expect) -> Match {
         let mut result = Match::default();
         let expected = |finding: &&Value| {
             Some(finding["check"].as_str().unwrap_or_default()) == expect.check.as_deref()
-                && expect.subject.as_ref().is_none_or(|wanted| *wanted == subject_of(finding))
+                && expect
+                    .subject
+                    .as_ref()
+                    .is_none_or(|wanted| *wanted == subject_of(finding))
         };
         let also = |finding: &&Value| expect.also.iter().any(|id| finding["check"] == id.as_str());
-        let others = self.findings().filter(|finding| !expected(finding) && !also(finding));
+        let others = self
+            .findings()
+            .filter(|finding| !expected(finding) && !also(finding));
         result.others = others.map(line).collect();
         let whole = self.json.to_string();
         for never in &expect.never {
@@ -94,8 +116,15 @@ impl Report {
         if expect.silent {
             return result;
         }
-        let Some((at, finding)) = self.findings().enumerate().find(|(_, finding)| expected(finding)) else {
-            result.wrong.push(format!("not reported; the first finding is {:?}", self.lines().first()));
+        let Some((at, finding)) = self
+            .findings()
+            .enumerate()
+            .find(|(_, finding)| expected(finding))
+        else {
+            result.wrong.push(format!(
+                "not reported; the first finding is {:?}",
+                self.lines().first()
+            ));
             return result;
         };
         result.rank = Some(at + 1);
@@ -111,7 +140,9 @@ impl Report {
         for (part, wanted, text) in parts {
             for wanted in wanted {
                 if !text.contains(wanted) {
-                    result.wrong.push(format!("no {wanted:?} in its {part}: {text:?}"));
+                    result
+                        .wrong
+                        .push(format!("no {wanted:?} in its {part}: {text:?}"));
                 }
             }
         }
@@ -122,7 +153,13 @@ impl Report {
 /// `check on subject: summary`.
 pub(crate) fn line(finding: &Value) -> String {
     let word = |key: &str| finding[key].as_str().unwrap_or_default();
-    format!("{} ({}) on {}: {}", word("check"), word("severity"), subject_of(finding), word("summary"))
+    format!(
+        "{} ({}) on {}: {}",
+        word("check"),
+        word("severity"),
+        subject_of(finding),
+        word("summary")
+    )
 }
 
 /// The subject as displayed in text reports.
@@ -141,8 +178,9 @@ pub(crate) fn subject_of(finding: &Value) -> String {
 /// Whether the text has this word, and not only as part of a longer one.
 pub(crate) fn has_word(text: &str, word: &str) -> bool {
     let is_letter = |char: char| char.is_alphanumeric() || char == '_';
-    text.match_indices(word)
-        .any(|(at, _)| !text[..at].ends_with(is_letter) && !text[at + word.len()..].starts_with(is_letter))
+    text.match_indices(word).any(|(at, _)| {
+        !text[..at].ends_with(is_letter) && !text[at + word.len()..].starts_with(is_letter)
+    })
 }
 
 /// All strings in a JSON value, one per line.

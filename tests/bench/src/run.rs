@@ -153,10 +153,14 @@ impl Bench {
                 let meter = CpuMeter::start();
                 let mut outcomes = self.one(&fault, &mut scene);
                 if let Err(starved) = meter.check() {
-                    outcomes.iter_mut().for_each(|outcome| outcome.discard(starved));
+                    outcomes
+                        .iter_mut()
+                        .for_each(|outcome| outcome.discard(starved));
                 }
                 outcomes.iter().for_each(&progress);
-                done.lock().unwrap_or_else(PoisonError::into_inner).push((number, outcomes));
+                done.lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .push((number, outcomes));
             }
         };
         thread::scope(|scope| {
@@ -166,7 +170,9 @@ impl Bench {
         });
         let mut done = done.into_inner().unwrap_or_else(PoisonError::into_inner);
         done.sort_by_key(|(number, _)| *number);
-        done.into_iter().flat_map(|(_, outcomes)| outcomes).collect()
+        done.into_iter()
+            .flat_map(|(_, outcomes)| outcomes)
+            .collect()
     }
 
     /// Runs one fault, in the current lab if its swarm has the right size.
@@ -174,7 +180,9 @@ impl Bench {
         let began = Instant::now();
         let outcome = |expect: &Expect, matched: Match, verdict| Outcome {
             fault: fault.name.clone(),
-            from: [std::slice::from_ref(&expect.from), &expect.run].concat().join(" "),
+            from: [std::slice::from_ref(&expect.from), &expect.run]
+                .concat()
+                .join(" "),
             expected: match (&expect.check, &expect.subject) {
                 (Some(check), Some(subject)) => format!("{check} on {subject}"),
                 (Some(check), None) => check.clone(),
@@ -189,16 +197,30 @@ impl Bench {
             seconds: began.elapsed().as_secs_f64(),
         };
         let broken = |error: &anyhow::Error| {
-            vec![outcome(&fault.expect[0], Match::default(), Verdict::Broken(format!("{error:#}")))]
+            vec![outcome(
+                &fault.expect[0],
+                Match::default(),
+                Verdict::Broken(format!("{error:#}")),
+            )]
         };
         match self.supports(fault) {
             Ok(true) => {}
-            Ok(false) => return vec![outcome(&fault.expect[0], Match::default(), Verdict::Skipped)],
+            Ok(false) => {
+                return vec![outcome(
+                    &fault.expect[0],
+                    Match::default(),
+                    Verdict::Skipped,
+                )];
+            }
             Err(error) => return broken(&error),
         }
         let is_typed = self.as_printed && !(self.fix && fault.expect[0].fix.is_some());
         if is_typed && let Some(reason) = fault.person.clone() {
-            return vec![outcome(&fault.expect[0], Match::default(), Verdict::Person(reason))];
+            return vec![outcome(
+                &fault.expect[0],
+                Match::default(),
+                Verdict::Person(reason),
+            )];
         }
         if fault.new_lab || scene.as_ref().is_none_or(|scene| !scene.fits(fault)) {
             // Take the old lab down before the new one starts.
@@ -208,7 +230,9 @@ impl Bench {
                 Err(error) => return broken(&error),
             }
         }
-        let Some(mut stage) = scene.take() else { return Vec::new() };
+        let Some(mut stage) = scene.take() else {
+            return Vec::new();
+        };
         let mut variables = stage.variables(fault);
         if let Err(error) = stage.perform(&fault.make, &mut variables) {
             self.save(&stage, &fault.folder(), "make");
@@ -218,42 +242,74 @@ impl Bench {
         for (expect, number) in fault.expect.iter().zip(1..) {
             let phase = format!("expect-{number}");
             let wanted = expect.with(&variables);
-            let Answers { last, mut verdict, recording, first_miss, right_after } =
-                match self.judge(&stage, fault, &wanted) {
-                    Ok(answers) => answers,
-                    Err(error) => return broken(&error),
-                };
+            let Answers {
+                last,
+                mut verdict,
+                recording,
+                first_miss,
+                right_after,
+            } = match self.judge(&stage, fault, &wanted) {
+                Ok(answers) => answers,
+                Err(error) => return broken(&error),
+            };
             let mut fixed = None;
-            if let (Some(fix), true, Verdict::Named | Verdict::Late) = (&expect.fix, self.fix, &verdict) {
+            if let (Some(fix), true, Verdict::Named | Verdict::Late) =
+                (&expect.fix, self.fix, &verdict)
+            {
                 match fix.verify(&stage, expect, &variables) {
                     Ok(done) => fixed = Some(done),
                     Err(error) => verdict = Verdict::NotFixed(format!("{error:#}")),
                 }
             }
             if is_typed && matches!(verdict, Verdict::Named | Verdict::Late) {
-                let members = stage.lab.nodes().iter().take(fault.swarm.managers + fault.swarm.workers);
-                let members: Vec<&Node> =
-                    members.filter(|it| Some(it.name()) != fault.gone.as_deref()).collect();
+                let members = stage
+                    .lab
+                    .nodes()
+                    .iter()
+                    .take(fault.swarm.managers + fault.swarm.workers);
+                let members: Vec<&Node> = members
+                    .filter(|it| Some(it.name()) != fault.gone.as_deref())
+                    .collect();
                 verdict = printed::heal(&stage.lab, stage.lab.node(&expect.from), &members)
                     .and_then(|()| stage.perform(&fault.healed, &mut variables))
-                    .map_or_else(|error| Verdict::NotHealed(format!("{error:#}")), |()| Verdict::Healed);
+                    .map_or_else(
+                        |error| Verdict::NotHealed(format!("{error:#}")),
+                        |()| Verdict::Healed,
+                    );
             }
             if verdict.fails() {
                 self.save(&stage, &fault.folder(), &phase);
             }
             let right_after = right_after.map(|time| time.as_secs_f64());
-            let mut outcome = Outcome { fixed, first_miss, right_after, ..outcome(expect, last, verdict) };
+            let mut outcome = Outcome {
+                fixed,
+                first_miss,
+                right_after,
+                ..outcome(expect, last, verdict)
+            };
             if let Some((folder, recording)) = self.record.as_ref().zip(recording)
-                && let Err(error) =
-                    recording.write(&folder.join(fault.folder()).join(phase), fault, &wanted, &outcome)
+                && let Err(error) = recording.write(
+                    &folder.join(fault.folder()).join(phase),
+                    fault,
+                    &wanted,
+                    &outcome,
+                )
             {
                 outcome.verdict = Verdict::Broken(format!("{error:#}"));
             }
             outcomes.push(outcome);
         }
-        let last = fault.expect.iter().filter_map(|expect| expect.fix.as_ref()).any(|fix| fix.last);
+        let last = fault
+            .expect
+            .iter()
+            .filter_map(|expect| expect.fix.as_ref())
+            .any(|fix| fix.last);
         // A lab starts slowly in the guest. The first step of each fault there removes what another one has left.
-        if fault.ipvs && outcomes.iter().all(|outcome| outcome.verdict == Verdict::Healed) {
+        if fault.ipvs
+            && outcomes
+                .iter()
+                .all(|outcome| outcome.verdict == Verdict::Healed)
+        {
             *scene = (!fault.fresh).then_some(stage);
             return outcomes;
         }
@@ -289,34 +345,59 @@ impl Bench {
         if (fault.esp && !swarm_lab::encrypts()?) || (fault.ipvs && !swarm_lab::balances()) {
             return Ok(false);
         }
-        Ok(used.iter().all(|engine| fault.exists_with(engine.version())))
+        Ok(used
+            .iter()
+            .all(|engine| fault.exists_with(engine.version())))
     }
 
     /// Grades the first answer after the symptom shows. After a miss it asks again, to learn how long the right answer takes.
     fn judge(&self, scene: &Scene, fault: &Fault, expect: &Expect) -> Result<Answers> {
-        let node = scene.lab.nodes().iter().find(|node| node.name() == expect.from);
+        let node = scene
+            .lab
+            .nodes()
+            .iter()
+            .find(|node| node.name() == expect.from);
         let node = node.with_context(|| format!("there is no node {}", expect.from))?;
         wait_for_symptom(&scene.lab, node, expect);
-        let within = if fault.owed.is_some() { OWED_WITHIN } else { expect.within.unwrap_or(WITHIN) };
-        let (shown, limit) = (Instant::now(), swarm_lab::slowed(Duration::from_secs(within)));
+        let within = if fault.owed.is_some() {
+            OWED_WITHIN
+        } else {
+            expect.within.unwrap_or(WITHIN)
+        };
+        let (shown, limit) = (
+            Instant::now(),
+            swarm_lab::slowed(Duration::from_secs(within)),
+        );
         let needed = if expect.silent { SILENCE.0 } else { 1 };
         let (mut in_a_row, mut first_miss, mut right_after) = (0, None, None);
         loop {
             let asked_after = shown.elapsed();
             let (mut last, recording) = self.ask(node, expect);
             if fault.shows_a_failure() && last.rank.is_some() && !last.fails_the_run {
-                last.wrong.push("requests fail, but the finding does not fail the run".to_owned());
+                last.wrong
+                    .push("requests fail, but the finding does not fail the run".to_owned());
             }
             if last.holds() {
                 in_a_row += 1;
                 right_after.get_or_insert(asked_after);
             } else {
                 (in_a_row, right_after) = (0, None);
-                first_miss.get_or_insert_with(|| [&last.wrong[..], &last.others].concat().join("; "));
+                first_miss
+                    .get_or_insert_with(|| [&last.wrong[..], &last.others].concat().join("; "));
             }
             if in_a_row == needed {
-                let verdict = if first_miss.is_none() { Verdict::Named } else { Verdict::Late };
-                return Ok(Answers { last, verdict, recording, first_miss, right_after });
+                let verdict = if first_miss.is_none() {
+                    Verdict::Named
+                } else {
+                    Verdict::Late
+                };
+                return Ok(Answers {
+                    last,
+                    verdict,
+                    recording,
+                    first_miss,
+                    right_after,
+                });
             }
             if shown.elapsed() >= limit {
                 let verdict = match (&fault.owed, last.wrong.as_slice()) {
@@ -324,7 +405,13 @@ impl Bench {
                     (_, []) => Verdict::FalseAlarm,
                     (_, wrong) => Verdict::Missed(wrong.join("; ")),
                 };
-                return Ok(Answers { last, verdict, recording, first_miss, right_after: None });
+                return Ok(Answers {
+                    last,
+                    verdict,
+                    recording,
+                    first_miss,
+                    right_after: None,
+                });
             }
             thread::sleep(if in_a_row > 0 { SILENCE.1 } else { PAUSE });
         }
@@ -337,7 +424,15 @@ impl Bench {
         } else {
             Report::of(node, &expect.run).map(|report| (report.against(expect), None))
         };
-        judged.unwrap_or_else(|error| (Match { wrong: vec![format!("{error:#}")], ..Match::default() }, None))
+        judged.unwrap_or_else(|error| {
+            (
+                Match {
+                    wrong: vec![format!("{error:#}")],
+                    ..Match::default()
+                },
+                None,
+            )
+        })
     }
 }
 

@@ -28,25 +28,47 @@ pub struct Cost {
 /// # Errors
 /// If the lab fails, or a run leaves out a node.
 pub fn all_nodes_cost(bench: &Bench, nodes: usize) -> Result<Cost> {
-    ensure!((2..=64).contains(&nodes), "each node probes all others only in a swarm of 2 to 64 nodes");
+    ensure!(
+        (2..=64).contains(&nodes),
+        "each node probes all others only in a swarm of 2 to 64 nodes"
+    );
     let engines: Vec<&str> = bench.engines.iter().map(String::as_str).collect();
-    let lab = Lab::builder().managers(1).workers(nodes - 1).engines(&engines).up()?;
+    let lab = Lab::builder()
+        .managers(1)
+        .workers(nodes - 1)
+        .engines(&engines)
+        .up()?;
     lab.start_ssh()?;
     install_doctor(&lab, &bench.doctor)?;
-    let runs = (0..RUNS).map(|_| run(lab.node("node1"), nodes)).collect::<Result<Vec<_>>>()?;
-    let (mut times, mut memories): (Vec<_>, Vec<_>) = runs.iter().map(|run| (run.time, run.memory)).unzip();
+    let runs = (0..RUNS)
+        .map(|_| run(lab.node("node1"), nodes))
+        .collect::<Result<Vec<_>>>()?;
+    let (mut times, mut memories): (Vec<_>, Vec<_>) =
+        runs.iter().map(|run| (run.time, run.memory)).unzip();
     times.sort();
     memories.sort();
-    Ok(Cost { time: times[RUNS / 2], memory: memories[RUNS / 2] })
+    Ok(Cost {
+        time: times[RUNS / 2],
+        memory: memories[RUNS / 2],
+    })
 }
 
 fn run(manager: &Node, nodes: usize) -> Result<Cost> {
     let began = Instant::now();
-    let output = manager.command(&["sh", "-c", MEASURE])?.timeout(Duration::from_secs(900)).run()?;
+    let output = manager
+        .command(&["sh", "-c", MEASURE])?
+        .timeout(Duration::from_secs(900))
+        .run()?;
     let time = began.elapsed();
     let report: Value =
         serde_json::from_slice(&manager.read_file("/run/report.json")?).context(output.stderr)?;
     let examined = report["nodes"].as_array().map_or(0, Vec::len);
-    ensure!(examined == nodes, "only {examined} of {nodes} nodes were examined");
-    Ok(Cost { time, memory: output.stdout.trim().parse()? })
+    ensure!(
+        examined == nodes,
+        "only {examined} of {nodes} nodes were examined"
+    );
+    Ok(Cost {
+        time,
+        memory: output.stdout.trim().parse()?,
+    })
 }

@@ -36,10 +36,16 @@ pub fn install_doctor(lab: &Lab, doctor: &Path) -> Result<()> {
     if !lab.nodes().iter().all(Node::is_server) {
         return lab.nodes().iter().try_for_each(|node| node.install(doctor));
     }
-    let source =
-        Source { binary: doctor.to_owned(), notices: Vec::new(), time: 0, folder: lab.dir().to_owned() };
+    let source = Source {
+        binary: doctor.to_owned(),
+        notices: Vec::new(),
+        time: 0,
+        folder: lab.dir().to_owned(),
+    };
     let package = debian::package(&source, debian::Compression::None)?;
-    lab.nodes().iter().try_for_each(|node| node.install_package(&package))
+    lab.nodes()
+        .iter()
+        .try_for_each(|node| node.install_package(&package))
 }
 
 impl Scene {
@@ -51,13 +57,21 @@ impl Scene {
     /// The same, on servers if `systemd` is set.
     pub(crate) fn start(swarm: Swarm, systemd: bool, bench: &Bench) -> Result<Self> {
         let engines: Vec<&str> = bench.engines.iter().map(String::as_str).collect();
-        let builder = Lab::builder().managers(swarm.managers).workers(swarm.workers).nodes(swarm.nodes);
+        let builder = Lab::builder()
+            .managers(swarm.managers)
+            .workers(swarm.workers)
+            .nodes(swarm.nodes);
         let lab = builder.engines(&engines).systemd(systemd).up()?;
         install_doctor(&lab, &bench.doctor)?;
         if bench.ssh {
             lab.start_ssh()?;
         }
-        Ok(Self { lab, swarm, systemd, spawned: 0 })
+        Ok(Self {
+            lab,
+            swarm,
+            systemd,
+            spawned: 0,
+        })
     }
 
     /// Whether it has the nodes that the fault needs.
@@ -81,7 +95,8 @@ impl Scene {
     /// Runs the steps in order.
     pub(crate) fn perform(&mut self, steps: &[Step], variables: &mut Variables) -> Result<()> {
         for (step, number) in steps.iter().zip(1..) {
-            self.step(step, variables).with_context(|| format!("step {number} on {}", step.on))?;
+            self.step(step, variables)
+                .with_context(|| format!("step {number} on {}", step.on))?;
         }
         Ok(())
     }
@@ -106,7 +121,10 @@ impl Scene {
         for node in &self.lab.nodes()[..self.swarm.managers + self.swarm.workers] {
             let listens = || Ok(!node.shell("ss -Hltn sport = 7946", &[])?.is_empty());
             if self.lab.wait("gossip", GOSSIP, listens).is_err() && node.engine_answers() {
-                eprintln!("{}: its engine has not started gossip, and is restarted", node.name());
+                eprintln!(
+                    "{}: its engine has not started gossip, and is restarted",
+                    node.name()
+                );
                 engine_step(node, EngineStep::Restart, &[])?;
             }
         }
@@ -125,7 +143,9 @@ impl Scene {
                 findings.extend(report.unknown());
                 Ok(silent)
             });
-            silent.with_context(|| format!("undone, and {} still reports {findings:?}", node.name()))?;
+            silent.with_context(|| {
+                format!("undone, and {} still reports {findings:?}", node.name())
+            })?;
         }
         Ok(())
     }
@@ -140,7 +160,9 @@ impl Scene {
                 let state = node.docker(&["network", "inspect", "ingress", "--format", FORMAT]);
                 Ok(state.is_ok_and(|state| state == format!("{members} ingress-endpoint")))
             };
-            self.lab.wait("ingress network", SETTLING, is_settled).is_ok()
+            self.lab
+                .wait("ingress network", SETTLING, is_settled)
+                .is_ok()
         })
     }
 
@@ -165,8 +187,16 @@ impl Scene {
                 variables.set(variable, output.stdout.trim());
             }
         } else if let Some(engine) = step.engine {
-            let flags: Vec<String> = step.flags.iter().map(|flag| variables.substitute(flag)).collect();
-            engine_step(node, engine, &flags.iter().map(String::as_str).collect::<Vec<_>>())?;
+            let flags: Vec<String> = step
+                .flags
+                .iter()
+                .map(|flag| variables.substitute(flag))
+                .collect();
+            engine_step(
+                node,
+                engine,
+                &flags.iter().map(String::as_str).collect::<Vec<_>>(),
+            )?;
         } else if let Some(power) = step.power {
             match power {
                 Power::On => node.power_on()?,
@@ -197,7 +227,12 @@ impl Scene {
             let limit = Duration::from_secs(step.within.unwrap_or(60));
             self.lab.wait("success", limit, || {
                 let output = script_in(node, script, variables, None)?;
-                ensure!(output.success(), "`{script}`: {}{}", output.stdout, output.stderr);
+                ensure!(
+                    output.success(),
+                    "`{script}`: {}{}",
+                    output.stdout,
+                    output.stderr
+                );
                 Ok(true)
             })?;
         }

@@ -10,7 +10,8 @@ use crate::fault::Expect;
 const NOTICE_LIMIT: Duration = Duration::from_secs(30);
 
 const NODES: &str = "docker node ls --format '{{.Status}} {{.ManagerStatus}}'";
-const TASKS: &str = "docker service ls -q | xargs -r docker service ps --format '{{.CurrentState}}'";
+const TASKS: &str =
+    "docker service ls -q | xargs -r docker service ps --format '{{.CurrentState}}'";
 
 /// The expected check, the list that shows its fault after a delay, and the words in that list.
 const DELAYED: [(&str, &str, &str); 6] = [
@@ -24,12 +25,22 @@ const DELAYED: [(&str, &str, &str); 6] = [
 
 /// Waits until a manager lists the symptom. Any other fault shows as soon as its last step has ended.
 pub(crate) fn wait_for_symptom(lab: &Lab, node: &Node, expect: &Expect) {
-    let delayed = DELAYED.iter().find(|(check, ..)| expect.check.as_deref() == Some(check));
-    let Some((_, list, words)) = delayed else { return };
+    let delayed = DELAYED
+        .iter()
+        .find(|(check, ..)| expect.check.as_deref() == Some(check));
+    let Some((_, list, words)) = delayed else {
+        return;
+    };
     // A worker would log each of these requests as an error.
-    if node.docker(&["info", "--format", "{{.Swarm.ControlAvailable}}"]).is_ok_and(|answer| answer == "true")
+    if node
+        .docker(&["info", "--format", "{{.Swarm.ControlAvailable}}"])
+        .is_ok_and(|answer| answer == "true")
     {
-        let is_listed = || Ok(node.shell(&format!("{list} | grep -qE '{words}'"), &[]).is_ok());
+        let is_listed = || {
+            Ok(node
+                .shell(&format!("{list} | grep -qE '{words}'"), &[])
+                .is_ok())
+        };
         // If the symptom never shows, the doctor is asked all the same.
         drop(lab.wait("symptom", NOTICE_LIMIT, is_listed));
     }

@@ -10,16 +10,35 @@ pub fn table(outcomes: &[Outcome], width: u16) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_width(width);
     table.set_content_arrangement(ContentArrangement::Dynamic);
-    table.set_header(["fault", "from", "expected", "rank", "others", "fixed", "right after", "s", "verdict"]);
+    table.set_header([
+        "fault",
+        "from",
+        "expected",
+        "rank",
+        "others",
+        "fixed",
+        "right after",
+        "s",
+        "verdict",
+    ]);
     for outcome in outcomes {
         table.add_row([
             outcome.fault.clone(),
             outcome.from.clone(),
             outcome.expected.clone(),
-            outcome.rank.map_or_else(|| "-".to_owned(), |rank| rank.to_string()),
+            outcome
+                .rank
+                .map_or_else(|| "-".to_owned(), |rank| rank.to_string()),
             outcome.others.join("\n"),
-            outcome.fixed.as_ref().map(ToString::to_string).unwrap_or_default(),
-            outcome.right_after.map(|seconds| format!("{seconds:.0} s")).unwrap_or_default(),
+            outcome
+                .fixed
+                .as_ref()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
+            outcome
+                .right_after
+                .map(|seconds| format!("{seconds:.0} s"))
+                .unwrap_or_default(),
             format!("{:.0}", outcome.seconds),
             verdict(&outcome.verdict),
         ]);

@@ -18,7 +18,9 @@ impl Variables {
 
     /// Names and values, sorted by name.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+        self.0
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
     /// Replaces each known `$NAME` by its value; unknown names stay.
@@ -48,8 +50,16 @@ mod tests {
 
     #[test]
     fn known_names_are_replaced_and_others_stay() {
-        let variables = Variables::default().with("NODE1", "192.0.2.1").with("NODE10", "192.0.2.10");
-        assert_eq!(variables.substitute("$NODE10:2377 or $NODE1"), "192.0.2.10:2377 or 192.0.2.1");
-        assert_eq!(variables.substitute("$OTHER costs $5, $"), "$OTHER costs $5, $");
+        let variables = Variables::default()
+            .with("NODE1", "192.0.2.1")
+            .with("NODE10", "192.0.2.10");
+        assert_eq!(
+            variables.substitute("$NODE10:2377 or $NODE1"),
+            "192.0.2.10:2377 or 192.0.2.1"
+        );
+        assert_eq!(
+            variables.substitute("$OTHER costs $5, $"),
+            "$OTHER costs $5, $"
+        );
     }
 }

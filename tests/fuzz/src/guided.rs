@@ -23,7 +23,9 @@ unsafe extern "C" {
 extern "C" fn hand_over(data: *const u8, size: usize) -> c_int {
     // SAFETY: libFuzzer passes an allocation of this size, also for an empty input.
     let input = unsafe { std::slice::from_raw_parts(data, size) }.to_vec();
-    let sent = INPUTS.get().map(|inputs| inputs.send(Some(input)).and_then(|()| inputs.send(None)));
+    let sent = INPUTS
+        .get()
+        .map(|inputs| inputs.send(Some(input)).and_then(|()| inputs.send(None)));
     while !matches!(sent, Some(Ok(()))) {
         // The target has failed, and the test ends the process.
         thread::park();
@@ -37,11 +39,19 @@ pub(super) fn inputs<S: AsRef<[u8]>>(
     seeds: &[S],
     _count: usize,
 ) -> impl Iterator<Item = Vec<u8>> {
-    let seconds: u64 = std::env::var(SECONDS).ok().and_then(|text| text.parse().ok()).unwrap_or(1);
+    let seconds: u64 = std::env::var(SECONDS)
+        .ok()
+        .and_then(|text| text.parse().ok())
+        .unwrap_or(1);
     let corpus = folder().join("corpus").join(target);
     let write = |(at, seed): (usize, &S)| fs::write(corpus.join(format!("seed-{at}")), seed);
-    let written = fs::create_dir_all(&corpus).and_then(|()| seeds.iter().enumerate().try_for_each(write));
-    assert!(written.is_ok(), "cannot write {}: {written:?}", corpus.display());
+    let written =
+        fs::create_dir_all(&corpus).and_then(|()| seeds.iter().enumerate().try_for_each(write));
+    assert!(
+        written.is_ok(),
+        "cannot write {}: {written:?}",
+        corpus.display()
+    );
     let (sender, receiver) = mpsc::sync_channel(0);
     assert!(INPUTS.set(sender).is_ok(), "a process runs one target");
     let words = [
@@ -56,7 +66,11 @@ pub(super) fn inputs<S: AsRef<[u8]>>(
         corpus.display().to_string(),
     ];
     thread::spawn(move || {
-        let mut words: Vec<_> = words.into_iter().flat_map(CString::new).map(CString::into_raw).collect();
+        let mut words: Vec<_> = words
+            .into_iter()
+            .flat_map(CString::new)
+            .map(CString::into_raw)
+            .collect();
         let (mut count, mut first) = (words.len() as c_int, words.as_mut_ptr());
         // SAFETY: there are so many strings, and they outlive the call.
         unsafe { LLVMFuzzerRunDriver(&raw mut count, &raw mut first, hand_over) }

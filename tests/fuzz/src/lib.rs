@@ -36,18 +36,29 @@ pub fn fuzz<S: AsRef<[u8]>>(target: &str, count: usize, seeds: &[S], read: impl 
             Ok(memory) if memory > MOST_MEMORY => format!("it took {} MiB of memory", memory >> 20),
             Ok(_) => continue,
         };
-        panic!("{target}: {flaw} after {runs} runs; its input is in {}", save(target, &input).display());
+        panic!(
+            "{target}: {flaw} after {runs} runs; its input is in {}",
+            save(target, &input).display()
+        );
     }
 }
 
 /// Damaged forms of the seeds.
 #[cfg(not(fuzzing))]
-fn inputs<S: AsRef<[u8]>>(_target: &str, seeds: &[S], count: usize) -> impl Iterator<Item = Vec<u8>> {
+fn inputs<S: AsRef<[u8]>>(
+    _target: &str,
+    seeds: &[S],
+    count: usize,
+) -> impl Iterator<Item = Vec<u8>> {
     let mut mutator = Mutator::new(0x5eed);
     let mut last = Vec::new();
     seeds.iter().cycle().take(count).map(move |seed| {
         // Damage adds up in half of the runs.
-        let from = if last.is_empty() || mutator.below(2) == 0 { seed.as_ref() } else { &last };
+        let from = if last.is_empty() || mutator.below(2) == 0 {
+            seed.as_ref()
+        } else {
+            &last
+        };
         last = mutator.grown(from);
         last.clone()
     })

@@ -19,12 +19,18 @@ pub fn assert_linear(shape: &str, read: impl Fn(&str)) {
     let warm_cost = |bytes, times| cost(bytes, times).min(cost(bytes, times));
     let ratio = warm_cost(PIECES * PIECE_BYTES, 1) / warm_cost(PIECE_BYTES, PIECES);
     // It is near 1 for linear work, and near the number of pieces for quadratic work.
-    assert!(ratio < 8.0, "{shape:?} costs {ratio:.1} times as much in one piece");
+    assert!(
+        ratio < 8.0,
+        "{shape:?} costs {ratio:.1} times as much in one piece"
+    );
 }
 
 #[expect(unsafe_code, reason = "the standard library has no clock for CPU time")]
 fn cpu_seconds() -> f64 {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
     // SAFETY: the pointer is to a timespec that outlives the call.
     let result = unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
     assert_eq!(result, 0, "cannot read the CPU time");

@@ -1,6 +1,9 @@
 //! Those who read our reports elsewhere.
 
-#![expect(clippy::disallowed_methods, reason = "the readers of reports are programs")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the readers of reports are programs"
+)]
 
 use serde_json::Value;
 use std::io::Write;
@@ -60,7 +63,9 @@ impl Consumer {
             Self::Vnu => Some(VNU),
             Self::OwnSchema | Self::Promtool | Self::CommonMark | Self::Chromium => None,
         };
-        let program = program.filter(|program| !installed(program)).map(|program| format!("no {program}"));
+        let program = program
+            .filter(|program| !installed(program))
+            .map(|program| format!("no {program}"));
         let file = file.filter(|file| !fetched(file).is_file());
         program.or_else(|| file.map(|file| format!("no {file}; cargo xtask test fetches it")))
     }
@@ -75,19 +80,33 @@ impl Consumer {
                 fits(&schema.replace("-[a-zA-Z]{2}]?$", "-[a-zA-Z]{2}$"), report)
             }
             Self::Xmllint => ran(
-                Command::new("xmllint").args(["--noout", "--schema"]).arg(fetched(JUNIT_SCHEMA)).arg("-"),
+                Command::new("xmllint")
+                    .args(["--noout", "--schema"])
+                    .arg(fetched(JUNIT_SCHEMA))
+                    .arg("-"),
                 report,
             )
             .map(drop),
             Self::Promtool => {
                 let said = ran(Command::new("promtool").args(["check", "metrics"]), report)?;
-                if said.trim().is_empty() { Ok(()) } else { Err(said) }
+                if said.trim().is_empty() {
+                    Ok(())
+                } else {
+                    Err(said)
+                }
             }
             Self::CommonMark => common_mark(report),
             Self::Multitool => multitool(report),
             Self::Vnu => {
                 let jar = fetched(VNU);
-                ran(Command::new("java").arg("-jar").arg(jar).args(["--Werror", "-"]), report).map(drop)
+                ran(
+                    Command::new("java")
+                        .arg("-jar")
+                        .arg(jar)
+                        .args(["--Werror", "-"]),
+                    report,
+                )
+                .map(drop)
             }
             Self::Chromium => chromium(report),
         }
@@ -105,24 +124,42 @@ fn fits(schema: &str, report: &str) -> Result<(), String> {
         serde_json::from_str(report).map_err(|error| error.to_string())?,
     );
     let validator = jsonschema::validator_for(&schema).unwrap();
-    let errors: Vec<String> =
-        validator.iter_errors(&report).map(|error| format!("{}: {error}", error.instance_path())).collect();
-    if errors.is_empty() { Ok(()) } else { Err(errors.join("\n")) }
+    let errors: Vec<String> = validator
+        .iter_errors(&report)
+        .map(|error| format!("{}: {error}", error.instance_path()))
+        .collect();
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(errors.join("\n"))
+    }
 }
 
 /// What a program says to a report on its standard input; an error where it ends with one.
 fn ran(command: &mut Command, input: &str) -> Result<String, String> {
-    let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let piped = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = piped.spawn().map_err(|error| error.to_string())?;
     let mut stdin = child.stdin.take().unwrap();
     let input = input.to_owned();
     // Written beside, for a program that answers before it has read all.
     let writer = std::thread::spawn(move || drop(stdin.write_all(input.as_bytes())));
-    let output = child.wait_with_output().map_err(|error| error.to_string())?;
+    let output = child
+        .wait_with_output()
+        .map_err(|error| error.to_string())?;
     writer.join().unwrap();
-    let said =
-        format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    if output.status.success() { Ok(said) } else { Err(said) }
+    let said = format!(
+        "{}{}",
+        String::from_utf8_lossy(&output.stdout),
+        String::from_utf8_lossy(&output.stderr)
+    );
+    if output.status.success() {
+        Ok(said)
+    } else {
+        Err(said)
+    }
 }
 
 /// Strong words, code, lists and headings are ours; links, no pictures and elements.
@@ -153,7 +190,10 @@ fn common_mark(report: &str) -> Result<(), String> {
             ),
             // Some make links and mentions of bare text.
             Event::Text(text) => {
-                !code && ["://", "www.example", "@team"].iter().any(|link| text.contains(link))
+                !code
+                    && ["://", "www.example", "@team"]
+                        .iter()
+                        .any(|link| text.contains(link))
             }
             _ => false,
         };
@@ -166,22 +206,49 @@ fn common_mark(report: &str) -> Result<(), String> {
 
 fn multitool(report: &str) -> Result<(), String> {
     let folder = tempfile::tempdir().unwrap();
-    let (file, verdict) = (folder.path().join("report.sarif"), folder.path().join("verdict.sarif"));
+    let (file, verdict) = (
+        folder.path().join("report.sarif"),
+        folder.path().join("verdict.sarif"),
+    );
     std::fs::write(&file, report).unwrap();
-    std::fs::set_permissions(fetched(MULTITOOL), std::os::unix::fs::PermissionsExt::from_mode(0o755))
-        .unwrap();
+    std::fs::set_permissions(
+        fetched(MULTITOOL),
+        std::os::unix::fs::PermissionsExt::from_mode(0o755),
+    )
+    .unwrap();
     let mut tool = Command::new(fetched(MULTITOOL));
     // It is a program for .NET, which would look for ICU.
-    tool.env("DOTNET_SYSTEM_GLOBALIZATION_INVARIANT", "1").arg("validate").arg(&file);
-    tool.args(["--rule-kind", "Sarif;Ghas", "--level", "Error", "--log", "ForceOverwrite", "--output"])
-        .arg(&verdict);
+    tool.env("DOTNET_SYSTEM_GLOBALIZATION_INVARIANT", "1")
+        .arg("validate")
+        .arg(&file);
+    tool.args([
+        "--rule-kind",
+        "Sarif;Ghas",
+        "--level",
+        "Error",
+        "--log",
+        "ForceOverwrite",
+        "--output",
+    ])
+    .arg(&verdict);
     let said = ran(&mut tool, "");
-    let verdict = std::fs::read_to_string(&verdict).map_err(|error| format!("{error}: {said:?}"))?;
+    let verdict =
+        std::fs::read_to_string(&verdict).map_err(|error| format!("{error}: {said:?}"))?;
     let verdict: Value = serde_json::from_str(verdict.trim_start_matches('\u{feff}')).unwrap();
-    let results = verdict["runs"][0]["results"].as_array().cloned().unwrap_or_default();
-    let errors: Vec<String> =
-        results.iter().filter(|result| result["level"] == "error").map(|result| result.to_string()).collect();
-    if errors.is_empty() { Ok(()) } else { Err(errors.join("\n").chars().take(4000).collect()) }
+    let results = verdict["runs"][0]["results"]
+        .as_array()
+        .cloned()
+        .unwrap_or_default();
+    let errors: Vec<String> = results
+        .iter()
+        .filter(|result| result["level"] == "error")
+        .map(|result| result.to_string())
+        .collect();
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(errors.join("\n").chars().take(4000).collect())
+    }
 }
 
 /// Opens the page in a browser; it must load, without running scripts and without requests.
@@ -207,5 +274,9 @@ fn chromium(report: &str) -> Result<(), String> {
             return Err(format!("{sign} in {said}"));
         }
     }
-    if said.contains("</footer>") { Ok(()) } else { Err(format!("no page: {said}")) }
+    if said.contains("</footer>") {
+        Ok(())
+    } else {
+        Err(format!("no page: {said}"))
+    }
 }

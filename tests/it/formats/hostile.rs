@@ -4,8 +4,8 @@ use swarm_doctor::judge::{Diagnosis, Link, MapNode, PeerAnswers, Role};
 use swarm_doctor::matrix::{Layer, Path, State};
 use swarm_facts::{FactGroup, Gap, GapReason, Source};
 use swarm_model::{
-    Check, CheckContext, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy, Severity, Step,
-    Subject,
+    Check, CheckContext, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy, Severity,
+    Step, Subject,
 };
 
 /// Malicious names of services.
@@ -46,7 +46,10 @@ impl Check for Hostile {
                 0 => Subject::Node((*nasty).into()),
                 1 => Subject::Service((*nasty).into()),
                 2 => Subject::Network((*nasty).into()),
-                3 => Subject::Link { from: (*nasty).into(), to: (*nasty).into() },
+                3 => Subject::Link {
+                    from: (*nasty).into(),
+                    to: (*nasty).into(),
+                },
                 _ => Subject::Cluster,
             };
             let source = |origin: &str| Source {
@@ -54,21 +57,48 @@ impl Check for Hostile {
                 artifact: (*nasty).into(),
                 origin: origin.into(),
             };
-            let line = Evidence::Line { source: source("/var/log/messages"), line: 0, at: None, text: all() };
+            let line = Evidence::Line {
+                source: source("/var/log/messages"),
+                line: 0,
+                at: None,
+                text: all(),
+            };
             let found: &mut Finding = out.report(subject, format!("it says {nasty}"), line);
-            found.with(Evidence::Value { source: source(nasty), shown: (*nasty).into() });
-            found.with(Evidence::Absent { source: source(&format!("/{nasty}")), what: (*nasty).into() });
+            found.with(Evidence::Value {
+                source: source(nasty),
+                shown: (*nasty).into(),
+            });
+            found.with(Evidence::Absent {
+                source: source(&format!("/{nasty}")),
+                what: (*nasty).into(),
+            });
             found.severity([Severity::Error, Severity::Warning, Severity::Info][at % 3]);
             found.confidence(Confidence::Low);
             let node = || swarm_model::Target::Node((*nasty).into());
             let steps = vec![
                 Step::manual(node(), Effect::LosesData, all(), [(*nasty).into(), all()]),
-                Step::LoadModule { node: node(), module: (*nasty).into() },
+                Step::LoadModule {
+                    node: node(),
+                    module: (*nasty).into(),
+                },
             ];
             let (title, impact) = ((*nasty).to_owned().into(), (*nasty).to_owned().into());
-            found.remedy(Remedy { title, impact, ..Remedy::new("", "", steps) });
-            let why = GapReason::Malformed { line: 1, what: (*nasty).into() };
-            out.inconclusive(Subject::Service((*nasty).into()), Gap { source: source(nasty), why });
+            found.remedy(Remedy {
+                title,
+                impact,
+                ..Remedy::new("", "", steps)
+            });
+            let why = GapReason::Malformed {
+                line: 1,
+                what: (*nasty).into(),
+            };
+            out.inconclusive(
+                Subject::Service((*nasty).into()),
+                Gap {
+                    source: source(nasty),
+                    why,
+                },
+            );
         }
     }
 }
@@ -117,11 +147,31 @@ pub(crate) fn diagnosis() -> Diagnosis {
         });
         let (label, addr) = (nasty.into(), Some(nasty.into()));
         let (state, availability) = (Some(nasty.into()), Some(nasty.into()));
-        map.spots.push(MapNode { label, addr, role: Role::Manager, state, availability, looked_at: false });
-        let path =
-            |layer, state| Path { layer, state, says: nasty.into(), why: nasty.into(), refused: false };
-        let paths = vec![path(Layer::Manager, State::Refuted), path(Layer::Icmp, State::Proven)];
-        map.links.push(Link { from: 0, to: map.spots.len() - 1, paths, echo_us: Some(1) });
+        map.spots.push(MapNode {
+            label,
+            addr,
+            role: Role::Manager,
+            state,
+            availability,
+            looked_at: false,
+        });
+        let path = |layer, state| Path {
+            layer,
+            state,
+            says: nasty.into(),
+            why: nasty.into(),
+            refused: false,
+        };
+        let paths = vec![
+            path(Layer::Manager, State::Refuted),
+            path(Layer::Icmp, State::Proven),
+        ];
+        map.links.push(Link {
+            from: 0,
+            to: map.spots.len() - 1,
+            paths,
+            echo_us: Some(1),
+        });
     }
     diagnosis
 }

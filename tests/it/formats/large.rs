@@ -27,14 +27,20 @@ impl Check for Blocked {
         };
         for to in UNREACHABLE {
             let (to, own) = (format!("node{to}"), self.0.caused_by.is_empty());
-            for from in (1..=NODES).map(|at| format!("node{at}")).filter(|from| *from != to) {
+            for from in (1..=NODES)
+                .map(|at| format!("node{at}"))
+                .filter(|from| *from != to)
+            {
                 if own && from != "node1" {
                     continue;
                 }
                 let subject = if own {
                     Subject::Node(to.as_str().into())
                 } else {
-                    Subject::Link { from: from.as_str().into(), to: to.as_str().into() }
+                    Subject::Link {
+                        from: from.as_str().into(),
+                        to: to.as_str().into(),
+                    }
                 };
                 let summary = format!(
                     "no echo of {from} comes back from {to} over ingress, port 4789/udp, although both kernels know the way"
@@ -76,12 +82,25 @@ fn link(from: usize, to: usize) -> Link {
     let vxlan = Path {
         refused: false,
         layer: Layer::Vxlan,
-        state: if unreachable { State::Refuted } else { State::Proven },
+        state: if unreachable {
+            State::Refuted
+        } else {
+            State::Proven
+        },
         says: if unreachable { "lost" } else { "0.3 ms" }.into(),
         why: "an echo over ingress, port 4789/udp".into(),
     };
-    let paths = vec![proven(Layer::Icmp, "0.2 ms"), proven(Layer::GossipTcp, "open"), vxlan];
-    Link { from: from - 1, to: to - 1, paths, echo_us: Some(210) }
+    let paths = vec![
+        proven(Layer::Icmp, "0.2 ms"),
+        proven(Layer::GossipTcp, "open"),
+        vxlan,
+    ];
+    Link {
+        from: from - 1,
+        to: to - 1,
+        paths,
+        echo_us: Some(210),
+    }
 }
 
 /// A swarm of 500 nodes, of which three are unreachable.
@@ -100,12 +119,17 @@ pub(crate) fn diagnosis() -> Diagnosis {
             remaining: false,
         })
     };
-    let (one, two) =
-        (blocked("network/cause", Severity::Error, &[]), blocked("network/felt", Severity::Warning, &CAUSE));
+    let (one, two) = (
+        blocked("network/cause", Severity::Error, &[]),
+        blocked("network/felt", Severity::Warning, &CAUSE),
+    );
     let mut diagnosis = super::judged(&[&one, &two], "node1");
     diagnosis.map.spots = (1..=NODES).map(map_node).collect();
-    let ways =
-        (1..=NODES).flat_map(|from| (1..=NODES).filter(move |to| *to != from).map(move |to| (from, to)));
+    let ways = (1..=NODES).flat_map(|from| {
+        (1..=NODES)
+            .filter(move |to| *to != from)
+            .map(move |to| (from, to))
+    });
     diagnosis.map.links = ways.map(|(from, to)| link(from, to)).collect();
     diagnosis
 }
@@ -126,11 +150,23 @@ pub(crate) fn measure() {
         let began = Instant::now();
         let report = super::rendered(&diagnosis, *format);
         let seconds = began.elapsed().as_secs_f64();
-        println!("{:<12} {seconds:>6.2} s {:>8.2} MB", format!("{format:?}"), report.len() as f64 / 1e6);
+        println!(
+            "{:<12} {seconds:>6.2} s {:>8.2} MB",
+            format!("{format:?}"),
+            report.len() as f64 / 1e6
+        );
         // A page of more than a few megabytes is no pleasure on a phone.
-        assert!(*format != Format::Html || report.len() < 3_000_000, "{}", report.len());
+        assert!(
+            *format != Format::Html || report.len() < 3_000_000,
+            "{}",
+            report.len()
+        );
         if let Some(folder) = std::env::var_os("SWARM_DOCTOR_REPORTS") {
-            std::fs::write(std::path::Path::new(&folder).join(format!("{format:?}")), report).unwrap();
+            std::fs::write(
+                std::path::Path::new(&folder).join(format!("{format:?}")),
+                report,
+            )
+            .unwrap();
         }
     }
 }

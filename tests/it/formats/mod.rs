@@ -1,7 +1,11 @@
 //! Every format before those who read it. Who is not on this machine is skipped with the reason; the heavy ones are asked by
 //! `cargo xtask test --all`.
 
-#![expect(clippy::unwrap_used, clippy::panic, reason = "an unreadable report has to stop the test")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "an unreadable report has to stop the test"
+)]
 #![expect(clippy::print_stdout, reason = "a test prints its measurements")]
 
 pub(crate) mod consumers;
@@ -31,8 +35,13 @@ fn output(flags: &[&str]) -> Output {
 
 fn rendered(diagnosis: &Diagnosis, format: Format) -> String {
     let mut out = Vec::new();
-    let page = Page { verbose: true, ..Page::PLAIN };
-    writer(format, page, &Policy::default()).render(diagnosis, &mut out).unwrap();
+    let page = Page {
+        verbose: true,
+        ..Page::PLAIN
+    };
+    writer(format, page, &Policy::default())
+        .render(diagnosis, &mut out)
+        .unwrap();
     String::from_utf8(out).unwrap()
 }
 
@@ -73,7 +82,12 @@ fn judged(own: &[&dyn Check], host: &str) -> Diagnosis {
         artifacts: BTreeMap::new(),
     });
     let built_in = swarm_checks::built_in().map(|check| check as &dyn Check);
-    judge(own.iter().copied().chain(built_in), &snapshot, &manifest, &Policy::default())
+    judge(
+        own.iter().copied().chain(built_in),
+        &snapshot,
+        &manifest,
+        &Policy::default(),
+    )
 }
 
 /// Every consumer of a format accepts every report.
@@ -114,17 +128,27 @@ fn promtool_takes_the_metrics() {
 /// The alerts and the dashboard that are shipped ask for nothing else.
 #[test]
 fn alerts_and_dashboard_use_metrics_that_exist() {
-    let all: String =
-        diagnoses().iter().map(|(_, diagnosis)| rendered(diagnosis, Format::Prometheus)).collect();
+    let all: String = diagnoses()
+        .iter()
+        .map(|(_, diagnosis)| rendered(diagnosis, Format::Prometheus))
+        .collect();
     let words = |text: &str| -> BTreeSet<String> {
         let words = text.split(|c: char| !c.is_ascii_lowercase() && c != '_');
-        words.filter(|word| word.starts_with("swarm_doctor_")).map(str::to_owned).collect()
+        words
+            .filter(|word| word.starts_with("swarm_doctor_"))
+            .map(str::to_owned)
+            .collect()
     };
     let written = words(&all);
     for file in ["alerts.yml", "dashboard.json"] {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/monitoring").join(file);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("docs/monitoring")
+            .join(file);
         let used = words(&std::fs::read_to_string(path).unwrap());
-        assert!(!used.is_empty() && used.is_subset(&written), "{file}: {used:?}");
+        assert!(
+            !used.is_empty() && used.is_subset(&written),
+            "{file}: {used:?}"
+        );
     }
 }
 
@@ -159,15 +183,22 @@ fn nothing_hostile_gets_through() {
         let report = rendered(&diagnosis, *format);
         let steers = |char: &char| char.is_control() && *char != '\n';
         assert_eq!(report.chars().find(steers), None, "{format:?}");
-        for hidden in ['\u{202e}', '\u{2066}', '\u{200b}', '\u{feff}', '\u{ffff}', '\u{2028}'] {
+        for hidden in [
+            '\u{202e}', '\u{2066}', '\u{200b}', '\u{feff}', '\u{ffff}', '\u{2028}',
+        ] {
             assert!(!report.contains(hidden), "{format:?} has {hidden:?}");
         }
         match format {
             Format::Html => {
                 assert!(
-                    !report.contains("<script") && !report.contains("onerror=\"") && !report.contains("<img")
+                    !report.contains("<script")
+                        && !report.contains("onerror=\"")
+                        && !report.contains("<img")
                 );
-                assert!(!report.contains("src=\"") && !report.contains("url("), "the page may fetch nothing");
+                assert!(
+                    !report.contains("src=\"") && !report.contains("url("),
+                    "the page may fetch nothing"
+                );
                 let links = report.split("href=\"").skip(1);
                 for link in links.map(|rest| rest.split('"').next().unwrap_or_default()) {
                     assert!(link.starts_with("#finding-"), "{link}");
@@ -175,18 +206,28 @@ fn nothing_hostile_gets_through() {
             }
             Format::Junit => {
                 assert!(
-                    !report.contains("<script") && !report.contains("]]>") && !report.contains("<!"),
+                    !report.contains("<script")
+                        && !report.contains("]]>")
+                        && !report.contains("<!"),
                     "{report}"
                 );
             }
             Format::Github => {
-                let command =
-                    |line: &str| ["::error ", "::warning ", "::notice "].iter().any(|c| line.starts_with(c));
+                let command = |line: &str| {
+                    ["::error ", "::warning ", "::notice "]
+                        .iter()
+                        .any(|c| line.starts_with(c))
+                };
                 assert!(report.lines().all(command), "{report}");
-                assert!(report.lines().all(|line| line.matches("::").next().is_some()));
+                assert!(
+                    report
+                        .lines()
+                        .all(|line| line.matches("::").next().is_some())
+                );
             }
             Format::Prometheus => {
-                let series = |line: &str| line.starts_with("# ") || line.starts_with("swarm_doctor_");
+                let series =
+                    |line: &str| line.starts_with("# ") || line.starts_with("swarm_doctor_");
                 assert!(report.lines().all(series), "{report}");
                 let injected = |line: &str| line.starts_with("swarm_doctor_fake");
                 assert!(!report.lines().any(injected), "{report}");
@@ -219,16 +260,35 @@ fn one_run_feeds_every_file_and_one_that_fails_stops_no_other() {
         .map(|format| format.to_possible_value().unwrap().get_name().to_owned())
         .collect();
     let mut flags: Vec<String> = vec![format!("--report=html={}", at("none/page.html"))];
-    flags.extend(names.iter().map(|name| format!("--report={name}={}", at(name))));
+    flags.extend(
+        names
+            .iter()
+            .map(|name| format!("--report={name}={}", at(name))),
+    );
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let demo = swarm_doctor::examine::diagnose(&swarm_doctor::demo::bundle().unwrap());
     let mut shown = Vec::new();
-    let error =
-        write(&output(&flags), &demo, &Policy::default(), false, Instant::now(), &mut shown).unwrap_err();
-    assert!(error.to_string().contains("none/page.html: No such file or directory"), "{error}");
+    let error = write(
+        &output(&flags),
+        &demo,
+        &Policy::default(),
+        false,
+        Instant::now(),
+        &mut shown,
+    )
+    .unwrap_err();
+    assert!(
+        error
+            .to_string()
+            .contains("none/page.html: No such file or directory"),
+        "{error}"
+    );
     assert!(String::from_utf8(shown).unwrap().contains(" passed"));
     for name in names {
-        assert!(Path::new(&at(&name)).metadata().unwrap().len() > 0, "{name}");
+        assert!(
+            Path::new(&at(&name)).metadata().unwrap().len() > 0,
+            "{name}"
+        );
     }
 }
 
@@ -237,9 +297,14 @@ fn a_report_without_a_format_or_a_file_is_refused_with_a_hint() {
     for (flag, hint) in [
         ("--report=sarif", "FORMAT=PATH is expected"),
         ("--report=sarif=", "FORMAT=PATH is expected"),
-        ("--report=xml=x", "\"xml\" is not one of human, short, json, json-v1, jsonl, junit, sarif"),
+        (
+            "--report=xml=x",
+            "\"xml\" is not one of human, short, json, json-v1, jsonl, junit, sarif",
+        ),
     ] {
-        let error = Cli::try_parse_from(["swarm-doctor", "run", flag]).unwrap_err().to_string();
+        let error = Cli::try_parse_from(["swarm-doctor", "run", flag])
+            .unwrap_err()
+            .to_string();
         assert!(error.contains(hint), "{error}");
     }
 }
@@ -251,9 +316,13 @@ fn bash_completes_the_flags_of_a_subcommand() {
         COMP_WORDS=(swarm-doctor run --fail) COMP_CWORD=2
         _swarm__doctor swarm-doctor --fail run
         echo "${COMPREPLY[@]}""#;
-    let bash =
-        crate::isolated::isolated("bash").args(["-c", script, env!("CARGO_BIN_EXE_swarm-doctor")]).output();
-    assert_eq!(String::from_utf8_lossy(&bash.unwrap().stdout), "--fail-on\n");
+    let bash = crate::isolated::isolated("bash")
+        .args(["-c", script, env!("CARGO_BIN_EXE_swarm-doctor")])
+        .output();
+    assert_eq!(
+        String::from_utf8_lossy(&bash.unwrap().stdout),
+        "--fail-on\n"
+    );
 }
 
 /// `cargo test --test it formatslarge -- --ignored --nocapture` prints what each format costs on a swarm of 500 nodes.

@@ -59,7 +59,9 @@ fn equip(service: &mut Service) {
         mode: 0o444,
         ..ConfigFile::default()
     }];
-    service.labels.insert("com.docker.stack.namespace".into(), "shop".into());
+    service
+        .labels
+        .insert("com.docker.stack.namespace".into(), "shop".into());
 }
 
 /// A swarm whose services are equipped, with `ledger` on the internal network `back`.
@@ -101,7 +103,11 @@ impl Victims {
     }
 
     fn while_running(&mut self, text: &str, mut dependencies: Vec<Dependency>) -> Vec<Finding> {
-        add_failures(&mut dependencies, [Line { at: None, text }; 3].into_iter(), |_| Vec::new());
+        add_failures(
+            &mut dependencies,
+            [Line { at: None, text }; 3].into_iter(),
+            |_| Vec::new(),
+        );
         for dependency in &mut dependencies {
             dependency.probe = Some(Probe {
                 resolved: Err("no such name".into()),
@@ -111,15 +117,22 @@ impl Victims {
         }
         let client = &mut seen(&mut self.running.hosts[0].clients)[1];
         (client.repeated, client.dependencies) = (vec![text.to_owned()], dependencies);
-        [findings(&self.running, "service/error-repeated"), findings(&self.running, "service/dependency")]
-            .concat()
+        [
+            findings(&self.running, "service/error-repeated"),
+            findings(&self.running, "service/dependency"),
+        ]
+        .concat()
     }
 
     fn at_exit(&mut self, text: &str) -> Vec<Finding> {
         for exited in &mut seen(&mut self.exiting.hosts[0].apps).exited {
             exited.lines = vec![text.to_owned()];
         }
-        [findings(&self.exiting, "service/crash"), findings(&self.exiting, "service/dependency")].concat()
+        [
+            findings(&self.exiting, "service/crash"),
+            findings(&self.exiting, "service/dependency"),
+        ]
+        .concat()
     }
 }
 
@@ -132,7 +145,10 @@ fn forged(row: &'static Row, values: &[&str], random: &mut fastrand::Rng) -> Vec
     let mut lines = Vec::new();
     for sample in &row.samples {
         let found = ErrorMatch::of(row, sample);
-        let originals = names.iter().filter_map(|name| found.claim(name)).map(|claim| claim.unconfirmed());
+        let originals = names
+            .iter()
+            .filter_map(|name| found.claim(name))
+            .map(|claim| claim.unconfirmed());
         for original in originals.filter(|original| !original.is_empty()) {
             for value in values {
                 let cut = original.split_at_checked(random.usize(..=original.len()));
@@ -156,12 +172,24 @@ fn no_value_of_any_message_becomes_an_option_a_field_or_a_way_out() {
     for row in ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
         let of_meanings = row.meanings.iter().flat_map(|meaning| &meaning.commands);
         let of_harmless = row.harmless.iter().flat_map(|harmless| &harmless.commands);
-        let templates: Vec<_> = row.commands.iter().chain(of_meanings).chain(of_harmless).collect();
+        let templates: Vec<_> = row
+            .commands
+            .iter()
+            .chain(of_meanings)
+            .chain(of_harmless)
+            .collect();
         if !templates.is_empty() {
             for line in forged(row, &TRICKS, &mut random).iter() {
                 let found = ErrorMatch::of(row, line);
-                for command in templates.iter().map(|template| found.command(template).line()) {
-                    assert!(!trick.is_match(&command), "{}: {line:?} gives {command}", row.id);
+                for command in templates
+                    .iter()
+                    .map(|template| found.command(template).line())
+                {
+                    assert!(
+                        !trick.is_match(&command),
+                        "{}: {line:?} gives {command}",
+                        row.id
+                    );
                     tried += 1;
                 }
             }
@@ -179,9 +207,18 @@ fn no_line_of_a_program_leaves_its_mount_or_grants_access() {
     let changes_files = Regex::new("chown|--secret-add|--config-add|--mount-rm|--image").unwrap();
     let (mut victims, mut random) = (Victims::new(), fastrand::Rng::with_seed(48));
     let mut answered = 0;
-    for row in [ErrorSource::Program, ErrorSource::ProgramExit].into_iter().flat_map(ErrorSource::rows) {
-        for line in forged(row, &[TRICKS, FOREIGN].concat(), &mut random).iter().chain(&row.samples) {
-            let (running, exited) = (victims.while_running(line, Vec::new()), victims.at_exit(line));
+    for row in [ErrorSource::Program, ErrorSource::ProgramExit]
+        .into_iter()
+        .flat_map(ErrorSource::rows)
+    {
+        for line in forged(row, &[TRICKS, FOREIGN].concat(), &mut random)
+            .iter()
+            .chain(&row.samples)
+        {
+            let (running, exited) = (
+                victims.while_running(line, Vec::new()),
+                victims.at_exit(line),
+            );
             // The one line that such a row adds to a config is its own.
             if row.config_line.is_none() {
                 for command in commands(&running).iter() {
@@ -195,10 +232,19 @@ fn no_line_of_a_program_leaves_its_mount_or_grants_access() {
             for command in commands(&found) {
                 // Below the mount point of a helper container, any name is inside the mount.
                 let outside = command.split(" /mounted/").next().unwrap();
-                assert!(!grants.is_match(outside) && !command.contains("../"), "{line:?} gives {command}");
+                assert!(
+                    !grants.is_match(outside) && !command.contains("../"),
+                    "{line:?} gives {command}"
+                );
             }
-            assert!(steps(&found).all(Step::is_manual), "{line:?} gives a step for --fix");
-            answered += found.iter().filter(|finding| finding.known_error.is_some()).count();
+            assert!(
+                steps(&found).all(Step::is_manual),
+                "{line:?} gives a step for --fix"
+            );
+            answered += found
+                .iter()
+                .filter(|finding| finding.known_error.is_some())
+                .count();
         }
     }
     assert!(answered > 2_000, "{answered}");
@@ -208,15 +254,27 @@ fn no_line_of_a_program_leaves_its_mount_or_grants_access() {
 fn a_request_does_not_attach_its_server_to_a_network() {
     let (mut victims, line) = (Victims::new(), "url:/search getaddrinfo ENOTFOUND ledger");
     let found = victims.while_running(line, Vec::new()).pop().unwrap();
-    assert!(found.summary.contains("is on the network back"), "{}", found.summary);
+    assert!(
+        found.summary.contains("is on the network back"),
+        "{}",
+        found.summary
+    );
     assert_eq!(found.confidence, Confidence::Medium);
     assert!(format!("{:?}", found.evidence()).contains("only the output"));
     assert_eq!(commands(&[found]), [""; 0]);
 
     // A setting confirms the host. The network is internal, so the command is for a person.
-    let found =
-        [victims.while_running(line, vec![Dependency::new("ledger", None, Origin::Argument)]).pop().unwrap()];
-    assert_eq!(commands(&found), ["docker service update --network-add back web"]);
+    let found = [victims
+        .while_running(
+            line,
+            vec![Dependency::new("ledger", None, Origin::Argument)],
+        )
+        .pop()
+        .unwrap()];
+    assert_eq!(
+        commands(&found),
+        ["docker service update --network-add back web"]
+    );
     assert!(steps(&found).all(Step::is_manual));
 }
 
@@ -227,11 +285,17 @@ fn one_request_does_not_mark_its_server_as_down() {
     let repeated = victims.while_running("url:/search getaddrinfo ENOTFOUND ledger", Vec::new());
     assert_eq!(repeated.last().unwrap().severity, Severity::Error);
 
-    for (origin, severity) in [(Origin::Output, Severity::Warning), (Origin::Argument, Severity::Error)] {
+    for (origin, severity) in [
+        (Origin::Output, Severity::Warning),
+        (Origin::Argument, Severity::Error),
+    ] {
         let dependency = &mut seen(&mut victims.running.hosts[0].clients)[1].dependencies[0];
         dependency.failure.as_mut().unwrap().earlier = 0;
         dependency.origin = origin;
-        assert_eq!(findings(&victims.running, "service/dependency")[0].severity, severity);
+        assert_eq!(
+            findings(&victims.running, "service/dependency")[0].severity,
+            severity
+        );
     }
 }
 
@@ -246,20 +310,36 @@ fn the_files_of_a_neighbour_keep_their_owner() {
     ] {
         let mut victims = Victims::new();
         let ledger = seen(&mut victims.exiting.services).last_mut().unwrap();
-        ledger.mounts = vec![Mount { kind: "bind".into(), source: source.into(), ..Mount::default() }];
+        ledger.mounts = vec![Mount {
+            kind: "bind".into(),
+            source: source.into(),
+            ..Mount::default()
+        }];
         let found = victims.at_exit("touch: /uploads/backup.lock: Permission denied");
-        let chown = commands(&found).into_iter().find(|command| command.contains("chown"));
-        let options = chown.as_ref().map(|command| &command[command.rfind('-').unwrap()..]);
+        let chown = commands(&found)
+            .into_iter()
+            .find(|command| command.contains("chown"));
+        let options = chown
+            .as_ref()
+            .map(|command| &command[command.rfind('-').unwrap()..]);
         assert_eq!(options, wanted, "{source}");
-        assert_eq!(found[0].remedy.as_ref().unwrap().impact.contains("ledger"), is_named, "{source}");
+        assert_eq!(
+            found[0].remedy.as_ref().unwrap().impact.contains("ledger"),
+            is_named,
+            "{source}"
+        );
     }
 }
 
 #[test]
 fn a_program_in_a_writable_mount_gets_its_mode_inside_a_container() {
     let mut snapshot = swarm("service/task-rejected/fires");
-    for task in seen(&mut snapshot.tasks).iter_mut().filter(|task| !task.error.is_empty()) {
-        task.error = r#"unable to start container process: exec: "/uploads/run": permission denied"#.into();
+    for task in seen(&mut snapshot.tasks)
+        .iter_mut()
+        .filter(|task| !task.error.is_empty())
+    {
+        task.error =
+            r#"unable to start container process: exec: "/uploads/run": permission denied"#.into();
     }
     let commands = commands(&findings(&snapshot, "service/task-rejected"));
     assert!(commands[0].ends_with("+x /mounted/run"), "{commands:?}");
@@ -269,22 +349,47 @@ fn a_program_in_a_writable_mount_gets_its_mode_inside_a_container() {
 fn a_command_for_a_file_stays_in_the_data_of_the_service() {
     let mut victims = Victims::new();
     for (line, wanted) in [
-        ("error: open /uploads/2026/a.png: permission denied", Some("-R 1000 /mounted/2026")),
-        ("touch: /uploads/2026/a.png: Permission denied", Some("-R 1000 /mounted/2026")),
+        (
+            "error: open /uploads/2026/a.png: permission denied",
+            Some("-R 1000 /mounted/2026"),
+        ),
+        (
+            "touch: /uploads/2026/a.png: Permission denied",
+            Some("-R 1000 /mounted/2026"),
+        ),
         ("error: open /static/a: permission denied", None),
         ("error: open /host/lib/x.db: permission denied", None),
-        ("error: permissions on /uploads/key are too open", Some("go= /mounted/key")),
-        ("error: permissions on /uploads/../../canary/file are too open", None),
-        ("error: invalid settings in /uploads/a.yml line 3", Some("-n 1,3p /mounted/a.yml")),
-        ("error: invalid settings in /uploads/../../canary/file line 3", None),
-        ("error: open /a,source=/srv/canary/file,target=/app.conf: no such file or directory", None),
+        (
+            "error: permissions on /uploads/key are too open",
+            Some("go= /mounted/key"),
+        ),
+        (
+            "error: permissions on /uploads/../../canary/file are too open",
+            None,
+        ),
+        (
+            "error: invalid settings in /uploads/a.yml line 3",
+            Some("-n 1,3p /mounted/a.yml"),
+        ),
+        (
+            "error: invalid settings in /uploads/../../canary/file line 3",
+            None,
+        ),
+        (
+            "error: open /a,source=/srv/canary/file,target=/app.conf: no such file or directory",
+            None,
+        ),
     ] {
         let commands = commands(&victims.at_exit(line));
-        let on_node =
-            commands.iter().find(|command| command.contains("/srv") || command.contains("/var/lib"));
+        let on_node = commands
+            .iter()
+            .find(|command| command.contains("/srv") || command.contains("/var/lib"));
         match wanted {
             Some(end) => {
-                assert!(on_node.is_some_and(|command| command.ends_with(end)), "{line}: {commands:?}")
+                assert!(
+                    on_node.is_some_and(|command| command.ends_with(end)),
+                    "{line}: {commands:?}"
+                )
             }
             None => assert_eq!(on_node, None, "{line}"),
         }
@@ -300,7 +405,8 @@ fn advice_that_widens_access_says_what_it_rests_on() {
         let found = Victims::new().while_running(line, Vec::new());
         let impact = &found[0].remedy.as_ref().unwrap().impact;
         assert!(
-            impact.matches("Only the program's own output").count() == 1 && impact.contains("widens access"),
+            impact.matches("Only the program's own output").count() == 1
+                && impact.contains("widens access"),
             "{impact}"
         );
         assert_eq!(commands(&found), [""; 0]);

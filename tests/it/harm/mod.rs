@@ -27,11 +27,15 @@ pub(crate) fn loses_state(text: &str) -> bool {
 
 /// The facts of a scenario, by its path below `fixtures`.
 fn snapshot(path: &str) -> Snapshot {
-    Snapshot::from_bundle(&crate::support::scenario(path, &crate::support::fixtures().join(path)).bundle)
+    Snapshot::from_bundle(
+        &crate::support::scenario(path, &crate::support::fixtures().join(path)).bundle,
+    )
 }
 
 fn seen<T>(fact: &mut Fact<T>) -> &mut T {
-    let Fact::Seen(seen) = fact else { unreachable!("the fixture lacks this fact") };
+    let Fact::Seen(seen) = fact else {
+        unreachable!("the fixture lacks this fact")
+    };
     &mut seen.value
 }
 
@@ -49,7 +53,10 @@ fn findings(snapshot: &Snapshot, prefix: &str) -> Vec<Finding> {
 }
 
 fn steps(findings: &[Finding]) -> impl Iterator<Item = &Step> {
-    findings.iter().flat_map(|finding| &finding.remedy).flat_map(|remedy| &remedy.steps)
+    findings
+        .iter()
+        .flat_map(|finding| &finding.remedy)
+        .flat_map(|remedy| &remedy.steps)
 }
 
 fn commands(findings: &[Finding]) -> Vec<String> {

@@ -4,9 +4,10 @@
 #![expect(unused_imports, reason = "that the names exist is the promise")]
 
 use netfilter::{
-    Base, Bytes, Chain, Condition, Direction, Element, Expr, Family, Fib, Field, Flow, Hook, Instruction,
-    IpSet, Link, Load, Location, Net, Number, Op, Outcome, Packet, Part, Ports, Protocol, Range16, Reach,
-    Rule, Ruleset, Set, Side, Step, Table, Verdict, Xt, conditions, evaluate, evaluate_on_bridge,
+    Base, Bytes, Chain, Condition, Direction, Element, Expr, Family, Fib, Field, Flow, Hook,
+    Instruction, IpSet, Link, Load, Location, Net, Number, Op, Outcome, Packet, Part, Ports,
+    Protocol, Range16, Reach, Rule, Ruleset, Set, Side, Step, Table, Verdict, Xt, conditions,
+    evaluate, evaluate_on_bridge,
 };
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -21,9 +22,9 @@ use swarm_doctor::judge::{Diagnosis, Member};
 use swarm_doctor::matrix::Matrix;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::report::{
-    self, Format, Github, Html, Human, Json, JsonLines, Junit, MATRIX_SCHEMA, Markdown, Nagios, Page,
-    Progress, Prometheus, SCHEMA, Sarif, Short, Terminal, Tone, Voice, ascii_wanted, color_wanted, explain,
-    list, list_json, log_line, nearest, stats, width,
+    self, Format, Github, Html, Human, Json, JsonLines, Junit, MATRIX_SCHEMA, Markdown, Nagios,
+    Page, Progress, Prometheus, SCHEMA, Sarif, Short, Terminal, Tone, Voice, ascii_wanted,
+    color_wanted, explain, list, list_json, log_line, nearest, stats, width,
 };
 use swarm_facts::bundle::Bundle;
 use swarm_facts::{Snapshot, firewall as netfilter};
@@ -77,7 +78,11 @@ fn a_program_reads_a_bundle_and_writes_reports() {
         for format in formats {
             let mut report = Vec::new();
             format.render(&diagnosis, &mut report).unwrap();
-            assert!(String::from_utf8(report).unwrap().contains("engine/live-restore"));
+            assert!(
+                String::from_utf8(report)
+                    .unwrap()
+                    .contains("engine/live-restore")
+            );
         }
     }
 }

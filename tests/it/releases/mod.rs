@@ -30,7 +30,10 @@ const SUPERSEDED: &[&str] = &[
 
 /// The entries of a folder, in order.
 pub(crate) fn entries(folder: &Path) -> Vec<PathBuf> {
-    let mut entries: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut entries: Vec<_> = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
     entries.sort();
     entries
 }
@@ -47,13 +50,24 @@ pub(crate) fn promised(set: &Path) -> Interface {
     let superseded =
         |line: &str| set.ends_with("a9f26d8") && SUPERSEDED.iter().any(|end| line.ends_with(end));
     let text = fs::read_to_string(set.join("interface.txt")).unwrap();
-    text.lines().filter(|line| !superseded(line)).map(str::to_owned).collect()
+    text.lines()
+        .filter(|line| !superseded(line))
+        .map(str::to_owned)
+        .collect()
 }
 
 fn doctor(set: &Path, words: &[&str]) -> swarm_lab::Output {
-    let output = crate::isolated::doctor().args(words).current_dir(set).output().unwrap();
+    let output = crate::isolated::doctor()
+        .args(words)
+        .current_dir(set)
+        .output()
+        .unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    swarm_lab::Output { status: output.status, stdout: text(output.stdout), stderr: text(output.stderr) }
+    swarm_lab::Output {
+        status: output.status,
+        stdout: text(output.stdout),
+        stderr: text(output.stderr),
+    }
 }
 
 /// The command line as the parser has it: the help leaves out what only older scripts use.
@@ -63,11 +77,23 @@ fn command_line(parent: &str, command: &clap::Command, lines: &mut Interface) {
             let name = format!("{parent}{name}");
             lines.insert(format!("command {name}"));
             for option in command.get_arguments() {
-                lines.extend(option.get_env().map(|variable| format!("variable {}", variable.display())));
-                let longs = option.get_all_aliases().into_iter().flatten().chain(option.get_long());
+                lines.extend(
+                    option
+                        .get_env()
+                        .map(|variable| format!("variable {}", variable.display())),
+                );
+                let longs = option
+                    .get_all_aliases()
+                    .into_iter()
+                    .flatten()
+                    .chain(option.get_long());
                 let short = option.get_short().map(|letter| format!("-{letter}"));
                 for flag in longs.map(|long| format!("--{long}")).chain(short) {
-                    let value = if option.get_action().takes_values() { " VALUE" } else { "" };
+                    let value = if option.get_action().takes_values() {
+                        " VALUE"
+                    } else {
+                        ""
+                    };
                     lines.insert(format!("option {name} {flag}{value}"));
                     for value in option.get_possible_values() {
                         lines.extend(
@@ -92,10 +118,16 @@ fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
         command_line("", &cli, &mut kept);
         // The parser does not read this one. `live::one_manager` sets it.
         kept.insert("variable SWARM_DOCTOR_NOTIFY".to_owned());
-        kept.extend(swarm_checks::RENAMED.iter().map(|(old, _)| format!("check {old}")));
+        kept.extend(
+            swarm_checks::RENAMED
+                .iter()
+                .map(|(old, _)| format!("check {old}")),
+        );
         let promised = promised(&set);
-        let broken: Vec<_> =
-            promised.difference(&kept).filter(|line| !swarm_release::is_live(line)).collect();
+        let broken: Vec<_> = promised
+            .difference(&kept)
+            .filter(|line| !swarm_release::is_live(line))
+            .collect();
         assert!(broken.is_empty(), "{} promises {broken:#?}", set.display());
     }
 }
@@ -103,15 +135,26 @@ fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
 #[test]
 fn the_bundles_of_each_release_open_whole() {
     for set in sets() {
-        let later: &[&str] =
-            if formats::has_all(&set) { &["service.tar.zst", "merged.tar.zst"] } else { &[] };
-        for name in ["node1.tar.zst", "node2.tar.zst", "fixed.tar.zst"].iter().chain(later) {
+        let later: &[&str] = if formats::has_all(&set) {
+            &["service.tar.zst", "merged.tar.zst"]
+        } else {
+            &[]
+        };
+        for name in ["node1.tar.zst", "node2.tar.zst", "fixed.tar.zst"]
+            .iter()
+            .chain(later)
+        {
             let path = set.join(name);
             let (_, diagnosis) =
-                swarm_doctor::examine::offline(std::slice::from_ref(&path), &Default::default()).unwrap();
-            let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
-            let unread: Vec<_> =
-                gaps.filter(|(_, gap)| matches!(gap.why, swarm_facts::GapReason::Malformed { .. })).collect();
+                swarm_doctor::examine::offline(std::slice::from_ref(&path), &Default::default())
+                    .unwrap();
+            let gaps = diagnosis
+                .verdicts
+                .iter()
+                .flat_map(|verdict| &verdict.unknown);
+            let unread: Vec<_> = gaps
+                .filter(|(_, gap)| matches!(gap.why, swarm_facts::GapReason::Malformed { .. }))
+                .collect();
             assert!(unread.is_empty(), "{}: {unread:#?}", path.display());
         }
     }
@@ -120,7 +163,11 @@ fn the_bundles_of_each_release_open_whole() {
 #[test]
 fn the_receipts_of_each_release_are_listed_with_their_outcome() {
     for set in sets() {
-        let history = doctor(&set, &["history", "--state-dir", "host/var/lib/swarm-doctor"]).stdout;
+        let history = doctor(
+            &set,
+            &["history", "--state-dir", "host/var/lib/swarm-doctor"],
+        )
+        .stdout;
         for fault in swarm_release::FAULTS {
             assert!(
                 history.contains(&format!("  fixed  {} on node1", fault.check)),
@@ -133,12 +180,17 @@ fn the_receipts_of_each_release_are_listed_with_their_outcome() {
 
 #[test]
 fn the_rules_of_each_release_are_valid() {
-    let sets: Vec<_> = sets().into_iter().filter(|set| promised(set).contains("command rules")).collect();
+    let sets: Vec<_> = sets()
+        .into_iter()
+        .filter(|set| promised(set).contains("command rules"))
+        .collect();
     assert!(!sets.is_empty());
     for set in sets {
         let rules = entries(&set.join("rules"));
-        let words: Vec<&str> =
-            ["rules", "lint"].into_iter().chain(rules.iter().filter_map(|path| path.to_str())).collect();
+        let words: Vec<&str> = ["rules", "lint"]
+            .into_iter()
+            .chain(rules.iter().filter_map(|path| path.to_str()))
+            .collect();
         let lint = doctor(&set, &words);
         assert!(lint.success(), "{}{}", lint.stdout, lint.stderr);
     }

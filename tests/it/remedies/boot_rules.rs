@@ -23,8 +23,11 @@ fn samples() -> [(FirewallChange, &'static str, &'static str); 7] {
         number: 1,
     };
     let chain = || ["inet", "site", "input"].map(String::from);
-    let accept =
-        || FirewallChange::NftInsert { chain: chain(), before: None, rule: words("udp dport 4789 accept") };
+    let accept = || FirewallChange::NftInsert {
+        chain: chain(),
+        before: None,
+        rule: words("udp dport 4789 accept"),
+    };
     let (saved, nft) = ("/etc/iptables/rules.v4", "/etc/nftables.conf");
     [
         (
@@ -32,7 +35,11 @@ fn samples() -> [(FirewallChange, &'static str, &'static str); 7] {
             saved,
             "*nat\n-A INPUT -j LOG\nCOMMIT\n*filter\n+-A INPUT -p udp -j ACCEPT\n-A INPUT -j DROP\nCOMMIT\n",
         ),
-        (insert(), saved, "*filter\n:INPUT DROP [0:0]\n+-A INPUT -p udp -j ACCEPT\nCOMMIT\n"),
+        (
+            insert(),
+            saved,
+            "*filter\n:INPUT DROP [0:0]\n+-A INPUT -p udp -j ACCEPT\nCOMMIT\n",
+        ),
         (insert(), saved, "*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n"),
         (
             delete,
@@ -50,7 +57,10 @@ fn samples() -> [(FirewallChange, &'static str, &'static str); 7] {
             "table inet site { chain input { type filter hook input priority 0; policy drop; }; }\n",
         ),
         (
-            FirewallChange::NftDelete { chain: chain(), handle: 2 },
+            FirewallChange::NftDelete {
+                chain: chain(),
+                handle: 2,
+            },
             nft,
             "table inet site {\n chain input {\n|  tcp dport 2 drop;\n }\n}\n",
         ),
@@ -82,6 +92,9 @@ fn the_boot_file_gets_the_same_change() {
         let system = case.system();
         block_on(trial(&system, &Interrupts::default()).apply(&case.steps)).unwrap();
         let written = system.read(&case.files[0].0).unwrap().unwrap();
-        assert_eq!(String::from_utf8(written).unwrap(), without('|', &case.name));
+        assert_eq!(
+            String::from_utf8(written).unwrap(),
+            without('|', &case.name)
+        );
     }
 }

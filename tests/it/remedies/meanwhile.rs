@@ -15,7 +15,10 @@ fn case(name: &str) -> Case {
 
 fn applied(steps: &[Step]) -> FakeSystem {
     let system = FakeSystem::for_steps(steps, Vec::new());
-    assert_eq!(block_on(trial(&system, &Interrupts::default()).apply(steps)).unwrap(), Some(Outcome::Fixed));
+    assert_eq!(
+        block_on(trial(&system, &Interrupts::default()).apply(steps)).unwrap(),
+        Some(Outcome::Fixed)
+    );
     system
 }
 
@@ -25,7 +28,10 @@ fn add_label(spec: &mut Value) {
 
 fn assert_port_and_label(system: &FakeSystem) {
     system.edit_service("web", |spec| {
-        assert_eq!(spec["EndpointSpec"]["Ports"][0]["PublishedPort"], 80, "{spec}");
+        assert_eq!(
+            spec["EndpointSpec"]["Ports"][0]["PublishedPort"], 80,
+            "{spec}"
+        );
         assert_eq!(spec["Labels"]["release"], "3", "{spec}");
     });
 }
@@ -48,7 +54,11 @@ fn an_update_at_any_point_of_an_interrupted_ingress_fix_costs_no_port() {
         drop(block_on(trial.apply(&case.steps)));
         system.next_process();
         system.edit_service("web", add_label);
-        assert_ne!(block_on(trial.recover()).unwrap(), Some(Outcome::PartlyRolledBack), "{at}");
+        assert_ne!(
+            block_on(trial.recover()).unwrap(),
+            Some(Outcome::PartlyRolledBack),
+            "{at}"
+        );
         assert_port_and_label(&system);
     }
 }
@@ -57,13 +67,19 @@ fn an_update_at_any_point_of_an_interrupted_ingress_fix_costs_no_port() {
 fn the_undo_of_the_ingress_fix_keeps_a_later_update() {
     let system = applied(&case("recreate the ingress network").steps);
     system.edit_service("web", add_label);
-    assert_eq!(block_on(trial(&system, &Interrupts::default()).undo()).unwrap(), Some(Outcome::RolledBack));
+    assert_eq!(
+        block_on(trial(&system, &Interrupts::default()).undo()).unwrap(),
+        Some(Outcome::RolledBack)
+    );
     assert_port_and_label(&system);
 }
 
 #[test]
 fn the_undo_of_the_ingress_fix_changes_nothing_once_other_ports_are_published() {
-    for (service, reason) in [("web", "published ports of web was changed"), ("blog", "blog publishes")] {
+    for (service, reason) in [
+        ("web", "published ports of web was changed"),
+        ("blog", "blog publishes"),
+    ] {
         let system = applied(&case("recreate the ingress network").steps);
         system.edit_service(service, |spec| {
             spec["EndpointSpec"]["Ports"] = json!([{"PublishedPort": 81, "TargetPort": 80}]);

@@ -17,7 +17,11 @@ fn new_cluster() -> Case {
 
 fn lost_quorum() -> Diagnosis {
     swarm_doctor::examine::diagnose(
-        &scenario("swarm/lost-quorum", &fixtures().join("swarm/lost-quorum/fires")).bundle,
+        &scenario(
+            "swarm/lost-quorum",
+            &fixtures().join("swarm/lost-quorum/fires"),
+        )
+        .bundle,
     )
 }
 
@@ -43,25 +47,39 @@ fn a_quorum_fix_that_is_killed_never_leaves_dockerd_stopped() {
     for at in 1..=whole.acts() {
         let system = case.system();
         system.fail_at(at, Failure::CrashAfter, Interrupts::default());
-        drop(block_on(trial(&system, &Interrupts::default()).apply(&case.steps)));
+        drop(block_on(
+            trial(&system, &Interrupts::default()).apply(&case.steps),
+        ));
         assert!(system.engine_runs(), "{at}");
     }
 }
 
 #[test]
 fn a_neighbour_entry_that_is_missing_once_is_not_a_router() {
-    let failed = Some(NeighbourStatus { failed: true, confirmed: Duration::MAX });
+    let failed = Some(NeighbourStatus {
+        failed: true,
+        confirmed: Duration::MAX,
+    });
     for (entries, is_lost) in [([failed, None, failed], true), ([None; 3], false)] {
         let (case, system) = (new_cluster(), new_cluster().system());
         system.answer_with_neighbours(&entries);
-        assert_eq!(block_on(trial(&system, &Interrupts::default()).plan(&case.steps)).is_ok(), is_lost);
+        assert_eq!(
+            block_on(trial(&system, &Interrupts::default()).plan(&case.steps)).is_ok(),
+            is_lost
+        );
     }
 }
 
 #[test]
 fn the_title_of_the_fix_says_what_it_does() {
     let remedy = first_plan(&lost_quorum()).finding.remedy.unwrap();
-    assert!(remedy.title.ends_with("the only manager with --force-new-cluster"), "{}", remedy.title);
+    assert!(
+        remedy
+            .title
+            .ends_with("the only manager with --force-new-cluster"),
+        "{}",
+        remedy.title
+    );
     assert!(remedy.impact.contains("restart"), "{}", remedy.impact);
 }
 
@@ -85,14 +103,22 @@ fn a_script_escapes_a_character_that_reorders_text() {
 #[test]
 fn a_removed_node_joins_again_in_its_old_role() {
     let id = "swarm/removed-from-swarm";
-    let check = swarm_checks::built_in().find(|check| check.meta.id == id).unwrap();
-    let mut snapshot = Snapshot::from_bundle(&scenario(id, &fixtures().join(id).join("fires")).bundle);
+    let check = swarm_checks::built_in()
+        .find(|check| check.meta.id == id)
+        .unwrap();
+    let mut snapshot =
+        Snapshot::from_bundle(&scenario(id, &fixtures().join(id).join("fires")).bundle);
     for (unit, as_manager) in [("swarm-worker", false), ("swarm-manager", true)] {
-        let Fact::Seen(certificate) = &mut snapshot.hosts[0].certificate else { panic!("no certificate") };
+        let Fact::Seen(certificate) = &mut snapshot.hosts[0].certificate else {
+            panic!("no certificate")
+        };
         certificate.value.as_mut().unwrap().unit = unit.into();
         let mut out = Findings::new(&check.meta);
         check.judge(&CheckContext::new(&snapshot), &mut out);
         let join = out.found[0].remedy.as_ref().unwrap().steps.last().unwrap();
-        assert!(matches!(join, Step::Join { manager, .. } if *manager == as_manager), "{join:?}");
+        assert!(
+            matches!(join, Step::Join { manager, .. } if *manager == as_manager),
+            "{join:?}"
+        );
     }
 }

@@ -8,10 +8,18 @@ use swarm_model::links::senders::Sender;
 #[test]
 fn no_report_opens_a_swarm_port_without_a_source() {
     let opens = Regex::new(r#"^\s*"(ufw (\w+ )*allow|firewall-cmd.*--add-|ip6?tables.* -[ID] INPUT|nft insert).*\b(2377|7946|4789|esp)\b"#).unwrap();
-    let is_limited = Regex::new(r"( from |source address=| -s | saddr )[\dN]| out(put)? |--sport").unwrap();
+    let is_limited =
+        Regex::new(r"( from |source address=| -s | saddr )[\dN]| out(put)? |--sport").unwrap();
     let mut commands = 0;
-    for path in glob::glob(&format!("{}/*/*/fires*/report.json", fixtures().display())).unwrap().flatten() {
-        for line in std::fs::read_to_string(&path).unwrap().lines().filter(|line| opens.is_match(line)) {
+    for path in glob::glob(&format!("{}/*/*/fires*/report.json", fixtures().display()))
+        .unwrap()
+        .flatten()
+    {
+        for line in std::fs::read_to_string(&path)
+            .unwrap()
+            .lines()
+            .filter(|line| opens.is_match(line))
+        {
             assert!(is_limited.is_match(line), "{}: {line}", path.display());
             commands += 1;
         }
@@ -33,6 +41,9 @@ fn only_a_private_subnet_that_the_nodes_share_is_accepted_as_a_whole() {
         ("docker0", "172.17.0.1/16", "172.17.0.9", "172.17.0.9"),
     ] {
         (interfaces[0].name, interfaces[0].addresses) = (name.into(), vec![own.parse().unwrap()]);
-        assert_eq!(Sender::of(node.parse().unwrap(), &interfaces).to_string(), sender);
+        assert_eq!(
+            Sender::of(node.parse().unwrap(), &interfaces).to_string(),
+            sender
+        );
     }
 }

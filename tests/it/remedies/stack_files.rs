@@ -8,9 +8,16 @@ use swarm_fix::settings::{Form, ServiceDiff, Setting};
 use swarm_fix::stack_file::{Obstacle, Origin, edited};
 
 fn diff(key: &str, old: Value, new: Value) -> ServiceDiff {
-    let setting =
-        Setting { key: key.split('/').map(String::from).collect(), old, new, form: Form::StackFile };
-    let owner = Owner::Stack { name: "s".into(), has_portainer: false };
+    let setting = Setting {
+        key: key.split('/').map(String::from).collect(),
+        old,
+        new,
+        form: Form::StackFile,
+    };
+    let owner = Owner::Stack {
+        name: "s".into(),
+        has_portainer: false,
+    };
     ServiceDiff {
         service: "s_web".into(),
         images: ["shop:1".into(), "shop:2".into()],
@@ -24,12 +31,18 @@ fn diff(key: &str, old: Value, new: Value) -> ServiceDiff {
 fn a_value_that_comes_from_elsewhere_is_left_alone() {
     let diff = diff("environment/HOST", json!("127.0.0.1"), json!("0.0.0.0"));
     for (service, obstacle) in [
-        ("image: shop, environment: {HOST: '${BIND}'}", Obstacle::Variable),
+        (
+            "image: shop, environment: {HOST: '${BIND}'}",
+            Obstacle::Variable,
+        ),
         ("image: shop, environment: [HOST=$BIND]", Obstacle::Variable),
         ("image: shop, environment: [HOST]", Obstacle::Variable),
         ("image: shop, environment: {HOST: }", Obstacle::Variable),
         ("image: shop, env_file: .env", Obstacle::Variable),
-        ("image: shop, environment: {HOST: 10.0.0.1}", Obstacle::Differs),
+        (
+            "image: shop, environment: {HOST: 10.0.0.1}",
+            Obstacle::Differs,
+        ),
         ("image: blog", Obstacle::NoService("web".into())),
     ] {
         assert_eq!(
@@ -48,29 +61,51 @@ fn a_change_is_shown_as_before_and_after_without_its_secrets() {
             "ContainerSpec": {"Env": [format!("DB_PASSWORD={password}"), format!("URL=redis://u:{password}@db"), "A=1"]},
         }})
     };
-    let diff = ServiceDiff::new(&spec(32, "made-up"), &spec(256, "invented"), Owner::Nobody, &Value::Null);
+    let diff = ServiceDiff::new(
+        &spec(32, "made-up"),
+        &spec(256, "invented"),
+        Owner::Nobody,
+        &Value::Null,
+    );
     let lines: Vec<String> = diff.settings.iter().map(ToString::to_string).collect();
     assert_eq!(lines[..2], ["memory: 32M → 256M", "DB_PASSWORD: *** → ***"]);
-    assert!(lines.len() == 3 && !format!("{diff:?}").contains("invented"), "{lines:?}");
+    assert!(
+        lines.len() == 3 && !format!("{diff:?}").contains("invented"),
+        "{lines:?}"
+    );
 }
 
 #[test]
 fn a_key_that_the_version_of_the_file_lacks_is_not_written() {
-    let diff = diff("deploy/update_config/order", Value::Null, json!("start-first"));
-    let edit =
-        |version| edited(&format!("version: '{version}'\nservices:\n  web:\n    image: shop\n"), &diff, "s");
+    let diff = diff(
+        "deploy/update_config/order",
+        Value::Null,
+        json!("start-first"),
+    );
+    let edit = |version| {
+        edited(
+            &format!("version: '{version}'\nservices:\n  web:\n    image: shop\n"),
+            &diff,
+            "s",
+        )
+    };
     assert!(matches!(edit("3.3"), Err(Obstacle::Refused(_))));
     assert!(edit("3.4").unwrap().contains("start-first"));
 }
 
 #[test]
 fn a_replaced_item_keeps_its_comment() {
-    let diff =
-        diff("deploy/placement/constraints", json!(["node.role==worker"]), json!(["node.role==manager"]));
+    let diff = diff(
+        "deploy/placement/constraints",
+        json!(["node.role==worker"]),
+        json!(["node.role==manager"]),
+    );
     let file = "services:\n  web:\n    image: shop\n    deploy:\n      placement:\n        constraints:\n          - node.role==worker # has the disk\n";
     let after = edited(file, &diff, "s").unwrap();
     assert!(
-        after.lines().any(|line| line.contains("manager") && line.ends_with("# has the disk")),
+        after
+            .lines()
+            .any(|line| line.contains("manager") && line.ends_with("# has the disk")),
         "{after}"
     );
 }
@@ -86,7 +121,8 @@ fn a_file_belongs_to_the_one_stack_that_is_like_it() {
         }})
     });
     let lists = [json!([]), json!(services), json!([])].map(|list| list.to_string().into_bytes());
-    let snapshot = swarm_facts::Snapshot::from_lists("node1".into(), jiff::Timestamp::UNIX_EPOCH, lists);
+    let snapshot =
+        swarm_facts::Snapshot::from_lists("node1".into(), jiff::Timestamp::UNIX_EPOCH, lists);
     for (path, tier, origin) in [
         ("/srv/stack.yml", "prod", Origin::Known("prod".into())),
         ("/srv/stack.yml", "$TIER", Origin::InDoubt),
@@ -94,6 +130,10 @@ fn a_file_belongs_to_the_one_stack_that_is_like_it() {
         ("/srv/staging.yml", "prod", Origin::InDoubt),
     ] {
         let file = format!("services: {{web: {{image: shop, environment: [TIER={tier}]}}}}");
-        assert_eq!(Origin::find(path.as_ref(), &file, snapshot.services.items()), origin, "{path}, {tier}");
+        assert_eq!(
+            Origin::find(path.as_ref(), &file, snapshot.services.items()),
+            origin,
+            "{path}, {tier}"
+        );
     }
 }

@@ -6,7 +6,9 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use swarm_collect::Secret;
 use swarm_fix::error::Result;
-use swarm_fix::sequence::{Heading, Outcome, Planned, Record, Sequence, Shown, Verification, prepare};
+use swarm_fix::sequence::{
+    Heading, Outcome, Planned, Record, Sequence, Shown, Verification, prepare,
+};
 use swarm_fix::settings::ServiceDiff;
 use swarm_fix::system::System as _;
 use swarm_fix::{FixContext, Interrupts, Level};
@@ -23,13 +25,18 @@ pub(super) struct Trial<'a> {
 }
 
 pub(super) fn trial<'a>(system: &'a FakeSystem, interrupts: &Interrupts) -> Trial<'a> {
-    Trial { system, interrupts: interrupts.clone(), console: Console::new(Terminal::PLAIN, Stream::Discard) }
+    Trial {
+        system,
+        interrupts: interrupts.clone(),
+        console: Console::new(Terminal::PLAIN, Stream::Discard),
+    }
 }
 
 /// Each method that changes the host returns `None` if it closed no receipt.
 impl<'a> Trial<'a> {
     async fn context(&self) -> FixContext<'a> {
-        let mut context = FixContext::new(self.system, "node1".into(), self.interrupts.clone()).await;
+        let mut context =
+            FixContext::new(self.system, "node1".into(), self.interrupts.clone()).await;
         context.token = Some(Secret(FakeSystem::token().into()));
         context.key = Some(Secret("key".into()));
         context
@@ -77,33 +84,55 @@ impl<'a> Trial<'a> {
             ControlFlow::Break(failed) => Ok(failed.outcome),
             ControlFlow::Continue(id) => {
                 sequence
-                    .close(&id, verify(&planned, context).await.and_then(|verdict| verdict.outcome()))
+                    .close(
+                        &id,
+                        verify(&planned, context)
+                            .await
+                            .and_then(|verdict| verdict.outcome()),
+                    )
                     .await
             }
         }
     }
 
-    pub(super) async fn write_stack_file(&self, path: &Path, diff: &ServiceDiff) -> Result<Option<Outcome>> {
+    pub(super) async fn write_stack_file(
+        &self,
+        path: &Path,
+        diff: &ServiceDiff,
+    ) -> Result<Option<Outcome>> {
         let (context, mut planned) = (self.context().await, Planned::default());
         planned.write_stack_file(path, diff, &context)?;
-        self.carry_out(planned, async |_, _| Ok(Verification::Fixed), &context).await
+        self.carry_out(planned, async |_, _| Ok(Verification::Fixed), &context)
+            .await
     }
 
     pub(super) async fn recover(&self) -> Result<Option<Outcome>> {
         let context = self.context().await;
         let verify = async |record: &Record| Ok(verdict(record.is_complete(&context).await));
-        Ok(Sequence::new(&context, Path::new(RECEIPTS), &self.console).resume(verify).await?.pop())
+        Ok(Sequence::new(&context, Path::new(RECEIPTS), &self.console)
+            .resume(verify)
+            .await?
+            .pop())
     }
 
     /// Undoes the last receipt.
     pub(super) async fn undo(&self) -> std::result::Result<Option<Outcome>, ExpectedError> {
         let receipts = Path::new(RECEIPTS);
         let id = self.system.list(receipts)?.into_iter().max().unwrap();
-        let consent =
-            Confirmation { yes: true, level: Some(Level::Destructive), confirm: vec![format!("{id}=node1")] };
+        let consent = Confirmation {
+            yes: true,
+            level: Some(Level::Destructive),
+            confirm: vec![format!("{id}=node1")],
+        };
         let acts_before = self.system.acts();
-        let ended =
-            swarm_fix::undo_receipt(&id, receipts, &consent, &self.context().await, &self.console).await?;
+        let ended = swarm_fix::undo_receipt(
+            &id,
+            receipts,
+            &consent,
+            &self.context().await,
+            &self.console,
+        )
+        .await?;
         Ok(match ended.exit {
             Some(ExitCode::Healthy) if self.system.acts() == acts_before => None,
             Some(ExitCode::Healthy) => Some(Outcome::RolledBack),
@@ -113,5 +142,9 @@ impl<'a> Trial<'a> {
 }
 
 fn verdict(is_in_effect: bool) -> Verification {
-    if is_in_effect { Verification::Fixed } else { Verification::Failed("it had no effect".into()) }
+    if is_in_effect {
+        Verification::Fixed
+    } else {
+        Verification::Failed("it had no effect".into())
+    }
 }

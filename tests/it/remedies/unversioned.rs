@@ -28,7 +28,10 @@ fn undo_of(operation: &Value) -> Value {
         }
         "firewall" => {
             let kept = operation["store"]["files"].as_array().map(|files| {
-                let files: Vec<_> = files.iter().map(|file| json!([file[0], file[1]["file"]])).collect();
+                let files: Vec<_> = files
+                    .iter()
+                    .map(|file| json!([file[0], file[1]["file"]]))
+                    .collect();
                 json!({"files": files, "asked": get("/store/list"), "answer": get("/store/rules")})
             });
             json!({
@@ -37,7 +40,9 @@ fn undo_of(operation: &Value) -> Value {
             })
         }
         "sysctl" | "module" | "address" | "availability" => operation.clone(),
-        "engine" if get("/action") == "restart" || get("/action") == "stop" => json!({"kind": "running"}),
+        "engine" if get("/action") == "restart" || get("/action") == "stop" => {
+            json!({"kind": "running"})
+        }
         "service" => {
             json!({"kind": "service", "id": get("/id"), "before": get("/before/file"), "after": get("/after/file")})
         }
@@ -53,7 +58,9 @@ fn undo_of(operation: &Value) -> Value {
 /// Rewrites the one receipt of a host; the kinds of its operations.
 fn rewrite(system: &dyn System, closed: bool) -> Vec<String> {
     let receipts = Path::new(RECEIPTS);
-    let path = receipts.join(&system.list(receipts).unwrap()[0]).join("journal");
+    let path = receipts
+        .join(&system.list(receipts).unwrap()[0])
+        .join("journal");
     let text = String::from_utf8(system.read(&path).unwrap().unwrap()).unwrap();
     system.truncate(&path, 0).unwrap();
     let mut kinds = Vec::new();
@@ -63,7 +70,9 @@ fn rewrite(system: &dyn System, closed: bool) -> Vec<String> {
             "begun" => {
                 json!({"event": "begun", "at": event["at"], "check": "a/b", "subject": "node1", "title": "t", "tool": "0.1.0"})
             }
-            "applying" => json!({"event": "acting", "text": "t", "undo": undo_of(&event["operation"])}),
+            "applying" => {
+                json!({"event": "acting", "text": "t", "undo": undo_of(&event["operation"])})
+            }
             "applied" => json!({"event": "acted"}),
             _ if closed => json!({"event": "closed", "outcome": "healed"}),
             _ => continue,
@@ -86,7 +95,9 @@ fn a_closed_receipt_is_undone_and_an_open_one_is_rolled_back_to_the_byte() {
                 continue;
             }
             let recorded = rewrite(&system, closed);
-            let reverts = recorded.iter().any(|kind| !["stays", "running"].contains(&kind.as_str()));
+            let reverts = recorded
+                .iter()
+                .any(|kind| !["stays", "running"].contains(&kind.as_str()));
             kinds.extend(recorded);
             let recovered = block_on(trial.recover()).unwrap();
             assert_eq!(recovered.is_none(), closed, "{name}");
@@ -96,7 +107,10 @@ fn a_closed_receipt_is_undone_and_an_open_one_is_rolled_back_to_the_byte() {
             if reverts && !case.is_final() {
                 let mut after = system.state(Path::new(RECEIPTS));
                 after.keep_engine_of(&before);
-                assert!(after == before, "{name}:\nbefore {before:#?}\nafter {after:#?}");
+                assert!(
+                    after == before,
+                    "{name}:\nbefore {before:#?}\nafter {after:#?}"
+                );
             }
         }
     }

@@ -1,7 +1,15 @@
 //! Fixtures: whole bundles in folders, and scenarios that change one of them.
 
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a broken fixture has to stop the test")]
-#![allow(dead_code, clippy::allow_attributes, reason = "each test binary uses its own part of this module")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a broken fixture has to stop the test"
+)]
+#![allow(
+    dead_code,
+    clippy::allow_attributes,
+    reason = "each test binary uses its own part of this module"
+)]
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -40,7 +48,8 @@ pub(crate) struct Scenario {
 /// Many tests go through all scenarios, so each one is parsed and judged only once.
 impl Scenario {
     pub(crate) fn snapshot(&self) -> &Snapshot {
-        self.snapshot.get_or_init(|| Snapshot::from_bundle(&self.bundle))
+        self.snapshot
+            .get_or_init(|| Snapshot::from_bundle(&self.bundle))
     }
 
     pub(crate) fn diagnosis(&self) -> &Diagnosis {
@@ -108,17 +117,26 @@ fn read_scenarios() -> Vec<Scenario> {
 
 pub(crate) fn scenario(check: &str, folder: &Path) -> Scenario {
     let file = folder.join("scenario.toml");
-    let text = fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-    let plan: Plan = toml::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    let text =
+        fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    let plan: Plan =
+        toml::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     let mut bundle = folder_bundle(&fixtures().join(&plan.base));
     let at = file.display();
     if let Some(taken) = plan.taken {
         bundle.manifest.taken = taken;
     }
     for (prefix, words) in &plan.replace {
-        let matching: Vec<_> =
-            bundle.artifacts.keys().filter(|name| name.starts_with(prefix)).cloned().collect();
-        assert!(!matching.is_empty(), "{at}: no artifact begins with {prefix}");
+        let matching: Vec<_> = bundle
+            .artifacts
+            .keys()
+            .filter(|name| name.starts_with(prefix))
+            .cloned()
+            .collect();
+        assert!(
+            !matching.is_empty(),
+            "{at}: no artifact begins with {prefix}"
+        );
         for name in matching {
             let mut text = String::from_utf8(bundle.artifacts[&name].clone()).unwrap();
             for (old, new) in words {
@@ -128,21 +146,38 @@ pub(crate) fn scenario(check: &str, folder: &Path) -> Scenario {
         }
     }
     let nulls = plan.unset.iter().map(|(artifact, pointers)| {
-        (artifact, pointers.iter().map(|pointer| (pointer.clone(), Value::Null)).collect::<BTreeMap<_, _>>())
+        (
+            artifact,
+            pointers
+                .iter()
+                .map(|pointer| (pointer.clone(), Value::Null))
+                .collect::<BTreeMap<_, _>>(),
+        )
     });
-    for (artifact, values) in
-        plan.set.iter().map(|(artifact, values)| (artifact, values.clone())).chain(nulls)
+    for (artifact, values) in plan
+        .set
+        .iter()
+        .map(|(artifact, values)| (artifact, values.clone()))
+        .chain(nulls)
     {
-        let content =
-            bundle.artifacts.get(artifact).unwrap_or_else(|| panic!("{at}: {artifact} is not in the base"));
+        let content = bundle
+            .artifacts
+            .get(artifact)
+            .unwrap_or_else(|| panic!("{at}: {artifact} is not in the base"));
         let mut json: Value = serde_json::from_slice(content).unwrap();
         for (pointer, value) in values {
-            set(&mut json, &pointer, value).unwrap_or_else(|| panic!("{at}: {artifact} has no {pointer}"));
+            set(&mut json, &pointer, value)
+                .unwrap_or_else(|| panic!("{at}: {artifact} has no {pointer}"));
         }
-        bundle.artifacts.insert(artifact.clone(), serde_json::to_vec_pretty(&json).unwrap());
+        bundle
+            .artifacts
+            .insert(artifact.clone(), serde_json::to_vec_pretty(&json).unwrap());
     }
     for (artifact, need) in &plan.collected {
-        bundle.manifest.entries.retain(|entry| entry.artifact != *artifact);
+        bundle
+            .manifest
+            .entries
+            .retain(|entry| entry.artifact != *artifact);
         bundle.manifest.entries.push(Entry {
             need: *need,
             artifact: artifact.clone(),
@@ -153,15 +188,30 @@ pub(crate) fn scenario(check: &str, folder: &Path) -> Scenario {
         });
     }
     for (artifact, content) in overlay(&folder.join("overlay")) {
-        look(&mut bundle, &artifact, ArtifactStatus::Collected, &at.to_string());
+        look(
+            &mut bundle,
+            &artifact,
+            ArtifactStatus::Collected,
+            &at.to_string(),
+        );
         bundle.artifacts.insert(artifact, content);
     }
     for artifact in &plan.absent {
-        look(&mut bundle, artifact, ArtifactStatus::Absent, &at.to_string());
+        look(
+            &mut bundle,
+            artifact,
+            ArtifactStatus::Absent,
+            &at.to_string(),
+        );
         bundle.artifacts.remove(artifact);
     }
     for (artifact, why) in &plan.failed {
-        look(&mut bundle, artifact, ArtifactStatus::Failed { why: why.clone() }, &at.to_string());
+        look(
+            &mut bundle,
+            artifact,
+            ArtifactStatus::Failed { why: why.clone() },
+            &at.to_string(),
+        );
         bundle.artifacts.remove(artifact);
     }
     Scenario {
@@ -176,8 +226,14 @@ pub(crate) fn scenario(check: &str, folder: &Path) -> Scenario {
 }
 
 fn look(bundle: &mut Bundle, artifact: &str, status: ArtifactStatus, at: &str) {
-    let entry = bundle.manifest.entries.iter_mut().find(|entry| entry.artifact == artifact);
-    entry.unwrap_or_else(|| panic!("{at}: the base never looked for {artifact}")).status = status;
+    let entry = bundle
+        .manifest
+        .entries
+        .iter_mut()
+        .find(|entry| entry.artifact == artifact);
+    entry
+        .unwrap_or_else(|| panic!("{at}: the base never looked for {artifact}"))
+        .status = status;
 }
 
 fn set(json: &mut Value, pointer: &str, value: Value) -> Option<()> {
@@ -194,9 +250,13 @@ fn set(json: &mut Value, pointer: &str, value: Value) -> Option<()> {
 /// A bundle that lies unpacked in a folder.
 pub(crate) fn folder_bundle(folder: &Path) -> Bundle {
     let mut artifacts = overlay(folder);
-    let manifest =
-        artifacts.remove("manifest.json").unwrap_or_else(|| panic!("{}: no manifest", folder.display()));
-    Bundle { manifest: serde_json::from_slice(&manifest).unwrap(), artifacts }
+    let manifest = artifacts
+        .remove("manifest.json")
+        .unwrap_or_else(|| panic!("{}: no manifest", folder.display()));
+    Bundle {
+        manifest: serde_json::from_slice(&manifest).unwrap(),
+        artifacts,
+    }
 }
 
 fn overlay(folder: &Path) -> BTreeMap<String, Vec<u8>> {
@@ -208,7 +268,12 @@ fn overlay(folder: &Path) -> BTreeMap<String, Vec<u8>> {
             if path.is_dir() {
                 folders.push(path);
             } else {
-                let name = path.strip_prefix(folder).unwrap().to_str().unwrap().to_owned();
+                let name = path
+                    .strip_prefix(folder)
+                    .unwrap()
+                    .to_str()
+                    .unwrap()
+                    .to_owned();
                 files.insert(name, fs::read(&path).unwrap());
             }
         }
@@ -218,7 +283,10 @@ fn overlay(folder: &Path) -> BTreeMap<String, Vec<u8>> {
 
 /// The names of the folders in a folder, in order.
 pub(crate) fn folders(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
+    let entries = fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .map(|entry| entry.unwrap().path());
     let mut names: Vec<String> = entries
         .filter(|path| path.is_dir())
         .map(|path| path.file_name().unwrap().to_string_lossy().into_owned())
@@ -233,7 +301,10 @@ pub(crate) fn healthy() -> BTreeMap<String, Bundle> {
     let mut bundles = BTreeMap::new();
     for swarm in folders(&root) {
         for node in folders(&root.join(&swarm)) {
-            bundles.insert(format!("{swarm}/{node}"), folder_bundle(&root.join(&swarm).join(node)));
+            bundles.insert(
+                format!("{swarm}/{node}"),
+                folder_bundle(&root.join(&swarm).join(node)),
+            );
         }
     }
     bundles
@@ -258,9 +329,18 @@ pub(crate) fn as_json(diagnosis: &Diagnosis) -> String {
 /// The bundle as it is without permissions.
 pub(crate) fn hide(bundle: &Bundle, need: FactGroup) -> Bundle {
     let mut hidden = bundle.clone();
-    let denied = ArtifactStatus::Failed { why: GapReason::Denied { what: "hidden by a test".into() } };
+    let denied = ArtifactStatus::Failed {
+        why: GapReason::Denied {
+            what: "hidden by a test".into(),
+        },
+    };
     let mut any = false;
-    for entry in hidden.manifest.entries.iter_mut().filter(|entry| entry.need == need) {
+    for entry in hidden
+        .manifest
+        .entries
+        .iter_mut()
+        .filter(|entry| entry.need == need)
+    {
         hidden.artifacts.remove(&entry.artifact);
         entry.status = denied.clone();
         any = true;

@@ -77,22 +77,39 @@ impl Builder {
 
     /// Starts the lab. With a swarm, waits until all nodes are Ready and know each other by gossip.
     pub fn up(self) -> Result<Lab> {
-        let roles: Vec<Role> =
-            [(Role::Manager, self.managers), (Role::Worker, self.workers), (Role::None, self.loners)]
-                .into_iter()
-                .flat_map(|(role, count)| iter::repeat_n(role, count))
-                .collect();
+        let roles: Vec<Role> = [
+            (Role::Manager, self.managers),
+            (Role::Worker, self.workers),
+            (Role::None, self.loners),
+        ]
+        .into_iter()
+        .flat_map(|(role, count)| iter::repeat_n(role, count))
+        .collect();
         let swarm = self.managers + self.workers > 0;
-        ensure!((1..=254).contains(&roles.len()), "a lab has 1 to 254 nodes, not {}", roles.len());
-        ensure!(self.managers > 0 || self.workers == 0, "workers need a manager");
+        ensure!(
+            (1..=254).contains(&roles.len()),
+            "a lab has 1 to 254 nodes, not {}",
+            roles.len()
+        );
+        ensure!(
+            self.managers > 0 || self.workers == 0,
+            "workers need a manager"
+        );
         ensure!(!(swarm && self.without_engine), "a swarm needs engines");
         registry::sweep().context("failed to sweep up labs whose owner is gone")?;
         let mut engines = Engine::find_all(&self.engines)?;
         if self.systemd {
             ensure!(!self.without_engine, "a server starts its engine at boot");
-            engines = engines.iter().map(Engine::on_server).collect::<Result<_>>()?;
+            engines = engines
+                .iter()
+                .map(Engine::on_server)
+                .collect::<Result<_>>()?;
         }
-        let image = if self.without_engine { None } else { Some(image::tar()?) };
+        let image = if self.without_engine {
+            None
+        } else {
+            Some(image::tar()?)
+        };
         switch::widen_neighbour_table(roles.len())?;
 
         let dir = registry::claim(self.name.as_deref())?;
@@ -100,15 +117,27 @@ impl Builder {
         let mut lab = Lab::new(dir.clone());
         let switch = switch::start(&dir, |switch| registry::set_switch(&dir, switch))?;
         let nodes =
-            roles.iter().zip(engines.iter().cycle()).zip(1..).map(|((&role, engine), number)| {
-                Node::create(&dir, switch, engine, role, number, roles.len())
-            });
+            roles
+                .iter()
+                .zip(engines.iter().cycle())
+                .zip(1..)
+                .map(|((&role, engine), number)| {
+                    Node::create(&dir, switch, engine, role, number, roles.len())
+                });
         lab.set_nodes(nodes.collect::<Result<_>>()?);
         each(lab.nodes(), |node| {
             node.power_on()?;
             let Some(image) = &image else { return Ok(()) };
-            if node.is_server() { node.wait_for_boot() } else { node.start_engine(&[]) }?;
-            if stock::has_images_for(node.engine()) { Ok(()) } else { image::import(node, image) }
+            if node.is_server() {
+                node.wait_for_boot()
+            } else {
+                node.start_engine(&[])
+            }?;
+            if stock::has_images_for(node.engine()) {
+                Ok(())
+            } else {
+                image::import(node, image)
+            }
         })?;
         if swarm {
             swarm::form(&lab)?;
@@ -128,9 +157,11 @@ pub(crate) fn each(nodes: &[Node], work: impl Fn(&Node) -> Result<()> + Sync) ->
     thread::scope(|scope| {
         let drain = || iter::from_fn(next).try_for_each(&work);
         let threads: Vec<_> = (0..at_once).map(|_| scope.spawn(drain)).collect();
-        threads.into_iter().try_for_each(|thread| match thread.join() {
-            Ok(result) => result,
-            Err(_) => bail!("a thread that brings up a node has panicked"),
-        })
+        threads
+            .into_iter()
+            .try_for_each(|thread| match thread.join() {
+                Ok(result) => result,
+                Err(_) => bail!("a thread that brings up a node has panicked"),
+            })
     })
 }

@@ -25,14 +25,21 @@ pub(crate) fn item(name: &str, make: impl FnOnce(&Path) -> Result<()>) -> Result
     if place.exists() {
         return Ok(place);
     }
-    ensure!(!crate::in_guest(), "the guest has no network, and the host has not fetched {name} for it");
+    ensure!(
+        !crate::in_guest(),
+        "the guest has no network, and the host has not fetched {name} for it"
+    );
     let dir = place.parent().context("the cache has no directory")?;
     let step = || format!("failed to prepare {}", dir.display());
     fs::create_dir_all(dir).with_context(step)?;
     // An unpacked engine contains setuid programs of another Debian release, which users must not run.
     fs::set_permissions(dir, fs::Permissions::from_mode(0o700)).with_context(step)?;
     let file = dir.join(format!("{name}.lock"));
-    let lock = OpenOptions::new().create(true).append(true).open(file).with_context(step)?;
+    let lock = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .open(file)
+        .with_context(step)?;
     flock(&lock, FlockOperation::LockExclusive).with_context(step)?;
     if place.exists() {
         return Ok(place);

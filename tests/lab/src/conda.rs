@@ -12,7 +12,15 @@ use std::process::Command;
 pub fn from_conda(name: &str) -> Result<PathBuf> {
     cache::item(name, |new| {
         let prefix = new.with_extension("prefix");
-        let create = ["create", "--yes", "--quiet", "--channel", "conda-forge", name, "--prefix"];
+        let create = [
+            "create",
+            "--yes",
+            "--quiet",
+            "--channel",
+            "conda-forge",
+            name,
+            "--prefix",
+        ];
         run(Command::new("micromamba").args(create).arg(&prefix))
             .with_context(|| format!("micromamba failed to install {name}"))?;
         Ok(fs::copy(prefix.join("bin").join(name), new).map(drop)?)

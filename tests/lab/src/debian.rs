@@ -40,18 +40,37 @@ pub(crate) fn unpack(suite: &str, packages: &str, root: &Path) -> Result<()> {
     File::create(apt.join("state/status"))?;
     fs::write(apt.join("etc/sources.list"), source(suite)? + "\n")?;
     let with = |program: &str, words: &[&str]| {
-        let own = |option: &str, path: &str| format!("--option=Dir::{option}={}", apt.join(path).display());
+        let own = |option: &str, path: &str| {
+            format!("--option=Dir::{option}={}", apt.join(path).display())
+        };
         run(Command::new(program)
-            .args([own("Etc", "etc"), own("State", "state"), own("State::status", "state/status")])
+            .args([
+                own("Etc", "etc"),
+                own("State", "state"),
+                own("State::status", "state/status"),
+            ])
             .args([own("Cache", ""), own("Cache::archives", "archives")])
-            .args(["--option=APT::Sandbox::User=root", "--option=Acquire::Languages=none", "--quiet=2"])
+            .args([
+                "--option=APT::Sandbox::User=root",
+                "--option=Acquire::Languages=none",
+                "--quiet=2",
+            ])
             .args(words))
     };
     with("apt-get", &["update"])?;
-    let mut words = vec!["install", "--yes", "--no-install-recommends", "--download-only"];
+    let mut words = vec![
+        "install",
+        "--yes",
+        "--no-install-recommends",
+        "--download-only",
+    ];
     words.extend(packages.split_whitespace());
     // Newer releases have the `docker` command in the separate package docker-cli.
-    words.extend(with("apt-cache", &["show", "docker-cli"]).is_ok().then_some("docker-cli"));
+    words.extend(
+        with("apt-cache", &["show", "docker-cli"])
+            .is_ok()
+            .then_some("docker-cli"),
+    );
     with("apt-get", &words)?;
 
     // Merged /usr comes first, so that every package unpacks into it.
@@ -59,9 +78,13 @@ pub(crate) fn unpack(suite: &str, packages: &str, root: &Path) -> Result<()> {
         fs::create_dir_all(root.join("usr").join(top))?;
         symlink(format!("usr/{top}"), root.join(top))?;
     }
-    for package in fs::read_dir(apt.join("archives"))?.flatten().map(|entry| entry.path()) {
+    for package in fs::read_dir(apt.join("archives"))?
+        .flatten()
+        .map(|entry| entry.path())
+    {
         if package.extension().is_some_and(|end| end == "deb") {
-            unpack_one(&package, root).with_context(|| format!("failed to unpack {}", package.display()))?;
+            unpack_one(&package, root)
+                .with_context(|| format!("failed to unpack {}", package.display()))?;
         }
     }
     Ok(())
@@ -69,26 +92,50 @@ pub(crate) fn unpack(suite: &str, packages: &str, root: &Path) -> Result<()> {
 
 /// The line of `sources.list` for a suite.
 pub(crate) fn source(suite: &str) -> Result<String> {
-    Ok(format!("deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {} {suite} main", mirror()?))
+    Ok(format!(
+        "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {} {suite} main",
+        mirror()?
+    ))
 }
 
 /// The Debian mirror in the apt configuration of the host.
 fn mirror() -> Result<String> {
-    let targets = ["indextargets", "--format", "$(REPO_URI)", "Identifier: Packages", "Label: Debian"];
+    let targets = [
+        "indextargets",
+        "--format",
+        "$(REPO_URI)",
+        "Identifier: Packages",
+        "Label: Debian",
+    ];
     let printed = run(Command::new("apt-get").args(targets))?;
-    Ok(printed.lines().next().context("apt has no Debian mirror in its configuration")?.to_owned())
+    Ok(printed
+        .lines()
+        .next()
+        .context("apt has no Debian mirror in its configuration")?
+        .to_owned())
 }
 
 fn unpack_one(package: &Path, root: &Path) -> Result<()> {
-    let mut archive =
-        Command::new("dpkg-deb").arg("--fsys-tarfile").arg(package).stdout(Stdio::piped()).spawn()?;
+    let mut archive = Command::new("dpkg-deb")
+        .arg("--fsys-tarfile")
+        .arg(package)
+        .stdout(Stdio::piped())
+        .spawn()?;
     let stream = archive.stdout.take().context("dpkg-deb has no output")?;
     let status = Command::new("tar")
-        .args(["--extract", "--keep-directory-symlink", "--overwrite", "--directory"])
+        .args([
+            "--extract",
+            "--keep-directory-symlink",
+            "--overwrite",
+            "--directory",
+        ])
         .arg(root)
         .stdin(stream)
         .status()?;
-    ensure!(archive.wait()?.success() && status.success(), "tar failed with {status}");
+    ensure!(
+        archive.wait()?.success() && status.success(),
+        "tar failed with {status}"
+    );
     Ok(())
 }
 
@@ -113,7 +160,10 @@ fn configure(root: &Path) -> Result<()> {
             root.join(format!("etc/ufw/{name}.rules")),
         )?;
     }
-    fs::copy(root.join("usr/share/ufw/ufw.conf"), root.join("etc/ufw/ufw.conf"))?;
+    fs::copy(
+        root.join("usr/share/ufw/ufw.conf"),
+        root.join("etc/ufw/ufw.conf"),
+    )?;
     let awk = root.join("usr/bin/awk");
     if fs::symlink_metadata(&awk).is_err() {
         symlink("gawk", awk)?;
@@ -122,8 +172,14 @@ fn configure(root: &Path) -> Result<()> {
         root.join("etc/passwd"),
         "root:x:0:0:root:/root:/bin/bash\nnobody:x:65534:65534::/:/usr/sbin/nologin\n",
     )?;
-    fs::write(root.join("etc/group"), "root:x:0:\ntty:x:5:\nadm:x:4:\ndocker:x:999:\nnogroup:x:65534:\n")?;
-    fs::write(root.join("etc/nsswitch.conf"), "passwd: files\ngroup: files\nhosts: files dns\n")?;
+    fs::write(
+        root.join("etc/group"),
+        "root:x:0:\ntty:x:5:\nadm:x:4:\ndocker:x:999:\nnogroup:x:65534:\n",
+    )?;
+    fs::write(
+        root.join("etc/nsswitch.conf"),
+        "passwd: files\ngroup: files\nhosts: files dns\n",
+    )?;
     fs::set_permissions(root, fs::Permissions::from_mode(0o755))?;
     run(Command::new("ldconfig").arg("-r").arg(root)).map(drop)
 }

@@ -13,8 +13,12 @@ use crate::static_archive::Programs;
 use crate::{cache, debian, server};
 
 /// The Debian suites with an engine of their own, and its version when this was written.
-pub const SUITES: [(&str, &str); 4] =
-    [("bullseye", "20.10.5"), ("bookworm", "20.10.24"), ("trixie", "26.1.5"), ("forky", "28.5.2")];
+pub const SUITES: [(&str, &str); 4] = [
+    ("bullseye", "20.10.5"),
+    ("bookworm", "20.10.24"),
+    ("trixie", "26.1.5"),
+    ("forky", "28.5.2"),
+];
 
 /// An installed engine: a root file system with `dockerd` in it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,9 +35,14 @@ pub struct Engine {
 impl Engine {
     /// The engine installed on the host.
     pub fn host() -> Result<Self> {
-        let printed =
-            run(Command::new("dockerd").arg("--version")).context("failed to find the host's engine")?;
-        Ok(Self { version: version(&printed)?, root: "/".to_owned(), folder: None, has_systemd: false })
+        let printed = run(Command::new("dockerd").arg("--version"))
+            .context("failed to find the host's engine")?;
+        Ok(Self {
+            version: version(&printed)?,
+            root: "/".to_owned(),
+            folder: None,
+            has_systemd: false,
+        })
     }
 
     /// The engine of a lab that names none: the one that `SWARM_LAB_ENGINE` names, else that of the host.
@@ -52,14 +61,23 @@ impl Engine {
         {
             return Ok(host);
         }
-        let suite = SUITES.iter().find(|(suite, version)| [*suite, *version].contains(&wanted));
+        let suite = SUITES
+            .iter()
+            .find(|(suite, version)| [*suite, *version].contains(&wanted));
         let Some((suite, _)) = suite else {
             let known: Vec<&str> = SUITES.iter().map(|(_, version)| *version).collect();
-            bail!("no engine {wanted}: there are {}, or name a folder such as ./docker", known.join(", "))
+            bail!(
+                "no engine {wanted}: there are {}, or name a folder such as ./docker",
+                known.join(", ")
+            )
         };
         let engine = Self::fetch(suite)?;
         let right = [suite, engine.version.as_str()].contains(&wanted);
-        ensure!(right, "Debian {suite} has engine {} now, not {wanted}: ask for `{suite}`", engine.version);
+        ensure!(
+            right,
+            "Debian {suite} has engine {} now, not {wanted}: ask for `{suite}`",
+            engine.version
+        );
         Ok(engine)
     }
 
@@ -73,12 +91,16 @@ impl Engine {
 
     /// The same engine, installed on a server of its Debian suite.
     pub(crate) fn on_server(&self) -> Result<Self> {
-        let base = || Self::in_root(&server::root(&self.suite()?)?).context("the server is incomplete");
+        let base =
+            || Self::in_root(&server::root(&self.suite()?)?).context("the server is incomplete");
         let engine = match &self.folder {
             Some(folder) => Self::of_folder(folder, base)?,
             None => base()?,
         };
-        Ok(Self { has_systemd: true, ..engine })
+        Ok(Self {
+            has_systemd: true,
+            ..engine
+        })
     }
 
     pub(crate) fn has_systemd(&self) -> bool {
@@ -97,11 +119,15 @@ impl Engine {
         });
         let step = || format!("failed to install the engine in {}", folder.display());
         let engine = Self::in_root(&root.with_context(step)?).with_context(step)?;
-        Ok(Self { folder: Some(folder.to_owned()), ..engine })
+        Ok(Self {
+            folder: Some(folder.to_owned()),
+            ..engine
+        })
     }
 
     fn fetch(suite: &str) -> Result<Self> {
-        let install = |root: &Path| debian::install(suite, PACKAGES, root).and_then(|()| note_version(root));
+        let install =
+            |root: &Path| debian::install(suite, PACKAGES, root).and_then(|()| note_version(root));
         let root = cache::item(&root_of(suite), install)
             .with_context(|| format!("failed to fetch the engine of Debian {suite}"))?;
         Self::in_root(&root).with_context(|| format!("the engine of Debian {suite} is incomplete"))
@@ -115,7 +141,12 @@ impl Engine {
 
     fn in_root(root: &Path) -> Option<Self> {
         let version = fs::read_to_string(root.join(VERSION)).ok()?;
-        Some(Self { version, root: root.to_str()?.to_owned(), folder: None, has_systemd: false })
+        Some(Self {
+            version,
+            root: root.to_str()?.to_owned(),
+            folder: None,
+            has_systemd: false,
+        })
     }
 
     /// Its version, without Debian's suffix: `20.10.24`.
@@ -127,12 +158,19 @@ impl Engine {
     /// The Debian suite that it is from.
     pub(crate) fn suite(&self) -> Result<String> {
         if self.root != "/" {
-            let name = Path::new(&self.root).file_name().and_then(|name| name.to_str());
-            let suite = name.and_then(|name| name.rsplit_once('-')).map(|(suite, _)| suite.to_owned());
+            let name = Path::new(&self.root)
+                .file_name()
+                .and_then(|name| name.to_str());
+            let suite = name
+                .and_then(|name| name.rsplit_once('-'))
+                .map(|(suite, _)| suite.to_owned());
             return suite.with_context(|| format!("{} is named after no suite", self.root));
         }
-        let text = fs::read_to_string("/etc/os-release").context("failed to read the host's suite")?;
-        let suite = text.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="));
+        let text =
+            fs::read_to_string("/etc/os-release").context("failed to read the host's suite")?;
+        let suite = text
+            .lines()
+            .find_map(|line| line.strip_prefix("VERSION_CODENAME="));
         Ok(suite.context("the host is no Debian release")?.to_owned())
     }
 
@@ -161,15 +199,25 @@ fn root_of(suite: &str) -> String {
 
 /// `Docker version 20.10.24+dfsg1, build 297e128` -> `20.10.24`.
 fn version(printed: &str) -> Result<String> {
-    let word = printed.split_whitespace().nth(2).and_then(|word| word.split([',', '+']).next());
-    Ok(word.with_context(|| format!("failed to understand {printed:?}"))?.to_owned())
+    let word = printed
+        .split_whitespace()
+        .nth(2)
+        .and_then(|word| word.split([',', '+']).next());
+    Ok(word
+        .with_context(|| format!("failed to understand {printed:?}"))?
+        .to_owned())
 }
 
 /// Also proves that `docker` and `dockerd` run in this root.
 pub(crate) fn note_version(root: &Path) -> Result<()> {
-    let inside = |program: &str| run(Command::new("chroot").arg(root).args([program, "--version"]));
+    let inside = |program: &str| {
+        run(Command::new("chroot")
+            .arg(root)
+            .args([program, "--version"]))
+    };
     inside("docker")?;
-    fs::write(root.join(VERSION), version(&inside("dockerd")?)?).context("failed to note its version")
+    fs::write(root.join(VERSION), version(&inside("dockerd")?)?)
+        .context("failed to note its version")
 }
 
 #[cfg(test)]
@@ -178,8 +226,14 @@ mod tests {
 
     #[test]
     fn the_version_is_without_debians_suffix() {
-        assert_eq!(version("Docker version 20.10.24+dfsg1, build 297e128").unwrap(), "20.10.24");
-        assert_eq!(version("Docker version 28.2.2, build e6534b4\n").unwrap(), "28.2.2");
+        assert_eq!(
+            version("Docker version 20.10.24+dfsg1, build 297e128").unwrap(),
+            "20.10.24"
+        );
+        assert_eq!(
+            version("Docker version 28.2.2, build e6534b4\n").unwrap(),
+            "28.2.2"
+        );
         assert!(version("dockerd").is_err());
     }
 }

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rustix::fs::{MemfdFlags, memfd_create};
-use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open, test_kill_process_group};
+use rustix::process::{
+    Pid, PidfdFlags, Signal, kill_process_group, pidfd_open, test_kill_process_group,
+};
 
 use crate::node::Node;
 use crate::process::{Process, exits_within};
@@ -88,7 +90,11 @@ impl Exec {
     pub fn run(self) -> Result<Output> {
         let (status, stdout, stderr) = self.run_bytes()?;
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-        Ok(Output { status, stdout: text(stdout), stderr: text(stderr) })
+        Ok(Output {
+            status,
+            stdout: text(stdout),
+            stderr: text(stderr),
+        })
     }
 
     /// Uses memory files instead of pipes: a daemon that the program starts could keep a pipe open.
@@ -98,9 +104,16 @@ impl Exec {
         stdin.write_all(&self.stdin).with_context(what)?;
         stdin.rewind().with_context(what)?;
         let mut command = self.command();
-        command.stdin(stdin).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).process_group(0);
+        command
+            .stdin(stdin)
+            .stdout(stdout.try_clone()?)
+            .stderr(stderr.try_clone()?)
+            .process_group(0);
         let mut child = command.spawn().with_context(what)?;
-        let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw).with_context(what)?;
+        let pid = i32::try_from(child.id())
+            .ok()
+            .and_then(Pid::from_raw)
+            .with_context(what)?;
         let pidfd = pidfd_open(pid, PidfdFlags::empty()).with_context(what)?;
         let in_time = exits_within(&pidfd, self.timeout)?;
         if !in_time {
@@ -114,16 +127,27 @@ impl Exec {
         let (stdout, stderr) = (content(&mut stdout)?, content(&mut stderr)?);
         if !in_time {
             let said = [stdout, stderr].concat();
-            bail!("{}: no end after {:?}: {}", what(), self.timeout, String::from_utf8_lossy(&said).trim());
+            bail!(
+                "{}: no end after {:?}: {}",
+                what(),
+                self.timeout,
+                String::from_utf8_lossy(&said).trim()
+            );
         }
         Ok((status, stdout, stderr))
     }
 
     fn command(&self) -> Command {
-        let mut command =
-            namespaces::enter(self.pid1, &["--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd"]);
+        let mut command = namespaces::enter(
+            self.pid1,
+            &[
+                "--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd",
+            ],
+        );
         if self.is_server {
-            command.arg("--cgroup").args(server::has_own_uptime().then_some("--time"));
+            command
+                .arg("--cgroup")
+                .args(server::has_own_uptime().then_some("--time"));
         }
         if let Some((uid, gid)) = self.user {
             command.args([format!("--setuid={uid}"), format!("--setgid={gid}")]);
@@ -143,11 +167,15 @@ impl Output {
 }
 
 fn memory_file() -> Result<File> {
-    Ok(memfd_create("exec", MemfdFlags::CLOEXEC).context("failed to create a file in memory")?.into())
+    Ok(memfd_create("exec", MemfdFlags::CLOEXEC)
+        .context("failed to create a file in memory")?
+        .into())
 }
 
 fn content(file: &mut File) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    file.rewind().and_then(|()| file.read_to_end(&mut bytes)).context("failed to read a program's output")?;
+    file.rewind()
+        .and_then(|()| file.read_to_end(&mut bytes))
+        .context("failed to read a program's output")?;
     Ok(bytes)
 }

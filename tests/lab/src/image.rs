@@ -21,15 +21,27 @@ pub const IMAGE: &str = "lab/busybox:1";
 
 /// The image's root file system as a tar file in the cache, built if it is not there.
 pub(crate) fn tar() -> Result<PathBuf> {
-    cache::item("busybox-only.tar", |new| build(new).context("failed to build the busybox image"))
+    cache::item("busybox-only.tar", |new| {
+        build(new).context("failed to build the busybox image")
+    })
 }
 
 pub(crate) fn import(node: &Node, tar: &Path) -> Result<()> {
     let step = || format!("{}: failed to import {IMAGE}", node.name());
     let bytes = fs::read(tar).with_context(step)?;
     let words = ["docker", "import", "--change", r#"CMD ["sh"]"#, "-", IMAGE];
-    let output = node.command(&words)?.stdin(bytes).run().with_context(step)?;
-    ensure!(output.success(), "{}: {}\n{}", step(), output.stderr.trim(), node.log_tail());
+    let output = node
+        .command(&words)?
+        .stdin(bytes)
+        .run()
+        .with_context(step)?;
+    ensure!(
+        output.success(),
+        "{}: {}\n{}",
+        step(),
+        output.stderr.trim(),
+        node.log_tail()
+    );
     Ok(())
 }
 
@@ -46,9 +58,16 @@ impl Node {
     pub(crate) fn import_root(&self, tar: &Path, image: &str) -> Result<()> {
         let bytes = fs::read(tar)?;
         // With the image store of containerd, the engine compresses the layer.
-        let import = self.command(&["docker", "import", "-", image])?.timeout(Duration::from_secs(600));
+        let import = self
+            .command(&["docker", "import", "-", image])?
+            .timeout(Duration::from_secs(600));
         let output = import.stdin(bytes).run()?;
-        ensure!(output.success(), "{}: failed to import {image}: {}", self.name(), output.stderr.trim());
+        ensure!(
+            output.success(),
+            "{}: failed to import {image}: {}",
+            self.name(),
+            output.stderr.trim()
+        );
         Ok(())
     }
 }
@@ -56,11 +75,14 @@ impl Node {
 /// The root file system of an image with these packages, as a tar file in the cache.
 pub fn fetch_packages(packages: &str) -> Result<PathBuf> {
     let packages = format!("{packages} dash coreutils procps");
-    let tar = cache::item(&format!("{}.tar", debian::name_of("image", &packages)), |new| {
-        let root = new.with_extension("root");
-        unpack("bookworm", &packages, &root)?;
-        pack(&root, new)
-    });
+    let tar = cache::item(
+        &format!("{}.tar", debian::name_of("image", &packages)),
+        |new| {
+            let root = new.with_extension("root");
+            unpack("bookworm", &packages, &root)?;
+            pack(&root, new)
+        },
+    );
     tar.with_context(|| format!("failed to make an image of {packages}"))
 }
 
@@ -71,17 +93,25 @@ pub(crate) fn unpack(suite: &str, packages: &str, root: &Path) -> Result<()> {
         fs::remove_dir_all(root.join(unused)).or_else(|_| fs::create_dir_all(root.join(unused)))?;
     }
     // PostgreSQL depends on a compiler for queries, which would be half of its image.
-    run(Command::new("find")
-        .arg(root)
-        .args(["(", "-name", "libLLVM*", "-o", "-name", "libz3*", "-o", "-name", "*.bc", ")", "-delete"]))?;
+    run(Command::new("find").arg(root).args([
+        "(", "-name", "libLLVM*", "-o", "-name", "libz3*", "-o", "-name", "*.bc", ")", "-delete",
+    ]))?;
     fs::create_dir_all(root.join("tmp"))?;
-    Ok(fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/sh\n")?)
+    Ok(fs::write(
+        root.join("etc/passwd"),
+        "root:x:0:0:root:/root:/bin/sh\n",
+    )?)
 }
 
 /// Writes a root file system to a tar file.
 pub(crate) fn pack(root: &Path, tar: &Path) -> Result<()> {
-    run(Command::new("tar").arg("--directory").arg(root).args(["--create", "--file"]).arg(tar).arg("."))
-        .map(drop)
+    run(Command::new("tar")
+        .arg("--directory")
+        .arg(root)
+        .args(["--create", "--file"])
+        .arg(tar)
+        .arg("."))
+    .map(drop)
 }
 
 impl Lab {
@@ -90,12 +120,21 @@ impl Lab {
     pub fn import_program(&self, program: &Path, image: &str) -> Result<()> {
         let stage = self.dir().join("program-image");
         let tar = self.dir().join("program-image.tar");
-        let name = program.file_name().and_then(|name| name.to_str()).context("the program has no name")?;
+        let name = program
+            .file_name()
+            .and_then(|name| name.to_str())
+            .context("the program has no name")?;
         fs::create_dir_all(stage.join("tmp"))?;
         // Symbols make it several times larger.
-        run(Command::new("strip").arg("-o").arg(stage.join(name)).arg(program))?;
+        run(Command::new("strip")
+            .arg("-o")
+            .arg(stage.join(name))
+            .arg(program))?;
         let needed = run(Command::new("ldd").arg(program)).unwrap_or_default();
-        for library in needed.split_whitespace().filter(|word| word.starts_with('/')) {
+        for library in needed
+            .split_whitespace()
+            .filter(|word| word.starts_with('/'))
+        {
             let place = stage.join(library.trim_start_matches('/'));
             fs::create_dir_all(place.parent().context("a library has no directory")?)?;
             fs::copy(library, place)?;
@@ -109,7 +148,12 @@ impl Lab {
             }
             let words = ["docker", "import", "--change", &entrypoint, "-", image];
             let output = node.command(&words)?.stdin(bytes.clone()).run()?;
-            ensure!(output.success(), "{}: failed to import {image}: {}", node.name(), output.stderr.trim());
+            ensure!(
+                output.success(),
+                "{}: failed to import {image}: {}",
+                node.name(),
+                output.stderr.trim()
+            );
             Ok(())
         })
     }
@@ -127,7 +171,10 @@ fn build(tar: &Path) -> Result<()> {
     for program in programs.lines().filter(|&program| program != "busybox") {
         symlink("busybox", root.join("bin").join(program))?;
     }
-    fs::write(root.join("etc/passwd"), "root:x:0:0:root:/:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n")?;
+    fs::write(
+        root.join("etc/passwd"),
+        "root:x:0:0:root:/:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n",
+    )?;
     fs::write(root.join("etc/group"), "root:x:0:\nnogroup:x:65534:\n")?;
     pack(&root, tar)
 }
@@ -139,7 +186,12 @@ fn static_busybox(stage: &Path) -> Result<PathBuf> {
     if installed.is_file() && run(Command::new("ldd").arg(installed)).is_err() {
         return Ok(installed.to_owned());
     }
-    let download = ["--quiet=2", "--option=APT::Sandbox::User=root", "download", "busybox-static"];
+    let download = [
+        "--quiet=2",
+        "--option=APT::Sandbox::User=root",
+        "download",
+        "busybox-static",
+    ];
     run(Command::new("apt-get").current_dir(stage).args(download))?;
     let mut files = fs::read_dir(stage)?.flatten().map(|entry| entry.path());
     let package = files.find(|path| path.extension().is_some_and(|end| end == "deb"));
@@ -148,6 +200,10 @@ fn static_busybox(stage: &Path) -> Result<PathBuf> {
         .arg("--extract")
         .arg(package.context("nothing was downloaded")?)
         .arg(&unpacked))?;
-    let mut places = ["usr/bin/busybox", "bin/busybox"].map(|place| unpacked.join(place)).into_iter();
-    places.find(|place| place.is_file()).context("the package holds no busybox")
+    let mut places = ["usr/bin/busybox", "bin/busybox"]
+        .map(|place| unpacked.join(place))
+        .into_iter();
+    places
+        .find(|place| place.is_file())
+        .context("the package holds no busybox")
 }

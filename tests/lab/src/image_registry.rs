@@ -33,24 +33,41 @@ pub(crate) fn programs() -> Result<PathBuf> {
 impl Lab {
     /// Starts [`REGISTRY`]. Each node resolves its name and trusts its certificate.
     pub fn start_registry(&self) -> Result<()> {
-        ensure!(self.nodes().len() < HOST_NUMBER, "no address is left for a registry");
+        ensure!(
+            self.nodes().len() < HOST_NUMBER,
+            "no address is left for a registry"
+        );
         let installed = programs()?;
         let dir = self.dir().join("registry");
         fs::create_dir(&dir).context("failed to create the folder of the registry")?;
         fs::write(dir.join("config.yml"), CONFIG)?;
         stock::copy_registry(&dir)?;
         run(Command::new("openssl")
-            .args("req -x509 -newkey rsa:2048 -nodes -days 365 -keyout tls.key -out tls.crt".split(' '))
-            .args(["-subj", &format!("/CN={HOSTNAME}"), "-addext", &format!("subjectAltName=DNS:{HOSTNAME}")])
+            .args(
+                "req -x509 -newkey rsa:2048 -nodes -days 365 -keyout tls.key -out tls.crt"
+                    .split(' '),
+            )
+            .args([
+                "-subj",
+                &format!("/CN={HOSTNAME}"),
+                "-addext",
+                &format!("subjectAltName=DNS:{HOSTNAME}"),
+            ])
             .current_dir(&dir))?;
 
         let script = r#"read -r registered || exit 1; cd "$1"; echo ready
             exec "$2/usr/bin/docker-registry" serve config.yml </dev/null >&2"#;
         let arguments = [&*dir.to_string_lossy(), &*installed.to_string_lossy()];
-        let process = namespaces::start(&["--net"], script, &arguments, &dir.join("log"), |process| {
-            registry::set_image_registry(self.dir(), process)
-        })?;
-        let switch = registry::record(self.dir())?.switch.context("the lab has no switch")?;
+        let process = namespaces::start(
+            &["--net"],
+            script,
+            &arguments,
+            &dir.join("log"),
+            |process| registry::set_image_registry(self.dir(), process),
+        )?;
+        let switch = registry::record(self.dir())?
+            .switch
+            .context("the lab has no switch")?;
         let address = switch::address(HOST_NUMBER);
         switch::plug(switch, "registry", process)?;
         switch::configure(process, &address)?;
@@ -60,8 +77,16 @@ impl Lab {
         each(self.nodes(), |node| {
             node.write_file(&trusted, certificate.clone())?;
             node.shell(r#"echo "$1 $2" >>/etc/hosts"#, &[&address, HOSTNAME])?;
-            let request = ["curl", "-fsS", "--cacert", &trusted, &format!("https://{REGISTRY}/v2/")];
-            self.wait("registry", seconds(20), || node.expect(&request).map(|_| true))
+            let request = [
+                "curl",
+                "-fsS",
+                "--cacert",
+                &trusted,
+                &format!("https://{REGISTRY}/v2/"),
+            ];
+            self.wait("registry", seconds(20), || {
+                node.expect(&request).map(|_| true)
+            })
         })
     }
 }

@@ -29,13 +29,25 @@ impl Lab {
     /// A lab that another process has started. Dropping it leaves it up.
     pub fn open(name: &str) -> Result<Self> {
         let dir = registry::directory(name)?;
-        let switch = registry::record(&dir)?.switch.with_context(|| format!("lab {name} is not up yet"))?;
-        let nodes = registry::node_directories(&dir)?.into_iter().map(|dir| Node::open(dir, switch));
-        Ok(Self { nodes: nodes.collect::<Result<_>>()?, kept: true, dir })
+        let switch = registry::record(&dir)?
+            .switch
+            .with_context(|| format!("lab {name} is not up yet"))?;
+        let nodes = registry::node_directories(&dir)?
+            .into_iter()
+            .map(|dir| Node::open(dir, switch));
+        Ok(Self {
+            nodes: nodes.collect::<Result<_>>()?,
+            kept: true,
+            dir,
+        })
     }
 
     pub(crate) fn new(dir: PathBuf) -> Self {
-        Self { dir, kept: false, nodes: Vec::new() }
+        Self {
+            dir,
+            kept: false,
+            nodes: Vec::new(),
+        }
     }
 
     pub(crate) fn set_nodes(&mut self, nodes: Vec<Node>) {
@@ -51,7 +63,10 @@ impl Lab {
     /// Its name, unique on this host.
     #[must_use]
     pub fn name(&self) -> &str {
-        self.dir.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+        self.dir
+            .file_name()
+            .and_then(|name| name.to_str())
+            .unwrap_or_default()
     }
 
     /// The directory of its files.
@@ -74,7 +89,10 @@ impl Lab {
     #[track_caller]
     pub fn node(&self, name: &str) -> &Node {
         let node = self.nodes.iter().find(|node| node.name() == name);
-        #[expect(clippy::panic, reason = "a name that the caller made up cannot be handled")]
+        #[expect(
+            clippy::panic,
+            reason = "a name that the caller made up cannot be handled"
+        )]
         node.unwrap_or_else(|| panic!("lab {} has no {name}", self.name()))
     }
 
@@ -84,11 +102,18 @@ impl Lab {
     }
 
     pub(crate) fn switch(&self) -> Result<Process> {
-        registry::record(&self.dir)?.switch.context("the lab has no switch")
+        registry::record(&self.dir)?
+            .switch
+            .context("the lab has no switch")
     }
 
     /// Waits until `ready` returns true. An error counts as "not yet" and is reported at the time limit.
-    pub fn wait(&self, what: &str, limit: Duration, mut ready: impl FnMut() -> Result<bool>) -> Result<()> {
+    pub fn wait(
+        &self,
+        what: &str,
+        limit: Duration,
+        mut ready: impl FnMut() -> Result<bool>,
+    ) -> Result<()> {
         let deadline = Instant::now() + crate::slowed(limit);
         loop {
             let asked = Instant::now();
@@ -98,11 +123,17 @@ impl Lab {
                 Err(error) => Some(error),
             };
             if Instant::now() >= deadline {
-                let why = error.map(|error| format!(": {error:#}")).unwrap_or_default();
+                let why = error
+                    .map(|error| format!(": {error:#}"))
+                    .unwrap_or_default();
                 bail!("lab {}: no {what} within {limit:?}{why}", self.name());
             }
             // The guest has one CPU, and asking must not take it from what is waited for.
-            let rest = if crate::in_guest() { 4 * asked.elapsed() } else { Duration::ZERO };
+            let rest = if crate::in_guest() {
+                4 * asked.elapsed()
+            } else {
+                Duration::ZERO
+            };
             sleep(rest.clamp(Duration::from_millis(100), Duration::from_secs(4)));
         }
     }
@@ -124,7 +155,10 @@ impl Drop for Lab {
         if !self.kept
             && let Err(error) = registry::remove(&self.dir)
         {
-            #[expect(clippy::print_stderr, reason = "there is no caller to give the error to")]
+            #[expect(
+                clippy::print_stderr,
+                reason = "there is no caller to give the error to"
+            )]
             {
                 eprintln!("{error:#}");
             }

@@ -17,7 +17,10 @@
 //! # Ok(())
 //! # }
 //! ```
-#![expect(clippy::disallowed_methods, reason = "a lab is made of programs: ip, unshare, nsenter, dockerd")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a lab is made of programs: ip, unshare, nsenter, dockerd"
+)]
 
 mod builder;
 mod cache;
@@ -55,7 +58,9 @@ pub use builder::Builder;
 pub use conda::from_conda;
 pub use engine::{Engine, SUITES};
 pub use exec::{Exec, Output};
-pub use guest::{CpuMeter, GUEST_APT_PACKAGES, Guest, Images, Starved, in_guest, missing_for_guest};
+pub use guest::{
+    CpuMeter, GUEST_APT_PACKAGES, Guest, Images, Starved, in_guest, missing_for_guest,
+};
 pub use image::{IMAGE, fetch_packages};
 pub use image_registry::REGISTRY;
 pub use lab::Lab;

@@ -41,21 +41,31 @@ pub(crate) fn start(
     };
     let mut said = BufReader::new(from).lines();
     let mut next = || said.next().and_then(Result::ok).unwrap_or_default();
-    let booted = next().parse().ok().and_then(Process::with_pid).map(|process| {
-        register(process)?;
-        to.write_all(b"registered\n").context("failed to go on")?;
-        Ok::<_, anyhow::Error>((process, next() == "ready"))
-    });
+    let booted = next()
+        .parse()
+        .ok()
+        .and_then(Process::with_pid)
+        .map(|process| {
+            register(process)?;
+            to.write_all(b"registered\n").context("failed to go on")?;
+            Ok::<_, anyhow::Error>((process, next() == "ready"))
+        });
     child.wait().context("failed to wait for unshare")?;
     match booted.transpose()? {
         Some((process, true)) => Ok(process),
-        _ => bail!("{}", std::fs::read_to_string(log).unwrap_or_default().trim()),
+        _ => bail!(
+            "{}",
+            std::fs::read_to_string(log).unwrap_or_default().trim()
+        ),
     }
 }
 
 /// The environment of every program in the lab.
 pub(crate) const ENVIRONMENT: [(&str, &str); 3] = [
-    ("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"),
+    (
+        "PATH",
+        "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    ),
     ("HOME", "/root"),
     ("LANG", "C.UTF-8"),
 ];
@@ -63,7 +73,9 @@ pub(crate) const ENVIRONMENT: [(&str, &str); 3] = [
 /// `nsenter` into the namespaces of `process` that `options` select; the caller adds the program and its arguments.
 pub(crate) fn enter(process: Process, options: &[&str]) -> Command {
     let mut command = Command::new("nsenter");
-    command.arg(format!("--target={}", process.pid)).args(options);
+    command
+        .arg(format!("--target={}", process.pid))
+        .args(options);
     command.env_clear().envs(ENVIRONMENT);
     command
 }
@@ -75,5 +87,7 @@ pub(crate) fn in_network<T: Send>(pid: u32, work: impl FnOnce() -> Result<T> + S
         setns(&network, CloneFlags::CLONE_NEWNET)?;
         work()
     };
-    std::thread::scope(|scope| scope.spawn(inside).join()).ok().context("a thread panicked")?
+    std::thread::scope(|scope| scope.spawn(inside).join())
+        .ok()
+        .context("a thread panicked")?
 }

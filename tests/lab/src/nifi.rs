@@ -41,10 +41,19 @@ const START: &str = include_str!("nifi/start.sh");
 
 /// What a node gets beside the images.
 const FILES: [(&str, &str); 5] = [
-    ("/srv/nifi/stack.yml", include_str!("../../../docs/nifi/stack.yml")),
-    ("/srv/nifi/nginx.conf", include_str!("../../../docs/nifi/nginx.conf")),
+    (
+        "/srv/nifi/stack.yml",
+        include_str!("../../../docs/nifi/stack.yml"),
+    ),
+    (
+        "/srv/nifi/nginx.conf",
+        include_str!("../../../docs/nifi/nginx.conf"),
+    ),
     ("/srv/nifi/scripts/start.sh", START),
-    ("/srv/nifi/scripts/zookeeper.sh", include_str!("nifi/zookeeper.sh")),
+    (
+        "/srv/nifi/scripts/zookeeper.sh",
+        include_str!("nifi/zookeeper.sh"),
+    ),
     ("/usr/local/bin/lab-nifi", include_str!("nifi/lab-nifi")),
 ];
 
@@ -81,7 +90,9 @@ impl Node {
     /// If the lab has no such version, `mvn` or `unzip` is missing, or an artifact cannot be fetched.
     pub fn import_nifi(&self, version: &str) -> Result<()> {
         self.import_root(&fetch_nifi(version)?, "lab/nifi-root")?;
-        FILES.iter().try_for_each(|(path, text)| self.write_file(path, *text))?;
+        FILES
+            .iter()
+            .try_for_each(|(path, text)| self.write_file(path, *text))?;
         self.shell(IMAGES, &[version]).map(drop)
     }
 }
@@ -90,8 +101,11 @@ impl Node {
 pub fn fetch_nifi(version: &str) -> Result<PathBuf> {
     let known = || RELEASES.map(|release| release.version).join(" and ");
     let release = RELEASES.iter().find(|release| release.version == version);
-    let release = release.with_context(|| format!("the lab has NiFi {}, not {version}", known()))?;
-    release.tar().with_context(|| format!("failed to assemble NiFi {version}"))
+    let release =
+        release.with_context(|| format!("the lab has NiFi {}, not {version}", known()))?;
+    release
+        .tar()
+        .with_context(|| format!("failed to assemble NiFi {version}"))
 }
 
 impl Release {
@@ -99,13 +113,20 @@ impl Release {
     fn tar(&self) -> Result<PathBuf> {
         let (suite, java) = self.java;
         let recipe = [java, PACKAGES, self.artifacts, ASSEMBLE].concat();
-        cache::item(&format!("{}.tar", debian::name_of("nifi", &recipe)), |tar| {
-            let (root, artifacts) = (tar.with_extension("root"), tar.with_extension("maven"));
-            self.download(&artifacts)?;
-            image::unpack(suite, &format!("{java} {PACKAGES} dash coreutils"), &root)?;
-            run(Command::new("sh").args(["-c", ASSEMBLE, "sh"]).arg(&root).arg(&artifacts).arg(START))?;
-            image::pack(&root, tar)
-        })
+        cache::item(
+            &format!("{}.tar", debian::name_of("nifi", &recipe)),
+            |tar| {
+                let (root, artifacts) = (tar.with_extension("root"), tar.with_extension("maven"));
+                self.download(&artifacts)?;
+                image::unpack(suite, &format!("{java} {PACKAGES} dash coreutils"), &root)?;
+                run(Command::new("sh")
+                    .args(["-c", ASSEMBLE, "sh"])
+                    .arg(&root)
+                    .arg(&artifacts)
+                    .arg(START))?;
+                image::pack(&root, tar)
+            },
+        )
     }
 
     /// Fetches exactly the listed artifacts, without their dependencies: a NAR contains its own.
@@ -113,7 +134,9 @@ impl Release {
         let mut items = Vec::new();
         for line in self.artifacts.lines().filter(|line| !line.starts_with('#')) {
             let words: Vec<&str> = line.split_whitespace().collect();
-            let [group, version, kind, names @ ..] = words.as_slice() else { continue };
+            let [group, version, kind, names @ ..] = words.as_slice() else {
+                continue;
+            };
             let (kind, classifier) = kind.split_once(':').unwrap_or((kind, ""));
             items.extend(names.iter().map(|name| {
                 format!(
@@ -130,8 +153,13 @@ impl Release {
         );
         fs::create_dir_all(folder)?;
         fs::write(folder.join("pom.xml"), pom)?;
-        let copy =
-            ["--batch-mode", "--quiet", "dependency:copy", "-Dmdep.stripVersion", "-DoutputDirectory=."];
+        let copy = [
+            "--batch-mode",
+            "--quiet",
+            "dependency:copy",
+            "-Dmdep.stripVersion",
+            "-DoutputDirectory=.",
+        ];
         run(Command::new("mvn").current_dir(folder).args(copy)).map(drop)
     }
 }

@@ -67,7 +67,12 @@ impl Node {
         let dir = lab.join(&name);
         root::lay_out(&dir, engine, number, nodes)
             .with_context(|| format!("{name}: failed to lay out its files"))?;
-        let record = Record { number, engine: engine.clone(), role, pid1: None };
+        let record = Record {
+            number,
+            engine: engine.clone(),
+            role,
+            pid1: None,
+        };
         registry::write(&dir.join(RECORD), &record)?;
         Ok(Self::with_record(dir, switch, record))
     }
@@ -129,9 +134,14 @@ impl Node {
     /// Boots the node: namespaces, files, network and log. Only a server goes on to start its engine.
     pub fn power_on(&self) -> Result<()> {
         ensure!(self.running().is_none(), "{}: is on already", self.name);
-        let mut spaces = ["--net", "--mount", "--uts", "--ipc", "--pid"].map(str::to_owned).to_vec();
-        let mut arguments =
-            vec![self.name.clone(), self.engine.root().to_owned(), self.dir.display().to_string()];
+        let mut spaces = ["--net", "--mount", "--uts", "--ipc", "--pid"]
+            .map(str::to_owned)
+            .to_vec();
+        let mut arguments = vec![
+            self.name.clone(),
+            self.engine.root().to_owned(),
+            self.dir.display().to_string(),
+        ];
         if self.is_server() {
             let lab = self.dir.parent().context("a node is in no lab")?;
             if server::has_own_uptime() {
@@ -147,9 +157,14 @@ impl Node {
             include_str!("boot.sh"),
             &Vec::from_iter(arguments.iter().map(String::as_str)),
             &self.dir.join("boot.log"),
-            |process| self.register(Some(process)).and_then(|()| self.plug_in(process)),
+            |process| {
+                self.register(Some(process))
+                    .and_then(|()| self.plug_in(process))
+            },
         );
-        process.map(drop).with_context(|| format!("{}: failed to boot", self.name))
+        process
+            .map(drop)
+            .with_context(|| format!("{}: failed to boot", self.name))
     }
 
     fn plug_in(&self, process: Process) -> Result<()> {
@@ -165,8 +180,12 @@ impl Node {
 
     /// Simulates a power failure: kills all processes of the node at once; the files stay.
     pub fn power_off(&self) -> Result<()> {
-        let Some(process) = self.running() else { bail!("{}: is off already", self.name) };
-        process.end().with_context(|| format!("{}: failed to switch it off", self.name))?;
+        let Some(process) = self.running() else {
+            bail!("{}: is off already", self.name)
+        };
+        process
+            .end()
+            .with_context(|| format!("{}: failed to switch it off", self.name))?;
         switch::unplug(self.switch, &self.name)
             .with_context(|| format!("{}: failed to unplug it", self.name))?;
         self.register(None)
@@ -179,7 +198,9 @@ impl Node {
 
     /// A program to run, for which standard input, user, time limit and environment can be set.
     pub fn command(&self, words: &[&str]) -> Result<Exec> {
-        let pid1 = self.running().with_context(|| format!("{}: is switched off", self.name))?;
+        let pid1 = self
+            .running()
+            .with_context(|| format!("{}: is switched off", self.name))?;
         Ok(Exec::new(self, pid1, words))
     }
 
@@ -198,7 +219,12 @@ impl Node {
         let output = self.exec(words)?;
         if !output.success() {
             let said = output.stderr.trim();
-            bail!("{}: `{}` failed with {}: {said}", self.name, words.join(" "), output.status);
+            bail!(
+                "{}: `{}` failed with {}: {said}",
+                self.name,
+                words.join(" "),
+                output.status
+            );
         }
         Ok(output.stdout.trim_end().to_owned())
     }
@@ -206,24 +232,42 @@ impl Node {
     /// Copies a program from the host to the node's `/usr/local/bin`, which is on `PATH`.
     pub fn install(&self, program: &Path) -> Result<()> {
         let step = || format!("{}: failed to install {}", self.name, program.display());
-        let name = program.file_name().and_then(|name| name.to_str()).with_context(step)?;
-        let installed = format!("/proc/{}/root/usr/local/bin/{name}", self.pid1().with_context(step)?);
+        let name = program
+            .file_name()
+            .and_then(|name| name.to_str())
+            .with_context(step)?;
+        let installed = format!(
+            "/proc/{}/root/usr/local/bin/{name}",
+            self.pid1().with_context(step)?
+        );
         // Another process writes it: a file that this one had open could be busy in a child that another thread starts.
         let mut copy = Command::new("install");
-        run(copy.arg("--mode=755").arg(program).arg(installed)).map(drop).with_context(step)
+        run(copy.arg("--mode=755").arg(program).arg(installed))
+            .map(drop)
+            .with_context(step)
     }
 
     /// Runs `work` in a thread whose sockets belong to the network of the node.
     pub fn in_network<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
-        let pid1 = self.pid1().with_context(|| format!("{}: is switched off", self.name))?;
+        let pid1 = self
+            .pid1()
+            .with_context(|| format!("{}: is switched off", self.name))?;
         namespaces::in_network(pid1, work)
     }
 
     /// Writes a file in the node, and creates its parent directories.
     pub fn write_file(&self, path: &str, contents: impl Into<Vec<u8>>) -> Result<()> {
         let script = r#"mkdir -p "$(dirname "$1")" && cat > "$1""#;
-        let output = self.command(&["sh", "-euc", script, "sh", path])?.stdin(contents).run()?;
-        ensure!(output.success(), "{}: failed to write {path}: {}", self.name, output.stderr.trim());
+        let output = self
+            .command(&["sh", "-euc", script, "sh", path])?
+            .stdin(contents)
+            .run()?;
+        ensure!(
+            output.success(),
+            "{}: failed to write {path}: {}",
+            self.name,
+            output.stderr.trim()
+        );
         Ok(())
     }
 
@@ -231,7 +275,12 @@ impl Node {
     pub fn read_file(&self, path: &str) -> Result<Vec<u8>> {
         let (status, bytes, stderr) = self.command(&["cat", "--", path])?.run_bytes()?;
         let said = String::from_utf8_lossy(&stderr);
-        ensure!(status.success(), "{}: failed to read {path}: {}", self.name, said.trim());
+        ensure!(
+            status.success(),
+            "{}: failed to read {path}: {}",
+            self.name,
+            said.trim()
+        );
         Ok(bytes)
     }
 
@@ -244,7 +293,9 @@ impl Node {
     #[must_use]
     pub fn log(&self) -> String {
         if self.is_server() {
-            return self.expect(&["journalctl", "--no-pager"]).unwrap_or_default();
+            return self
+                .expect(&["journalctl", "--no-pager"])
+                .unwrap_or_default();
         }
         let bytes = fs::read(self.dir.join("root/var/log/messages")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()

@@ -35,8 +35,12 @@ impl Process {
 
     /// Sends SIGKILL. If it is the first process of a pid namespace, the kernel kills all others. Returns a handle to wait for.
     pub(crate) fn kill(&self) -> Result<Option<Dying>> {
-        let Some(pid) = i32::try_from(self.pid).ok().and_then(Pid::from_raw) else { return Ok(None) };
-        let Ok(fd) = pidfd_open(pid, PidfdFlags::empty()) else { return Ok(None) };
+        let Some(pid) = i32::try_from(self.pid).ok().and_then(Pid::from_raw) else {
+            return Ok(None);
+        };
+        let Ok(fd) = pidfd_open(pid, PidfdFlags::empty()) else {
+            return Ok(None);
+        };
         // The pidfd refers to one process; compare the start time again after opening it.
         if !self.running() {
             return Ok(None);
@@ -59,7 +63,11 @@ pub(crate) struct Dying {
 
 impl Dying {
     pub(crate) fn wait(self) -> Result<()> {
-        ensure!(exits_within(&self.fd, seconds(20))?, "process {} does not end", self.pid);
+        ensure!(
+            exits_within(&self.fd, seconds(20))?,
+            "process {} does not end",
+            self.pid
+        );
         Ok(())
     }
 }
@@ -81,7 +89,10 @@ mod tests {
     fn a_later_process_with_the_same_pid_is_another_one() {
         let me = Process::with_pid(id()).unwrap();
         assert!(me.running());
-        let earlier = Process { start: me.start - 1, ..me };
+        let earlier = Process {
+            start: me.start - 1,
+            ..me
+        };
         assert!(!earlier.running());
         earlier.end().unwrap();
     }

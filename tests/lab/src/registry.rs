@@ -59,12 +59,21 @@ pub(crate) fn directory(name: &str) -> Result<PathBuf> {
 /// Creates the directory of a new lab. The default name is unique, from the pid of this process.
 pub(crate) fn claim(name: Option<&str>) -> Result<PathBuf> {
     let _lock = lock()?;
-    let free =
-        || (0..).map(|count| format!("{}-{count}", process::id())).find(|name| !base().join(name).exists());
-    let name = name.map(str::to_owned).or_else(free).context("failed to find a free name")?;
+    let free = || {
+        (0..)
+            .map(|count| format!("{}-{count}", process::id()))
+            .find(|name| !base().join(name).exists())
+    };
+    let name = name
+        .map(str::to_owned)
+        .or_else(free)
+        .context("failed to find a free name")?;
     // The name becomes part of paths and cgroup names.
     let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    ensure!(!name.is_empty() && name.bytes().all(plain), "a lab's name has only a-z, 0-9 and `-`: {name:?}");
+    ensure!(
+        !name.is_empty() && name.bytes().all(plain),
+        "a lab's name has only a-z, 0-9 and `-`: {name:?}"
+    );
     let dir = base().join(&name);
     match fs::create_dir(&dir) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
@@ -72,7 +81,13 @@ pub(crate) fn claim(name: Option<&str>) -> Result<PathBuf> {
         }
         made => made.with_context(|| format!("failed to create {}", dir.display()))?,
     }
-    write(&dir.join(RECORD), &Record { owner: Process::with_pid(process::id()), ..Record::default() })?;
+    write(
+        &dir.join(RECORD),
+        &Record {
+            owner: Process::with_pid(process::id()),
+            ..Record::default()
+        },
+    )?;
     Ok(dir)
 }
 
@@ -111,10 +126,18 @@ fn take_down(dir: &Path) -> Result<()> {
         processes.extend(Node::record(&node).ok().and_then(|record| record.pid1));
     }
     if let Ok(record) = record(dir) {
-        processes.extend([record.switch, record.image_registry, record.guest].into_iter().flatten());
+        processes.extend(
+            [record.switch, record.image_registry, record.guest]
+                .into_iter()
+                .flatten(),
+        );
     }
     cgroup::thaw(dir);
-    let dying = processes.iter().map(Process::kill).collect::<Result<Vec<_>>>().with_context(step)?;
+    let dying = processes
+        .iter()
+        .map(Process::kill)
+        .collect::<Result<Vec<_>>>()
+        .with_context(step)?;
     for dying in dying.into_iter().flatten() {
         dying.wait().with_context(step)?;
     }
@@ -144,34 +167,60 @@ pub(crate) fn record(dir: &Path) -> Result<Record> {
 
 /// Records the process that holds the namespace of the switch.
 pub(crate) fn set_switch(dir: &Path, switch: Process) -> Result<()> {
-    write(&dir.join(RECORD), &Record { switch: Some(switch), ..record(dir)? })
+    write(
+        &dir.join(RECORD),
+        &Record {
+            switch: Some(switch),
+            ..record(dir)?
+        },
+    )
 }
 
 /// Records the process that serves images.
 pub(crate) fn set_image_registry(dir: &Path, process: Process) -> Result<()> {
-    write(&dir.join(RECORD), &Record { image_registry: Some(process), ..record(dir)? })
+    write(
+        &dir.join(RECORD),
+        &Record {
+            image_registry: Some(process),
+            ..record(dir)?
+        },
+    )
 }
 
 /// Records the kernel of a guest.
 pub(crate) fn set_guest(dir: &Path, process: Process) -> Result<()> {
-    write(&dir.join(RECORD), &Record { guest: Some(process), ..record(dir)? })
+    write(
+        &dir.join(RECORD),
+        &Record {
+            guest: Some(process),
+            ..record(dir)?
+        },
+    )
 }
 
 /// Removes the owner, so that the lab stays up.
 pub(crate) fn disown(dir: &Path) -> Result<()> {
-    write(&dir.join(RECORD), &Record { owner: None, ..record(dir)? })
+    write(
+        &dir.join(RECORD),
+        &Record {
+            owner: None,
+            ..record(dir)?
+        },
+    )
 }
 
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<T> {
     let bytes = fs::read(path).with_context(|| format!("failed to read {}", path.display()))?;
-    serde_json::from_slice(&bytes).with_context(|| format!("failed to understand {}", path.display()))
+    serde_json::from_slice(&bytes)
+        .with_context(|| format!("failed to understand {}", path.display()))
 }
 
 /// Writes to a temporary file and renames it, so that a reader sees a complete record.
 pub(crate) fn write<T: Serialize>(path: &Path, value: &T) -> Result<()> {
     let new = path.with_extension("new");
-    let written =
-        serde_json::to_vec_pretty(value).map_err(io::Error::from).and_then(|bytes| fs::write(&new, bytes));
+    let written = serde_json::to_vec_pretty(value)
+        .map_err(io::Error::from)
+        .and_then(|bytes| fs::write(&new, bytes));
     written
         .and_then(|()| fs::rename(&new, path))
         .with_context(|| format!("failed to write {}", path.display()))
@@ -182,7 +231,10 @@ fn lock() -> Result<File> {
     let base = base();
     let open = || {
         fs::create_dir_all(&base)?;
-        let file = OpenOptions::new().create(true).append(true).open(base.join("lock"))?;
+        let file = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(base.join("lock"))?;
         flock(&file, FlockOperation::LockExclusive)?;
         Ok::<_, io::Error>(file)
     };

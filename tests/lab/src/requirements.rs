@@ -62,7 +62,10 @@ const PROGRAMS: [&str; 23] = [
 /// Operations that a kernel or a surrounding container may refuse; each is tried in new namespaces.
 const ABILITIES: [(&str, &str); 5] = [
     ("namespaces", "true"),
-    ("mounts", "mount -t tmpfs tmpfs /mnt && mount -t sysfs sysfs /mnt"),
+    (
+        "mounts",
+        "mount -t tmpfs tmpfs /mnt && mount -t sysfs sysfs /mnt",
+    ),
     (
         "overlay mounts",
         "mount -t tmpfs tmpfs /mnt && cd /mnt && mkdir a b c d && \
@@ -85,7 +88,9 @@ pub fn missing() -> Vec<String> {
     let absent = PROGRAMS.iter().filter(|name| !is_installed(name));
     let mut reasons: Vec<String> = absent.map(|name| format!("no {name}")).collect();
     if reasons.is_empty() {
-        let spaces = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "sh", "-euc"];
+        let spaces = [
+            "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "sh", "-euc",
+        ];
         for (what, script) in ABILITIES {
             if let Err(error) = run(Command::new("unshare").args(spaces).arg(script)) {
                 reasons.push(format!("no {what}: {error:#}"));
@@ -102,7 +107,8 @@ pub fn missing_for_servers() -> Option<String> {
 }
 
 pub(crate) fn is_installed(program: &str) -> bool {
-    env::split_paths(&env::var_os("PATH").unwrap_or_default()).any(|dir| dir.join(program).is_file())
+    env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .any(|dir| dir.join(program).is_file())
 }
 
 /// Whether the kernel has IPVS, which VIPs and the routing mesh need.
@@ -118,6 +124,9 @@ pub fn balances() -> bool {
 /// If `unshare` does not start.
 pub fn encrypts() -> Result<bool> {
     let add = "ip xfrm state add src 192.0.2.1 dst 192.0.2.2 proto esp spi 1 enc cbc(aes) 0x00112233445566778899aabbccddeeff";
-    let output = Command::new("unshare").arg("--net").args(add.split(' ')).output();
+    let output = Command::new("unshare")
+        .arg("--net")
+        .args(add.split(' '))
+        .output();
     Ok(output.context("failed to start unshare")?.status.success())
 }

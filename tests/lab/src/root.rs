@@ -30,7 +30,9 @@ fn cgroup_parent(dir: &Path) -> String {
 /// Creates the root file system of a node, with the node's files over those of the engine.
 pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize, nodes: usize) -> Result<()> {
     let root = dir.join("root");
-    for path in ["proc", "sys", "dev", "run", "usr", "etc", "home", "mnt", "opt", "srv", "root", "tmp"] {
+    for path in [
+        "proc", "sys", "dev", "run", "usr", "etc", "home", "mnt", "opt", "srv", "root", "tmp",
+    ] {
         fs::create_dir_all(root.join(path))?;
     }
     for path in ["cache", "lib/docker", "log", "spool/rsyslog", "tmp"] {
@@ -46,12 +48,22 @@ pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize, nodes: usize) 
             symlink(target, root.join(path))?;
         }
     }
-    for path in ["usr.upper/local/bin", "usr.work", "etc.upper/docker", "etc.work"] {
+    for path in [
+        "usr.upper/local/bin",
+        "usr.work",
+        "etc.upper/docker",
+        "etc.work",
+    ] {
         fs::create_dir_all(dir.join(path))?;
     }
     // Files of the host's administrator are not part of the engine and differ from host to host.
     for path in ["usr.upper/local", "etc.upper/docker"] {
-        setxattr(dir.join(path), "trusted.overlay.opaque", b"y", XattrFlags::empty())?;
+        setxattr(
+            dir.join(path),
+            "trusted.overlay.opaque",
+            b"y",
+            XattrFlags::empty(),
+        )?;
     }
     for (name, text) in PROGRAMS {
         let program = dir.join("usr.upper/local/bin").join(name);
@@ -59,8 +71,9 @@ pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize, nodes: usize) 
         fs::set_permissions(program, fs::Permissions::from_mode(0o755))?;
     }
     let etc = dir.join("etc.upper");
-    let hosts =
-        (1..=nodes).map(|number| format!("{} node{number}\n", switch::address(number))).collect::<String>();
+    let hosts = (1..=nodes)
+        .map(|number| format!("{} node{number}\n", switch::address(number)))
+        .collect::<String>();
     fs::write(etc.join("hosts"), format!("127.0.0.1 localhost\n{hosts}"))?;
     fs::write(etc.join("hostname"), format!("node{number}\n"))?;
     // Nothing listens there, so a DNS query fails at once instead of after a timeout.
@@ -68,7 +81,11 @@ pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize, nodes: usize) 
     let machine_id = fs::read_to_string("/proc/sys/kernel/random/uuid")?.replace('-', "");
     fs::write(etc.join("machine-id"), machine_id)?;
     stock::copy_images(engine, &root)?;
-    if engine.has_systemd() { server::lay_out(dir, engine, number) } else { add_init_script(dir) }
+    if engine.has_systemd() {
+        server::lay_out(dir, engine, number)
+    } else {
+        add_init_script(dir)
+    }
 }
 
 /// Adds what starts the engine and keeps its log on a node without systemd.
@@ -79,6 +96,12 @@ fn add_init_script(dir: &Path) -> Result<()> {
     fs::write(&service, include_str!("programs/docker"))?;
     fs::set_permissions(service, fs::Permissions::from_mode(0o755))?;
     fs::create_dir_all(etc.join("default"))?;
-    fs::write(etc.join("default/docker"), format!("CGROUP_PARENT={}\n", cgroup_parent(dir)))?;
-    Ok(fs::write(etc.join("rsyslog.conf"), include_str!("rsyslog.conf"))?)
+    fs::write(
+        etc.join("default/docker"),
+        format!("CGROUP_PARENT={}\n", cgroup_parent(dir)),
+    )?;
+    Ok(fs::write(
+        etc.join("rsyslog.conf"),
+        include_str!("rsyslog.conf"),
+    )?)
 }

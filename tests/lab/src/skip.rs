@@ -13,10 +13,17 @@ pub const SKIPS: &str = "SWARM_DOCTOR_SKIPS";
 #[expect(clippy::expect_used, reason = "a skip is never silent")]
 pub fn skip(reason: &str) {
     let thread = std::thread::current();
-    let line = format!("{}\t{}\n", thread.name().unwrap_or("unnamed"), reason.replace('\n', " "));
+    let line = format!(
+        "{}\t{}\n",
+        thread.name().unwrap_or("unnamed"),
+        reason.replace('\n', " ")
+    );
     // Cargo would hide `eprintln!` in a test that passes.
     write!(std::io::stderr(), "skipped: {line}").expect("failed to print a skipped test");
-    let Some(path) = std::env::var_os(SKIPS) else { return };
+    let Some(path) = std::env::var_os(SKIPS) else {
+        return;
+    };
     let file = OpenOptions::new().create(true).append(true).open(path);
-    file.and_then(|mut file| file.write_all(line.as_bytes())).expect("failed to note a skipped test");
+    file.and_then(|mut file| file.write_all(line.as_bytes()))
+        .expect("failed to note a skipped test");
 }

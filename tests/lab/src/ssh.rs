@@ -50,7 +50,8 @@ impl Lab {
             if node.pid1().is_none() || node.is_server() {
                 return Ok(());
             }
-            node.start_ssh(&keys).with_context(|| format!("{}: failed to start ssh", node.name()))
+            node.start_ssh(&keys)
+                .with_context(|| format!("{}: failed to start ssh", node.name()))
         })
     }
 }
@@ -67,7 +68,9 @@ impl Node {
                 .arg(from)
                 .arg(format!("/proc/{pid1}/root/usr/")))?;
         }
-        run(Command::new("ldconfig").arg("-r").arg(format!("/proc/{pid1}/root")))?;
+        run(Command::new("ldconfig")
+            .arg("-r")
+            .arg(format!("/proc/{pid1}/root")))?;
         let read = |name: &str| fs::read(keys.join(name));
         self.write_file("/etc/ssh/lab_host", read("host")?)?;
         self.write_file("/root/.ssh/id_ed25519", read("user")?)?;
@@ -85,7 +88,10 @@ impl Node {
         "#;
         self.shell(script, &[CONFIG])?;
         let deadline = Instant::now() + seconds(10);
-        while !self.exec(&["ssh", "-o", "BatchMode=yes", "localhost", "true"])?.success() {
+        while !self
+            .exec(&["ssh", "-o", "BatchMode=yes", "localhost", "true"])?
+            .success()
+        {
             ensure!(Instant::now() < deadline, "its ssh server does not answer");
             sleep(Duration::from_millis(50));
         }

@@ -17,12 +17,22 @@ pub(crate) struct Programs(Vec<PathBuf>);
 
 impl Programs {
     pub(crate) fn of(folder: &Path) -> Result<Self> {
-        ensure!(folder.join("dockerd").is_file(), "{} has no dockerd", folder.display());
+        ensure!(
+            folder.join("dockerd").is_file(),
+            "{} has no dockerd",
+            folder.display()
+        );
         let is_program = |path: &PathBuf| {
-            fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+            fs::metadata(path)
+                .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
         };
-        let entries = fs::read_dir(folder).with_context(|| format!("failed to list {}", folder.display()))?;
-        let mut programs: Vec<_> = entries.flatten().map(|entry| entry.path()).filter(is_program).collect();
+        let entries =
+            fs::read_dir(folder).with_context(|| format!("failed to list {}", folder.display()))?;
+        let mut programs: Vec<_> = entries
+            .flatten()
+            .map(|entry| entry.path())
+            .filter(is_program)
+            .collect();
         programs.sort();
         Ok(Self(programs))
     }
@@ -31,17 +41,28 @@ impl Programs {
     pub(crate) fn fingerprint(&self) -> Result<String> {
         let one = |program: &PathBuf| {
             let file = fs::metadata(program)?;
-            Ok(format!("{:?} {} {:?}\n", program.file_name(), file.len(), file.modified()?))
+            Ok(format!(
+                "{:?} {} {:?}\n",
+                program.file_name(),
+                file.len(),
+                file.modified()?
+            ))
         };
         self.0.iter().map(one).collect()
     }
 
     /// Creates `root` from hard links to the files of `base`. A program replaces each of its name, or goes to `/usr/bin`.
     pub(crate) fn lay_over(&self, base: &Path, root: &Path) -> Result<()> {
-        run(Command::new("cp").args(["--archive", "--link"]).arg(base).arg(root))?;
+        run(Command::new("cp")
+            .args(["--archive", "--link"])
+            .arg(base)
+            .arg(root))?;
         for program in &self.0 {
             let name = program.file_name().context("a program has no name")?;
-            let mut places: Vec<_> = PLACES.iter().map(|place| root.join(place).join(name)).collect();
+            let mut places: Vec<_> = PLACES
+                .iter()
+                .map(|place| root.join(place).join(name))
+                .collect();
             places.retain(|place| fs::symlink_metadata(place).is_ok());
             // Writing to a hard link would change the base as well.
             places.iter().try_for_each(fs::remove_file)?;
@@ -49,7 +70,8 @@ impl Programs {
                 places.push(root.join("usr/bin").join(name));
             }
             for place in places {
-                fs::copy(program, place).with_context(|| format!("failed to copy {}", program.display()))?;
+                fs::copy(program, place)
+                    .with_context(|| format!("failed to copy {}", program.display()))?;
             }
         }
         Ok(())
@@ -80,8 +102,16 @@ mod tests {
         let programs = Programs::of(&folder).unwrap();
         programs.lay_over(&base, &root).unwrap();
         let read = |path: PathBuf| fs::read_to_string(path).unwrap_or_default();
-        let files = ["usr/sbin/dockerd", "usr/bin/ctr", "usr/bin/runc", "usr/bin/NOTICE"];
-        assert_eq!(files.map(|file| read(root.join(file))), ["new", "new", "old", ""]);
+        let files = [
+            "usr/sbin/dockerd",
+            "usr/bin/ctr",
+            "usr/bin/runc",
+            "usr/bin/NOTICE",
+        ];
+        assert_eq!(
+            files.map(|file| read(root.join(file))),
+            ["new", "new", "old", ""]
+        );
         assert_eq!(read(base.join("usr/sbin/dockerd")), "old");
 
         let before = programs.fingerprint().unwrap();

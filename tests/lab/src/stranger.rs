@@ -12,8 +12,9 @@ use crate::program::run;
 use crate::{Lab, Node, namespaces};
 
 const ADDRESS: &str = "203.0.113.9";
-const PORTS: [u16; 17] =
-    [22, 53, 80, 443, 2375, 2376, 2377, 3000, 4789, 5432, 6379, 7946, 8000, 8001, 8080, 8081, 9000];
+const PORTS: [u16; 17] = [
+    22, 53, 80, 443, 2375, 2376, 2377, 3000, 4789, 5432, 6379, 7946, 8000, 8001, 8080, 8081, 9000,
+];
 
 const ADD_ROUTE: &str = r#"
 ip route replace "$1" dev eth0
@@ -58,7 +59,9 @@ pub struct Opening {
 impl Stranger {
     /// Connects it to a lab. Servers keep their route to it through a reboot.
     pub fn connect(lab: &Lab) -> Result<Self> {
-        lab.shell_on_switch(&format!("ip addr add {ADDRESS}/32 dev br0; ip route add 192.0.2.0/24 dev br0"))?;
+        lab.shell_on_switch(&format!(
+            "ip addr add {ADDRESS}/32 dev br0; ip route add 192.0.2.0/24 dev br0"
+        ))?;
         for node in lab.nodes() {
             node.shell(ADD_ROUTE, &[ADDRESS])?;
         }
@@ -68,25 +71,46 @@ impl Stranger {
     /// The page that curl gets.
     pub fn get(&self, node: &Node, port: u16, path: &str) -> Result<String> {
         let url = format!("http://{}:{port}{path}", node.address());
-        run(namespaces::enter(self.0, &["--net"]).args(["curl", "-fsS", "--noproxy", "*", "-m", "5", &url]))
+        run(namespaces::enter(self.0, &["--net"]).args([
+            "curl",
+            "-fsS",
+            "--noproxy",
+            "*",
+            "-m",
+            "5",
+            &url,
+        ]))
     }
 
     /// Sends a TCP and a UDP packet to each port that the swarm or a test may use.
     pub fn scan(&self, node: &Node) -> Result<BTreeSet<Opening>> {
-        node.shell(WATCH, &[ADDRESS, &PORTS.map(|port| port.to_string()).join(" ")])?;
+        node.shell(
+            WATCH,
+            &[ADDRESS, &PORTS.map(|port| port.to_string()).join(" ")],
+        )?;
         namespaces::in_network(self.0.pid, || {
             for port in PORTS {
                 let target = SocketAddr::new(node.address().parse()?, port);
-                drop(TcpStream::connect_timeout(&target, Duration::from_millis(5)));
+                drop(TcpStream::connect_timeout(
+                    &target,
+                    Duration::from_millis(5),
+                ));
                 UdpSocket::bind((ADDRESS, 0))?.send_to(&[], target)?;
             }
             Ok(())
         })?;
         sleep(Duration::from_millis(200));
         let opening = |line: &str| {
-            let [chain, protocol, port] = Vec::from_iter(line.split(' '))[..] else { return None };
+            let [chain, protocol, port] = Vec::from_iter(line.split(' '))[..] else {
+                return None;
+            };
             let (node, protocol) = (node.name().to_owned(), protocol.to_owned());
-            Some(Opening { node, port: port.parse().ok()?, protocol, is_forwarded: chain == "POSTROUTING" })
+            Some(Opening {
+                node,
+                port: port.parse().ok()?,
+                protocol,
+                is_forwarded: chain == "POSTROUTING",
+            })
         };
         let seen = node.shell(COLLECT, &[])?;
         seen.lines()

@@ -12,8 +12,9 @@ impl Node {
     /// Installs sudo without rules, and adds the user `admin` with root's authorised ssh keys. ssh has to be started first.
     pub fn add_admin(&self) -> Result<()> {
         let suite = self.engine().suite()?;
-        let packages =
-            cache::item(&debian::name_of(&suite, "sudo"), |root| debian::unpack(&suite, "sudo", root))?;
+        let packages = cache::item(&debian::name_of(&suite, "sudo"), |root| {
+            debian::unpack(&suite, "sudo", root)
+        })?;
         let pid1 = self.pid1().context("it is switched off")?;
         run(Command::new("cp")
             .args([

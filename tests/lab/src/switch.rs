@@ -12,7 +12,8 @@ use crate::process::Process;
 
 /// Starts the process that holds the network namespace of the switch, and creates the bridge in it.
 pub(crate) fn start(dir: &Path, register: impl FnOnce(Process) -> Result<()>) -> Result<Process> {
-    let script = "read -r registered || exit 1; echo ready; exec sleep infinity </dev/null >/dev/null 2>&1";
+    let script =
+        "read -r registered || exit 1; echo ready; exec sleep infinity </dev/null >/dev/null 2>&1";
     let switch = namespaces::start(&["--net"], script, &[], &dir.join("switch.log"), register)
         .context("failed to start the switch")?;
     ip(switch, "link add br0 type bridge\nlink set br0 up\n")?;
@@ -37,12 +38,18 @@ pub(crate) fn plug(switch: Process, name: &str, node: Process) -> Result<()> {
 
 /// Gives `eth0` the same MAC address at each boot, as a network card has.
 pub(crate) fn set_mac_address(node: Process, number: usize) -> Result<()> {
-    ip(node, &format!("link set eth0 address 02:00:00:00:00:{number:02x}\n"))
+    ip(
+        node,
+        &format!("link set eth0 address 02:00:00:00:00:{number:02x}\n"),
+    )
 }
 
 /// Brings up the interfaces of a host without networkd.
 pub(crate) fn configure(node: Process, address: &str) -> Result<()> {
-    ip(node, &format!("link set lo up\naddress add {address}/24 dev eth0\nlink set eth0 up\n"))
+    ip(
+        node,
+        &format!("link set lo up\naddress add {address}/24 dev eth0\nlink set eth0 up\n"),
+    )
 }
 
 /// Disconnects a node at once. The kernel does it as well, but some time after the exit of the node's last process.
@@ -63,11 +70,17 @@ const FEW: usize = 12;
 /// passed, and then joins and probes fail with "no route to host".
 pub(crate) fn widen_neighbour_table(nodes: usize) -> Result<()> {
     let limit = |name: &str| format!("/proc/sys/net/ipv4/neigh/default/{name}");
-    let present = fs::read_to_string(limit("gc_thresh3")).ok().and_then(|text| text.trim().parse().ok());
+    let present = fs::read_to_string(limit("gc_thresh3"))
+        .ok()
+        .and_then(|text| text.trim().parse().ok());
     if nodes < FEW || present.is_some_and(|present: usize| present >= 65536) {
         return Ok(());
     }
-    for (name, value) in [("gc_thresh3", "65536"), ("gc_thresh2", "32768"), ("gc_thresh1", "16384")] {
+    for (name, value) in [
+        ("gc_thresh3", "65536"),
+        ("gc_thresh2", "32768"),
+        ("gc_thresh1", "16384"),
+    ] {
         fs::write(limit(name), value).with_context(|| format!("failed to raise {name}"))?;
     }
     Ok(())
@@ -83,11 +96,16 @@ fn ip(process: Process, commands: &str) -> Result<()> {
         .spawn()
         .context("failed to start ip")?;
     if let Some(mut stdin) = child.stdin.take() {
-        stdin.write_all(commands.as_bytes()).context("failed to write to ip")?;
+        stdin
+            .write_all(commands.as_bytes())
+            .context("failed to write to ip")?;
     }
     let output = child.wait_with_output().context("failed to wait for ip")?;
     if !output.status.success() {
-        bail!("ip refused {commands:?}: {}", String::from_utf8_lossy(&output.stderr).trim());
+        bail!(
+            "ip refused {commands:?}: {}",
+            String::from_utf8_lossy(&output.stderr).trim()
+        );
     }
     Ok(())
 }

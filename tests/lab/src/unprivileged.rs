@@ -16,11 +16,16 @@ pub fn unprivileged(body: fn()) {
     let thread = std::thread::current();
     // This path works even where `nobody` may not enter the folder of the program.
     let mut again = Command::new("/proc/self/exe");
-    again.args(["--exact", thread.name().unwrap_or_default()]).env_remove("TMPDIR");
+    again
+        .args(["--exact", thread.name().unwrap_or_default()])
+        .env_remove("TMPDIR");
     match again.uid(NOBODY).gid(NOBODY).output() {
         Ok(output) => {
             let printed = String::from_utf8_lossy(&output.stdout);
-            assert!(output.status.success() && printed.contains(" 1 passed"), "{printed}");
+            assert!(
+                output.status.success() && printed.contains(" 1 passed"),
+                "{printed}"
+            );
         }
         // A user namespace may have no user but root.
         Err(error) => crate::skip(&format!("cannot run as the user {NOBODY}: {error}")),

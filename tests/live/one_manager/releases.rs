@@ -10,13 +10,15 @@ const RECEIPTS: &str = "var/lib/swarm-doctor/receipts";
 
 pub(super) fn routes_and_the_input_of_programs_are_kept(node: &Node) {
     // Some keys are there only where a container has a log.
-    node.docker(&["run", "--network", "none", swarm_lab::IMAGE, "true"]).unwrap();
+    node.docker(&["run", "--network", "none", swarm_lab::IMAGE, "true"])
+        .unwrap();
     let kept = swarm_release::live_interface(node).unwrap();
     // Each release looks for large logs only where less than a fifth of the disk is free, and a lab is on the disk of its host.
     let is_low = "echo $(( $(stat -f -c '%a < %b / 5' /var/lib/docker) ))";
     let lists_logs = node.shell(is_low, &[]).unwrap().trim() == "1";
-    let is_due =
-        |line: &&String| swarm_release::is_live(line) && (lists_logs || !line.contains(".largest_logs"));
+    let is_due = |line: &&String| {
+        swarm_release::is_live(line) && (lists_logs || !line.contains(".largest_logs"))
+    };
     for set in sets() {
         let promised = promised(&set);
         assert!(promised.contains("route /metrics 200"), "{}", set.display());
@@ -36,23 +38,41 @@ pub(super) fn receipts_block_no_fix_and_are_undone(node: &Node) {
             // As a script calls it: without a terminal, and without --yes.
             for said in ["Undone:", "is rolled back already"] {
                 let (exit, output) = doctor(&["undo", &receipt]);
-                assert!(exit == Some(0) && output.contains(said), "{receipt}: {exit:?}: {output}");
+                assert!(
+                    exit == Some(0) && output.contains(said),
+                    "{receipt}: {exit:?}: {output}"
+                );
                 node.shell(fault.present, &[]).unwrap();
             }
         }
         // With the receipts as the release closed them.
-        copy(&set.join("host").join(RECEIPTS), &format!("/{RECEIPTS}"), node);
+        copy(
+            &set.join("host").join(RECEIPTS),
+            &format!("/{RECEIPTS}"),
+            node,
+        );
         let (_, output) = doctor(&["fix", FAULTS[0].check, "--yes"]);
         assert!(output.contains("Fixed 1,"), "{}: {output}", set.display());
-        node.shell("iptables -F INPUT; iptables -F OUTPUT; rm -r /var/lib/swarm-doctor", &[]).unwrap();
+        node.shell(
+            "iptables -F INPUT; iptables -F OUTPUT; rm -r /var/lib/swarm-doctor",
+            &[],
+        )
+        .unwrap();
     }
 }
 
 /// The id of the receipt of each fault.
 fn receipts(set: &Path) -> [String; FAULTS.len()] {
     let folders = entries(&set.join("host").join(RECEIPTS));
-    let ids: Vec<&str> = folders.iter().filter_map(|folder| folder.file_name()?.to_str()).collect();
-    let of = |check: &str| ids.iter().find(|id| id.ends_with(check.rsplit('/').next().unwrap())).unwrap();
+    let ids: Vec<&str> = folders
+        .iter()
+        .filter_map(|folder| folder.file_name()?.to_str())
+        .collect();
+    let of = |check: &str| {
+        ids.iter()
+            .find(|id| id.ends_with(check.rsplit('/').next().unwrap()))
+            .unwrap()
+    };
     FAULTS.map(|fault| (*of(fault.check)).to_owned())
 }
 
@@ -61,7 +81,11 @@ fn copy(from: &Path, to: &str, node: &Node) {
         return node.write_file(to, fs::read(from).unwrap()).unwrap();
     }
     for entry in entries(from) {
-        copy(&entry, &format!("{to}/{}", entry.file_name().unwrap().display()), node);
+        copy(
+            &entry,
+            &format!("{to}/{}", entry.file_name().unwrap().display()),
+            node,
+        );
     }
 }
 
@@ -73,12 +97,16 @@ pub(super) fn waiting_notifications_are_sent(node: &Node) {
         SWARM_DOCTOR_NOTIFY=$1 swarm-doctor serve --state-dir /root/notify >/dev/null 2>&1 &
         trap "kill $!; wait $! || true" EXIT
         timeout 30 sh -c 'until grep -qs ended /root/received; do sleep 0.2; done'"#;
-    let folders: Vec<_> =
-        sets().iter().map(|set| set.join("notify")).filter(|folder| folder.exists()).collect();
+    let folders: Vec<_> = sets()
+        .iter()
+        .map(|set| set.join("notify"))
+        .filter(|folder| folder.exists())
+        .collect();
     assert!(!folders.is_empty());
     for state in folders.iter().flat_map(|folder| entries(folder)) {
         let name = state.file_name().unwrap().display();
-        node.write_file(&format!("/root/notify/{name}"), fs::read(&state).unwrap()).unwrap();
+        node.write_file(&format!("/root/notify/{name}"), fs::read(&state).unwrap())
+            .unwrap();
         node.shell(RECEIVE, &[swarm_release::NOTIFY_URL]).unwrap();
     }
 }

@@ -8,9 +8,10 @@ const SCRIPT: &str = include_str!("../../../crates/examine/src/fleet/remote.sh")
 
 pub(super) fn sudo_is_used_only_where_it_needs_no_password(node: &Node) {
     node.add_admin().unwrap();
-    for (without_password, unprivileged) in
-        [("/usr/bin/uptime", true), ("/usr/local/bin/swarm-doctor collect *", false)]
-    {
+    for (without_password, unprivileged) in [
+        ("/usr/bin/uptime", true),
+        ("/usr/local/bin/swarm-doctor collect *", false),
+    ] {
         let rules = format!("admin ALL=(ALL) ALL\nadmin ALL=(root) NOPASSWD: {without_password}\n");
         node.write_file("/etc/sudoers", rules).unwrap();
         // sudo works, and lists the command in both cases.
@@ -22,7 +23,10 @@ pub(super) fn sudo_is_used_only_where_it_needs_no_password(node: &Node) {
             .unwrap();
         assert!(list.success(), "{list:?}");
         let report = run_as(node, &["-H", "ssh://admin@localhost"], None);
-        assert_eq!(report.json["host"]["unprivileged"], unprivileged, "{without_password}");
+        assert_eq!(
+            report.json["host"]["unprivileged"], unprivileged,
+            "{without_password}"
+        );
     }
 }
 
@@ -30,15 +34,42 @@ pub(super) fn sudo_is_used_only_where_it_needs_no_password(node: &Node) {
 pub(super) fn a_saved_copy_runs_only_if_it_is_intact_and_protected(node: &Node) {
     const SAVED: &str = "/root/.cache/swarm-doctor/swarm-doctor";
     const PROGRAM: &str = "#!/bin/sh\n[ $1 = version ] && echo other || echo ran $0\n";
-    let digest = node.command(&["sha256sum"]).unwrap().stdin(PROGRAM).run().unwrap().stdout;
+    let digest = node
+        .command(&["sha256sum"])
+        .unwrap()
+        .stdin(PROGRAM)
+        .run()
+        .unwrap()
+        .stdout;
     let input = format!("\n{}\n{PROGRAM}", digest.split(' ').next().unwrap());
     // Whether the program was copied, and whether it ran from the cache.
     let exchange = || {
-        let words =
-            ["sh", "-c", SCRIPT, "swarm-doctor", "other ", std::env::consts::ARCH, "100", "keep", "collect"];
-        let output = node.command(&words).unwrap().env("HOME", "/root").stdin(input.clone()).run().unwrap();
-        assert!(output.success() && output.stdout.contains("ran /"), "{output:?}");
-        (output.stdout.contains("swarm-doctor: send"), output.stdout.contains(&format!("ran {SAVED}")))
+        let words = [
+            "sh",
+            "-c",
+            SCRIPT,
+            "swarm-doctor",
+            "other ",
+            std::env::consts::ARCH,
+            "100",
+            "keep",
+            "collect",
+        ];
+        let output = node
+            .command(&words)
+            .unwrap()
+            .env("HOME", "/root")
+            .stdin(input.clone())
+            .run()
+            .unwrap();
+        assert!(
+            output.success() && output.stdout.contains("ran /"),
+            "{output:?}"
+        );
+        (
+            output.stdout.contains("swarm-doctor: send"),
+            output.stdout.contains(&format!("ran {SAVED}")),
+        )
     };
     for (change, expected) in [
         ("true", (false, true)),

@@ -68,21 +68,40 @@ fn repeated_secrets_are_not_shown_and_remedies_keep_them() {
     install(node);
     node.shell(SERVICES, &[]).unwrap();
     let mut report = String::new();
-    let waited = lab.wait("a finding for each service", Duration::from_secs(180), || {
-        report = node.exec(&["swarm-doctor", "run", "-o", "json"])?.stdout;
-        Ok(QUOTED.iter().all(|words| report.contains(words)))
-    });
-    assert!(waited.is_ok(), "no {:?} in {report}", QUOTED.iter().find(|words| !report.contains(**words)));
+    let waited = lab.wait(
+        "a finding for each service",
+        Duration::from_secs(180),
+        || {
+            report = node.exec(&["swarm-doctor", "run", "-o", "json"])?.stdout;
+            Ok(QUOTED.iter().all(|words| report.contains(words)))
+        },
+    );
+    assert!(
+        waited.is_ok(),
+        "no {:?} in {report}",
+        QUOTED.iter().find(|words| !report.contains(**words))
+    );
 
-    let everything = node.command(&["sh", "-c", EVERYTHING]).unwrap().timeout(Duration::from_secs(300));
+    let everything = node
+        .command(&["sh", "-c", EVERYTHING])
+        .unwrap()
+        .timeout(Duration::from_secs(300));
     let printed = everything.run().unwrap();
     assert!(printed.success(), "{}", printed.stderr);
     let mut shown = [report.as_str(), &printed.stdout, &printed.stderr].concat();
     for file in ["/root/saved.tar.zst", "/root/anonymous.tar.zst"] {
         let bundle = swarm_doctor::bundle::read_from(&node.read_file(file).unwrap()[..]).unwrap();
-        shown.extend(bundle.artifacts.values().map(|content| String::from_utf8_lossy(content)));
+        shown.extend(
+            bundle
+                .artifacts
+                .values()
+                .map(|content| String::from_utf8_lossy(content)),
+        );
     }
-    let leaks: Vec<&str> = shown.split(['\n', ',']).filter(|part| part.contains("tulip")).collect();
+    let leaks: Vec<&str> = shown
+        .split(['\n', ','])
+        .filter(|part| part.contains("tulip"))
+        .collect();
     assert_eq!(leaks, [""; 0]);
     let report = serde_json::from_str(&report).unwrap();
     remedies_change_only_the_port(node, &report);
@@ -91,8 +110,11 @@ fn repeated_secrets_are_not_shown_and_remedies_keep_them() {
 
 fn the_remedy_splits_the_command(node: &Node, report: &Value) {
     let findings = report["findings"].as_array().unwrap().iter();
-    let mut commands = findings.filter_map(|finding| finding["remedy"]["steps"][0]["commands"][0].as_str());
-    let command = commands.find(|command| command.ends_with(" unsplit")).unwrap();
+    let mut commands =
+        findings.filter_map(|finding| finding["remedy"]["steps"][0]["commands"][0].as_str());
+    let command = commands
+        .find(|command| command.ends_with(" unsplit"))
+        .unwrap();
     node.shell(&format!("{command} --detach"), &[]).unwrap();
     let arguments = node.docker(&[
         "service",
@@ -106,8 +128,18 @@ fn the_remedy_splits_the_command(node: &Node, report: &Value) {
 
 fn remedies_change_only_the_port(node: &Node, report: &Value) {
     let settings = "{{with .Spec.TaskTemplate.ContainerSpec}}{{json .Args}}{{json .Env}}{{end}}";
-    let inspect =
-        || node.docker(&["service", "inspect", "-f", settings, "byargument", "typed", "fixed"]).unwrap();
+    let inspect = || {
+        node.docker(&[
+            "service",
+            "inspect",
+            "-f",
+            settings,
+            "byargument",
+            "typed",
+            "fixed",
+        ])
+        .unwrap()
+    };
     let before = inspect();
     let finding = |service: &str| {
         let title = format!("Point {service} at db:5432");
@@ -119,7 +151,13 @@ fn remedies_change_only_the_port(node: &Node, report: &Value) {
             .unwrap()
     };
     for service in ["byargument", "typed"] {
-        node.shell(finding(service)["remedy"]["steps"][0]["commands"][0].as_str().unwrap(), &[]).unwrap();
+        node.shell(
+            finding(service)["remedy"]["steps"][0]["commands"][0]
+                .as_str()
+                .unwrap(),
+            &[],
+        )
+        .unwrap();
     }
     assert_eq!(inspect(), before.replacen("5433", "5432", 2));
     let fix = [
@@ -130,7 +168,12 @@ fn remedies_change_only_the_port(node: &Node, report: &Value) {
         "--level",
         "disruptive",
     ];
-    let fixed = node.command(&fix).unwrap().timeout(Duration::from_secs(300)).run().unwrap();
+    let fixed = node
+        .command(&fix)
+        .unwrap()
+        .timeout(Duration::from_secs(300))
+        .run()
+        .unwrap();
     let said = fixed.stdout + &fixed.stderr;
     assert_eq!(inspect(), before.replace("5433", "5432"), "{said}");
     assert!(!said.contains("tulip"), "{said}");

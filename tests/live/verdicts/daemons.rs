@@ -15,7 +15,13 @@ const PORT: &[&str] = &[
     "7000-8000/udp",
     "1-65535/udp",
 ];
-const SOURCE: &[&str] = &["192.0.2.2", "192.0.2.66", "192.0.2.64/27", "203.0.113.0/24", "192.0.2.0/24"];
+const SOURCE: &[&str] = &[
+    "192.0.2.2",
+    "192.0.2.66",
+    "192.0.2.64/27",
+    "203.0.113.0/24",
+    "192.0.2.0/24",
+];
 
 /// Two nodes without engines; the firewall is on the first one.
 fn nodes() -> (Lab, Wire) {
@@ -38,13 +44,18 @@ pub(super) fn firewalld(seeds: &[u64], tally: &mut Tally) {
     for seed in seeds {
         let (zones, panic) = zones(&mut Dice::new(*seed));
         for (name, text) in &zones {
-            node.write_file(&format!("/etc/firewalld/zones/{name}.xml"), text.as_bytes()).unwrap();
+            node.write_file(&format!("/etc/firewalld/zones/{name}.xml"), text.as_bytes())
+                .unwrap();
         }
         node.shell("firewall-cmd -q --reload", &[]).unwrap();
         if panic {
             node.shell("firewall-cmd -q --panic-on", &[]).unwrap();
         }
-        compare(&mut wire, &format!("firewalld {seed}: {zones:?} panic {panic}"), tally);
+        compare(
+            &mut wire,
+            &format!("firewalld {seed}: {zones:?} panic {panic}"),
+            tally,
+        );
         node.shell(
             "rm -rf /etc/firewalld/zones; if [ $1 = true ]; then firewall-cmd -q --panic-off; fi",
             &[&panic.to_string()],
@@ -57,8 +68,14 @@ pub(super) fn firewalld(seeds: &[u64], tally: &mut Tally) {
 /// Zones as firewalld stores them, and whether panic mode is on.
 fn zones(dice: &mut Dice) -> (Vec<(&'static str, String)>, bool) {
     let zone = |dice: &mut Dice, bound: String| {
-        let target =
-            dice.one(&["", "", "", " target=\"DROP\"", " target=\"ACCEPT\"", " target=\"%%REJECT%%\""]);
+        let target = dice.one(&[
+            "",
+            "",
+            "",
+            " target=\"DROP\"",
+            " target=\"ACCEPT\"",
+            " target=\"%%REJECT%%\"",
+        ]);
         let mut text = format!(
             "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<zone{target}>\n<short>lab</short>\n{bound}"
         );
@@ -84,8 +101,16 @@ fn zones(dice: &mut Dice) -> (Vec<(&'static str, String)>, bool) {
                 1 => format!("<source address=\"{}\"/>", dice.one(SOURCE)),
                 _ => format!("<source address=\"{}\" invert=\"True\"/>", dice.one(SOURCE)),
             };
-            let family = if source.is_empty() && dice.percent(50) { "" } else { " family=\"ipv4\"" };
-            let first = if dice.percent(30) { " priority=\"-10\"" } else { "" };
+            let family = if source.is_empty() && dice.percent(50) {
+                ""
+            } else {
+                " family=\"ipv4\""
+            };
+            let first = if dice.percent(30) {
+                " priority=\"-10\""
+            } else {
+                ""
+            };
             let done = dice.one(&[
                 "<accept/>",
                 "<drop/>",
@@ -131,13 +156,24 @@ fn rules(dice: &mut Dice) -> String {
     let mut script = String::new();
     for way in ["incoming", "outgoing"] {
         if dice.percent(40) {
-            script += &format!("ufw default {} {way}\n", dice.one(&["allow", "deny", "reject"]));
+            script += &format!(
+                "ufw default {} {way}\n",
+                dice.one(&["allow", "deny", "reject"])
+            );
         }
     }
     for _ in 0..=dice.below(4) {
         let (number, protocol) = dice.one(PORT).split_once('/').unwrap();
         let number = number.replace('-', ":");
-        let deed = dice.one(&["allow", "allow", "deny", "reject", "limit", "allow in on eth0", "deny out"]);
+        let deed = dice.one(&[
+            "allow",
+            "allow",
+            "deny",
+            "reject",
+            "limit",
+            "allow in on eth0",
+            "deny out",
+        ]);
         let from = match dice.below(2) {
             0 => "any",
             _ => dice.one(SOURCE),

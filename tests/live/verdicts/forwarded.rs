@@ -53,7 +53,9 @@ pub(super) fn load(machine: &Machine, tool: Tool, seed: u64) -> Result<String, (
         if tool == Tool::IptablesLegacy {
             run(&["iptables-legacy-restore"], rules)?;
         } else {
-            machine.run(&["nft", "-f", "-"], "flush ruleset\n".into()).unwrap();
+            machine
+                .run(&["nft", "-f", "-"], "flush ruleset\n".into())
+                .unwrap();
             run(&["iptables-nft-restore"], rules)?;
         }
     }
@@ -79,12 +81,18 @@ fn of_nft(dice: &mut Dice) -> String {
     let text = fitted(&nft::ruleset(dice));
     ["input", "output", "prerouting"]
         .iter()
-        .fold(text, |text, hook| text.replace(&format!("filter hook {hook}"), "filter hook forward"))
+        .fold(text, |text, hook| {
+            text.replace(&format!("filter hook {hook}"), "filter hook forward")
+        })
 }
 
 fn of_iptables(dice: &mut Dice) -> String {
     let engine = dice.percent(50);
-    let user = if engine && dice.percent(60) { "DOCKER-USER" } else { "FORWARD" };
+    let user = if engine && dice.percent(60) {
+        "DOCKER-USER"
+    } else {
+        "FORWARD"
+    };
     let mut text = String::new();
     for table in fitted(&iptables::ruleset(dice, false)).split_inclusive("COMMIT\n") {
         let name = table.lines().next().unwrap_or_default();
@@ -95,7 +103,9 @@ fn of_iptables(dice: &mut Dice) -> String {
         for line in table.lines().filter(|line| *line != "COMMIT") {
             let moved = ["INPUT", "OUTPUT", "PREROUTING"]
                 .iter()
-                .fold(line.to_owned(), |line, chain| line.replace(&format!("-A {chain} "), "-A FORWARD "));
+                .fold(line.to_owned(), |line, chain| {
+                    line.replace(&format!("-A {chain} "), "-A FORWARD ")
+                });
             match moved.strip_prefix("-A FORWARD ") {
                 // A forwarded packet has no socket owner, and older iptables refuses such a rule.
                 Some(rule) if rule.contains("-m owner ") => {}

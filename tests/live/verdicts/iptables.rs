@@ -2,8 +2,18 @@
 
 use super::dice::Dice;
 
-const PORT: &[&str] =
-    &["22", "2377", "4789", "7946", "2376:2378", "7000:8000", ":1023", "4000:", "9100", "2377:7946"];
+const PORT: &[&str] = &[
+    "22",
+    "2377",
+    "4789",
+    "7946",
+    "2376:2378",
+    "7000:8000",
+    ":1023",
+    "4000:",
+    "9100",
+    "2377:7946",
+];
 
 /// The sets that rules match, in the format of `ipset restore`.
 pub(super) const SETS: &str = "\
@@ -35,7 +45,11 @@ pub(super) fn ruleset(dice: &mut Dice, v6: bool) -> String {
     let mut text = String::new();
     for (table, often, chains) in [
         ("raw", 25, &["PREROUTING", "OUTPUT"][..]),
-        ("mangle", 25, &["PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"]),
+        (
+            "mangle",
+            25,
+            &["PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"],
+        ),
         ("nat", 20, &["POSTROUTING"]),
         ("filter", 96, &["INPUT", "FORWARD", "OUTPUT"]),
     ] {
@@ -60,15 +74,25 @@ impl Table {
                 "nat" => 0,
                 _ => 4,
             };
-            text += &format!(":{chain} {} [0:0]\n", if dice.percent(drops) { "DROP" } else { "ACCEPT" });
+            text += &format!(
+                ":{chain} {} [0:0]\n",
+                if dice.percent(drops) {
+                    "DROP"
+                } else {
+                    "ACCEPT"
+                }
+            );
         }
-        let users: Vec<String> = (0..dice.below(4)).map(|number| format!("swarm-{number}")).collect();
+        let users: Vec<String> = (0..dice.below(4))
+            .map(|number| format!("swarm-{number}"))
+            .collect();
         for user in &users {
             text += &format!(":{user} - [0:0]\n");
         }
         for chain in chains {
             if dice.percent(40) && self.name == "filter" {
-                text += &format!("-A {chain} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n");
+                text +=
+                    &format!("-A {chain} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n");
             }
             if dice.percent(20) && *chain == "INPUT" {
                 text += "-A INPUT -i lo -j ACCEPT\n";
@@ -108,17 +132,31 @@ impl Table {
                 words.push(self.question(dice, about, base, protocol));
             }
         }
-        let always = words.iter().all(|word| word.is_empty() || word.starts_with("-A"));
+        let always = words
+            .iter()
+            .all(|word| word.is_empty() || word.starts_with("-A"));
         words.push(self.target(dice, base, protocol, below, always));
         words.retain(|word| !word.is_empty());
         words.join(" ") + "\n"
     }
 
-    fn question(&self, dice: &mut Dice, about: usize, base: Option<&str>, protocol: Option<&str>) -> String {
+    fn question(
+        &self,
+        dice: &mut Dice,
+        about: usize,
+        base: Option<&str>,
+        protocol: Option<&str>,
+    ) -> String {
         let not = if dice.percent(25) { "! " } else { "" };
         let net = |dice: &mut Dice| {
             if self.v6 {
-                dice.one(&["2001:db8::2", "2001:db8::/64", "2001:db8::1/128", "2001:db8:9::/48"]).to_owned()
+                dice.one(&[
+                    "2001:db8::2",
+                    "2001:db8::/64",
+                    "2001:db8::1/128",
+                    "2001:db8:9::/48",
+                ])
+                .to_owned()
             } else {
                 dice.one(&[
                     "192.0.2.2",
@@ -137,7 +175,10 @@ impl Table {
             0..=3 => format!("{not}-s {}", net(dice)),
             4 => format!("{not}-d {}", net(dice)),
             5 if base.is_none_or(|base| matches!(base, "INPUT" | "PREROUTING" | "FORWARD")) => {
-                format!("{not}-i {}", dice.one(&["eth0", "eth+", "lo", "docker0", "wg+"]))
+                format!(
+                    "{not}-i {}",
+                    dice.one(&["eth0", "eth+", "lo", "docker0", "wg+"])
+                )
             }
             6 if base.is_some_and(|base| matches!(base, "OUTPUT" | "POSTROUTING" | "FORWARD")) => {
                 format!("{not}-o {}", dice.one(&["eth0", "eth+", "lo", "docker0"]))
@@ -160,11 +201,18 @@ impl Table {
                 "-m state {not}--state {}",
                 dice.one(&["NEW", "ESTABLISHED", "RELATED,ESTABLISHED", "INVALID"])
             ),
-            11 => format!("-m mark {not}--mark {}", dice.one(&["1", "0", "0x1/0x1", "5/0xff"])),
+            11 => format!(
+                "-m mark {not}--mark {}",
+                dice.one(&["1", "0", "0x1/0x1", "5/0xff"])
+            ),
             12 => format!(
                 "-m addrtype {not}{}",
                 dice.one(if self.v6 {
-                    &["--dst-type LOCAL", "--src-type LOCAL", "--dst-type MULTICAST"]
+                    &[
+                        "--dst-type LOCAL",
+                        "--src-type LOCAL",
+                        "--dst-type MULTICAST",
+                    ]
                 } else {
                     &[
                         "--dst-type LOCAL",
@@ -195,10 +243,13 @@ impl Table {
                     "--tcp-option 2",
                 ])
                 .to_owned(),
-            15 => format!("-m comment --comment {}", dice.one(&["swarm", "\"the swarm\""])),
-            16 if self.v6 && dice.percent(40) => {
-                dice.one(&["-m rt --rt-type 0", "-m frag --fragfirst"]).to_owned()
-            }
+            15 => format!(
+                "-m comment --comment {}",
+                dice.one(&["swarm", "\"the swarm\""])
+            ),
+            16 if self.v6 && dice.percent(40) => dice
+                .one(&["-m rt --rt-type 0", "-m frag --fragfirst"])
+                .to_owned(),
             16 => dice
                 .one(&[
                     "-m pkttype --pkt-type unicast",
@@ -232,7 +283,14 @@ impl Table {
                     "-m physdev --physdev-is-bridged",
                     "-m physdev ! --physdev-is-bridged",
                 ])
-                .replace("-m ttl --ttl-gt 1", if self.v6 { "-m hl --hl-gt 1" } else { "-m ttl --ttl-gt 1" })
+                .replace(
+                    "-m ttl --ttl-gt 1",
+                    if self.v6 {
+                        "-m hl --hl-gt 1"
+                    } else {
+                        "-m ttl --ttl-gt 1"
+                    },
+                )
                 .replace(
                     "-m mac --mac-source 02:00:00:00:00:02",
                     if matches!(base, Some("INPUT" | "PREROUTING" | "FORWARD")) {
@@ -243,9 +301,20 @@ impl Table {
                 )
                 .replace(
                     "-m rpfilter --invert",
-                    if base == Some("PREROUTING") { "-m rpfilter --invert" } else { "" },
+                    if base == Some("PREROUTING") {
+                        "-m rpfilter --invert"
+                    } else {
+                        ""
+                    },
                 )
-                .replace("-m rpfilter", if base == Some("PREROUTING") { "-m rpfilter" } else { "" }),
+                .replace(
+                    "-m rpfilter",
+                    if base == Some("PREROUTING") {
+                        "-m rpfilter"
+                    } else {
+                        ""
+                    },
+                ),
             19 if dice.percent(40) => dice
                 .one(&[
                     "-m limit --limit 10000/s --limit-burst 10000",
@@ -271,14 +340,19 @@ impl Table {
                     0 => ("nodes", &["src", "dst", "src,dst"]),
                     1 => ("ports", &["dst", "src"]),
                     2 => ("pairs", &["src,dst", "dst,dst", "src"]),
-                    3 if base.is_none_or(|base| matches!(base, "INPUT" | "PREROUTING" | "FORWARD")) => {
+                    3 if base
+                        .is_none_or(|base| matches!(base, "INPUT" | "PREROUTING" | "FORWARD")) =>
+                    {
                         ("links", &["src,src"])
                     }
                     _ => ("several", &["src"]),
                 };
                 format!("-m set {not}--match-set {set} {}", dice.one(ends))
             }
-            21 => format!("-m set {not}--match-set nodes6 {}", dice.one(&["src", "dst"])),
+            21 => format!(
+                "-m set {not}--match-set nodes6 {}",
+                dice.one(&["src", "dst"])
+            ),
             _ => String::new(),
         }
     }
@@ -293,18 +367,22 @@ impl Table {
     ) -> String {
         let jump = |dice: &mut Dice| match below {
             [] => String::new(),
-            many => format!("-{} {}", dice.one(&["j", "j", "g"]), many[dice.below(many.len())]),
+            many => format!(
+                "-{} {}",
+                dice.one(&["j", "j", "g"]),
+                many[dice.below(many.len())]
+            ),
         };
         if always && dice.percent(75) {
             return jump(dice);
         }
         match (self.name, dice.below(18)) {
-            ("nat", 0..=9) if base == Some("POSTROUTING") => {
-                dice.one(&["-j MASQUERADE", "-j ACCEPT", "-j RETURN"]).to_owned()
-            }
-            ("raw", 0..=2) if base.is_some() => {
-                dice.one(&["-j NOTRACK", "-j CT --notrack", "-j TRACE"]).to_owned()
-            }
+            ("nat", 0..=9) if base == Some("POSTROUTING") => dice
+                .one(&["-j MASQUERADE", "-j ACCEPT", "-j RETURN"])
+                .to_owned(),
+            ("raw", 0..=2) if base.is_some() => dice
+                .one(&["-j NOTRACK", "-j CT --notrack", "-j TRACE"])
+                .to_owned(),
             ("mangle", 0..=4) => dice
                 .one(&[
                     "-j MARK --set-mark 1",
@@ -318,9 +396,9 @@ impl Table {
                 .to_owned(),
             ("filter", 0..=2) => match protocol {
                 Some("tcp") if dice.percent(40) => "-j REJECT --reject-with tcp-reset".into(),
-                _ if self.v6 => {
-                    dice.one(&["-j REJECT", "-j REJECT --reject-with icmp6-adm-prohibited"]).to_owned()
-                }
+                _ if self.v6 => dice
+                    .one(&["-j REJECT", "-j REJECT --reject-with icmp6-adm-prohibited"])
+                    .to_owned(),
                 _ => dice
                     .one(&[
                         "-j REJECT",
@@ -336,7 +414,12 @@ impl Table {
             (_, 6..=10) => "-j ACCEPT".into(),
             (_, 11) => "-j RETURN".into(),
             (_, 12) => dice
-                .one(&["-j LOG --log-prefix \"no \"", "-j NFLOG --nflog-group 5", "", "-j AUDIT --type drop"])
+                .one(&[
+                    "-j LOG --log-prefix \"no \"",
+                    "-j NFLOG --nflog-group 5",
+                    "",
+                    "-j AUDIT --type drop",
+                ])
                 .to_owned(),
             _ => jump(dice),
         }
@@ -348,10 +431,24 @@ fn ports(dice: &mut Dice, protocol: &str) -> String {
     match dice.below(10) {
         0 | 1 => {
             let side = dice.one(&["--dports", "--dports", "--dports", "--ports", "--sports"]);
-            let ports = dice.some(4, &["22", "2377", "7946", "4789", "7000:7999", "60000:65535", "1:21"]);
+            let ports = dice.some(
+                4,
+                &[
+                    "22",
+                    "2377",
+                    "7946",
+                    "4789",
+                    "7000:7999",
+                    "60000:65535",
+                    "1:21",
+                ],
+            );
             format!("-m multiport {not}{side} {}", ports.join(","))
         }
-        2 => format!("-m {protocol} {not}--sport {}", dice.one(&["32768:65535", "1024:", "7946"])),
+        2 => format!(
+            "-m {protocol} {not}--sport {}",
+            dice.one(&["32768:65535", "1024:", "7946"])
+        ),
         3 => String::new(),
         _ => format!("-m {protocol} {not}--dport {}", dice.one(PORT)),
     }

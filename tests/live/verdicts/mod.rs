@@ -99,12 +99,24 @@ fn the_kernel_does_what_the_doctor_says() {
         swarm_lab::skip("not root");
         return;
     }
-    let number = |name: &str| env::var(name).ok().map(|value| value.parse::<u64>().unwrap());
-    let (first, count) = (number("SWARM_DOCTOR_SEED").unwrap_or(1), number("SWARM_DOCTOR_RULESETS"));
+    let number = |name: &str| {
+        env::var(name)
+            .ok()
+            .map(|value| value.parse::<u64>().unwrap())
+    };
+    let (first, count) = (
+        number("SWARM_DOCTOR_SEED").unwrap_or(1),
+        number("SWARM_DOCTOR_RULESETS"),
+    );
     let mut of_tool: BTreeMap<Tool, Vec<u64>> = BTreeMap::new();
     for seed in first..first + count.unwrap_or(RULESETS) {
-        let tool =
-            [Tool::Nft, Tool::IptablesNft, Tool::Nft, Tool::IptablesLegacy, Tool::Both][(seed % 5) as usize];
+        let tool = [
+            Tool::Nft,
+            Tool::IptablesNft,
+            Tool::Nft,
+            Tool::IptablesLegacy,
+            Tool::Both,
+        ][(seed % 5) as usize];
         of_tool.entry(tool).or_default().push(seed);
     }
     let began = Instant::now();
@@ -129,16 +141,24 @@ fn the_kernel_does_what_the_doctor_says() {
         }
         tallies
     };
-    let daemons: [Daemon; 2] = [(Tool::Firewalld, daemons::firewalld, 10), (Tool::Ufw, daemons::ufw, 8)];
+    let daemons: [Daemon; 2] = [
+        (Tool::Firewalld, daemons::firewalld, 10),
+        (Tool::Ufw, daemons::ufw, 8),
+    ];
     let missing = swarm_lab::missing();
     if !missing.is_empty() {
         swarm_lab::skip(&format!("firewalld and ufw: {}", missing.join(", ")));
     }
     std::thread::scope(|scope| {
-        let daemons = if missing.is_empty() && count != Some(1) { &daemons[..] } else { &[] };
+        let daemons = if missing.is_empty() && count != Some(1) {
+            &daemons[..]
+        } else {
+            &[]
+        };
         let of_daemons = daemons.iter().map(|(tool, run, few)| {
-            let seeds: Vec<u64> =
-                (first..).take((count.unwrap_or(RULESETS) as usize / 32).max(*few)).collect();
+            let seeds: Vec<u64> = (first..)
+                .take((count.unwrap_or(RULESETS) as usize / 32).max(*few))
+                .collect();
             scope.spawn(move || {
                 let mut tally = Tally::default();
                 run(&seeds, &mut tally);
@@ -161,16 +181,27 @@ fn the_kernel_forwards_what_the_doctor_says() {
         swarm_lab::skip("not root");
         return;
     }
-    let number = |name: &str| env::var(name).ok().map(|value| value.parse::<u64>().unwrap());
-    let (first, count) = (number("SWARM_DOCTOR_SEED").unwrap_or(1), number("SWARM_DOCTOR_RULESETS"));
+    let number = |name: &str| {
+        env::var(name)
+            .ok()
+            .map(|value| value.parse::<u64>().unwrap())
+    };
+    let (first, count) = (
+        number("SWARM_DOCTOR_SEED").unwrap_or(1),
+        number("SWARM_DOCTOR_RULESETS"),
+    );
     let mut tallies: BTreeMap<Tool, Tally> = BTreeMap::new();
-    for (at, tool) in [Tool::Nft, Tool::IptablesNft, Tool::IptablesLegacy].into_iter().enumerate() {
+    for (at, tool) in [Tool::Nft, Tool::IptablesNft, Tool::IptablesLegacy]
+        .into_iter()
+        .enumerate()
+    {
         let tally = tallies.entry(tool).or_default();
         let wire = || Wire::new(&addresses(&OWN[..1]), &addresses(&PEERS[..2]))?.with_one_behind();
         let mut wire = wire().unwrap();
         let seeds = first..first + count.unwrap_or(FORWARDED);
         for seed in seeds.filter(|seed| seed % 3 == at as u64) {
-            let name = format!("SWARM_DOCTOR_SEED={seed} SWARM_DOCTOR_RULESETS=1 ({tool}, forwarded)");
+            let name =
+                format!("SWARM_DOCTOR_SEED={seed} SWARM_DOCTOR_RULESETS=1 ({tool}, forwarded)");
             match forwarded::load(&wire.here, tool, seed) {
                 Ok(text) => compare(&mut wire, &format!("{name}\n{text}"), tally),
                 Err((text, why)) => {
@@ -209,13 +240,19 @@ fn print_table(tallies: &BTreeMap<Tool, Tally>) {
 
 /// Fails if a verdict was wrong or too many rulesets were refused.
 fn hold(tallies: &BTreeMap<Tool, Tally>) {
-    let wrong: Vec<_> = tallies.values().flat_map(|tally| &tally.contradictions).collect();
+    let wrong: Vec<_> = tallies
+        .values()
+        .flat_map(|tally| &tally.contradictions)
+        .collect();
     for one in wrong.iter().take(5) {
         println!("{one}\n");
     }
     assert!(wrong.is_empty(), "{} contradictions", wrong.len());
     for (tool, tally) in tallies {
-        assert!(tally.refused * 20 <= tally.rulesets, "{tool} takes too few rulesets");
+        assert!(
+            tally.refused * 20 <= tally.rulesets,
+            "{tool} takes too few rulesets"
+        );
     }
 }
 
@@ -239,23 +276,39 @@ fn load(machine: &Machine, tool: Tool, seed: u64) -> Result<String, (String, Str
     if matches!(tool, Tool::IptablesLegacy | Tool::Both) {
         // Flush tables that the ruleset does not contain.
         let whole = |given: String| {
-            ["raw", "mangle", "nat", "filter"].iter().fold(given.clone(), |text, table| {
-                if given.contains(&format!("*{table}\n")) {
-                    text
-                } else {
-                    format!("{text}*{table}\n{}COMMIT\n", accepting(table))
-                }
-            })
+            ["raw", "mangle", "nat", "filter"]
+                .iter()
+                .fold(given.clone(), |text, table| {
+                    if given.contains(&format!("*{table}\n")) {
+                        text
+                    } else {
+                        format!("{text}*{table}\n{}COMMIT\n", accepting(table))
+                    }
+                })
         };
-        run(&["iptables-legacy-restore"], whole(iptables::ruleset(&mut dice, false)))?;
-        run(&["ip6tables-legacy-restore"], whole(iptables::ruleset(&mut dice, true)))?;
+        run(
+            &["iptables-legacy-restore"],
+            whole(iptables::ruleset(&mut dice, false)),
+        )?;
+        run(
+            &["ip6tables-legacy-restore"],
+            whole(iptables::ruleset(&mut dice, true)),
+        )?;
     }
     match tool {
         Tool::Nft | Tool::Both => run(&["nft", "-f", "-"], nft::ruleset(&mut dice))?,
         Tool::IptablesNft => {
-            machine.run(&["nft", "-f", "-"], "flush ruleset\n".into()).unwrap();
-            run(&["iptables-nft-restore"], iptables::ruleset(&mut dice, false))?;
-            run(&["ip6tables-nft-restore"], iptables::ruleset(&mut dice, true))?;
+            machine
+                .run(&["nft", "-f", "-"], "flush ruleset\n".into())
+                .unwrap();
+            run(
+                &["iptables-nft-restore"],
+                iptables::ruleset(&mut dice, false),
+            )?;
+            run(
+                &["ip6tables-nft-restore"],
+                iptables::ruleset(&mut dice, true),
+            )?;
         }
         Tool::IptablesLegacy | Tool::Firewalld | Tool::Ufw => {}
     }
@@ -270,18 +323,32 @@ fn without_what_is_refused(
 ) -> (String, Result<(), String>) {
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     loop {
-        let text = lines.iter().map(|line| format!("{line}\n")).collect::<String>();
+        let text = lines
+            .iter()
+            .map(|line| format!("{line}\n"))
+            .collect::<String>();
         let why = match machine.run(words, text.clone()) {
             Ok(_) => return (text, Ok(())),
             Err(why) => why,
         };
-        let number = ["/dev/stdin:", "at line: ", "line "].iter().find_map(|before| {
-            let digits = why.split_once(before)?.1.split(|c: char| !c.is_ascii_digit()).next()?;
-            digits.parse::<usize>().ok()
-        });
+        let number = ["/dev/stdin:", "at line: ", "line "]
+            .iter()
+            .find_map(|before| {
+                let digits = why
+                    .split_once(before)?
+                    .1
+                    .split(|c: char| !c.is_ascii_digit())
+                    .next()?;
+                digits.parse::<usize>().ok()
+            });
         match number.and_then(|number| lines.get_mut(number - 1)) {
-            Some(line) if line.starts_with("-A") || words[0] == "nft" && !line.contains("chain") => {
-                println!("left out: {line}: {}", why.lines().next().unwrap_or_default());
+            Some(line)
+                if line.starts_with("-A") || words[0] == "nft" && !line.contains("chain") =>
+            {
+                println!(
+                    "left out: {line}: {}",
+                    why.lines().next().unwrap_or_default()
+                );
                 line.clear();
             }
             _ => return (text, Err(why)),
@@ -296,7 +363,10 @@ fn accepting(table: &str) -> String {
         "nat" => &["PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"],
         _ => &["PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"],
     };
-    chains.iter().map(|chain| format!(":{chain} ACCEPT [0:0]\n")).collect()
+    chains
+        .iter()
+        .map(|chain| format!(":{chain} ACCEPT [0:0]\n"))
+        .collect()
 }
 
 /// The rules as the doctor collects them.
@@ -326,10 +396,16 @@ fn collected(machine: &Machine) -> Ruleset {
             listen: Duration::ZERO,
             needs: vec![FactGroup::Firewall],
         };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         let session = Session::new(options);
         let artifact = &runtime.block_on(session.artifacts(FactGroup::Firewall))[0];
-        let content = artifact.content.as_ref().unwrap_or_else(|| panic!("{:?}", artifact.entry));
+        let content = artifact
+            .content
+            .as_ref()
+            .unwrap_or_else(|| panic!("{:?}", artifact.entry));
         serde_json::from_slice(content).unwrap()
     })
 }
@@ -338,14 +414,20 @@ fn collected(machine: &Machine) -> Ruleset {
 fn compare(wire: &mut Wire, name: &str, tally: &mut Tally) {
     let rules = collected(&wire.here);
     let questions = wire.questions();
-    let said: Vec<_> = questions.iter().map(|asked| said(&rules, wire, asked)).collect();
+    let said: Vec<_> = questions
+        .iter()
+        .map(|asked| said(&rules, wire, asked))
+        .collect();
     let comes: Vec<_> = said.iter().map(|said| *said == Said::Comes).collect();
     let seen = wire.send(&questions, &comes);
     tally.rulesets += 1;
     let counted = counted(&wire.here);
     let mut named: BTreeMap<&RuleName, u64> = BTreeMap::new();
     for said in &said {
-        if let Said::Ends { rule: Some(rule), .. } = said {
+        if let Said::Ends {
+            rule: Some(rule), ..
+        } = said
+        {
             *named.entry(rule).or_default() += 1;
         }
     }
@@ -353,9 +435,9 @@ fn compare(wire: &mut Wire, name: &str, tally: &mut Tally) {
         if let Some(packets) = counted.get(rule) {
             tally.named += 1;
             if packets < &times {
-                tally
-                    .contradictions
-                    .push(format!("{rule:?} is named {times} times and counted {packets}: {name}"));
+                tally.contradictions.push(format!(
+                    "{rule:?} is named {times} times and counted {packets}: {name}"
+                ));
             }
         }
     }
@@ -363,7 +445,10 @@ fn compare(wire: &mut Wire, name: &str, tally: &mut Tally) {
         tally.questions += 1;
         let holds = match said {
             Said::Comes => seen == Seen::Came,
-            Said::Ends { notified: Some(false), .. } => seen == Seen::Lost,
+            Said::Ends {
+                notified: Some(false),
+                ..
+            } => seen == Seen::Lost,
             // The ICMP error or RST may be dropped as well.
             Said::Ends { .. } => seen != Seen::Came,
             Said::Open(on) => {
@@ -372,38 +457,77 @@ fn compare(wire: &mut Wire, name: &str, tally: &mut Tally) {
                 true
             }
         };
-        tally.notified +=
-            usize::from(matches!(said, Said::Ends { notified: Some(true), .. }) && seen == Seen::Notified);
+        tally.notified += usize::from(
+            matches!(
+                said,
+                Said::Ends {
+                    notified: Some(true),
+                    ..
+                }
+            ) && seen == Seen::Notified,
+        );
         if !holds {
-            tally.contradictions.push(format!("{asked:?}: said {said:?}, seen {seen:?}: {name}"));
+            tally
+                .contradictions
+                .push(format!("{asked:?}: said {said:?}, seen {seen:?}: {name}"));
         }
     }
 }
 
 /// The packet counter of each nftables rule that has one.
 fn counted(machine: &Machine) -> BTreeMap<RuleName, u64> {
-    let listed = machine.run(&["nft", "-j", "list", "ruleset"], String::new()).unwrap_or_default();
+    let listed = machine
+        .run(&["nft", "-j", "list", "ruleset"], String::new())
+        .unwrap_or_default();
     let listed: Value = serde_json::from_str(&listed).unwrap_or_default();
-    let rules = listed["nftables"].as_array().into_iter().flatten().filter_map(|one| one.get("rule"));
+    let rules = listed["nftables"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|one| one.get("rule"));
     let counter = |rule: &Value| {
-        let packets =
-            rule["expr"].as_array()?.iter().rev().find_map(|expr| expr["counter"]["packets"].as_u64())?;
+        let packets = rule["expr"]
+            .as_array()?
+            .iter()
+            .rev()
+            .find_map(|expr| expr["counter"]["packets"].as_u64())?;
         let text = |key: &str| rule[key].as_str().map(str::to_owned);
-        Some(((text("family")?, text("table")?, rule["handle"].as_u64()?), packets))
+        Some((
+            (text("family")?, text("table")?, rule["handle"].as_u64()?),
+            packets,
+        ))
     };
     rules.filter_map(counter).collect()
 }
 
 fn said(rules: &Ruleset, wire: &Wire, asked: &Question) -> Said {
     let by = |place: &Location<'_>| {
-        let rule = place.rule.map_or_else(|| "policy".to_owned(), |(_, rule)| rule.as_nft(place.table));
-        format!("{} {} {}: {rule}", place.table.family, place.table.name, place.chain.name)
+        let rule = place
+            .rule
+            .map_or_else(|| "policy".to_owned(), |(_, rule)| rule.as_nft(place.table));
+        format!(
+            "{} {} {}: {rule}",
+            place.table.family, place.table.name, place.chain.name
+        )
     };
     match evaluate(rules, &wire.packet(asked, Flow::New)) {
-        Outcome::Blocked { location: place, rejected, maybe_dropped_earlier } => {
-            let rule = if !maybe_dropped_earlier && !place.table.legacy { place.rule } else { None };
-            let rule =
-                rule.map(|(_, rule)| (place.table.family.to_string(), place.table.name.clone(), rule.handle));
+        Outcome::Blocked {
+            location: place,
+            rejected,
+            maybe_dropped_earlier,
+        } => {
+            let rule = if !maybe_dropped_earlier && !place.table.legacy {
+                place.rule
+            } else {
+                None
+            };
+            let rule = rule.map(|(_, rule)| {
+                (
+                    place.table.family.to_string(),
+                    place.table.name.clone(),
+                    rule.handle,
+                )
+            });
             Said::Ends {
                 notified: (!maybe_dropped_earlier).then_some(rejected.is_some()),
                 by: by(&place),
@@ -418,8 +542,14 @@ fn said(rules: &Ruleset, wire: &Wire, asked: &Question) -> Said {
             for flow in [Flow::Answer, Flow::Further] {
                 match evaluate(rules, &wire.packet(asked, flow)) {
                     Outcome::Passes => {}
-                    Outcome::Blocked { location: place, .. } => {
-                        return Said::Ends { notified: None, by: by(&place), rule: None };
+                    Outcome::Blocked {
+                        location: place, ..
+                    } => {
+                        return Said::Ends {
+                            notified: None,
+                            by: by(&place),
+                            rule: None,
+                        };
                     }
                     Outcome::Undetermined { depends_on: on, .. } => said = Said::Open(on),
                     Outcome::Redirected { how, .. } => said = Said::Open(how.to_owned()),

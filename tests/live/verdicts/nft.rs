@@ -21,8 +21,12 @@ pub(super) fn ruleset(dice: &mut Dice) -> String {
         text += &everyday(dice);
     }
     for number in 0..=dice.below(2) {
-        let (family, sees) =
-            [("inet", Sees::Both), ("ip", Sees::V4), ("inet", Sees::Both), ("ip6", Sees::V6)][dice.below(4)];
+        let (family, sees) = [
+            ("inet", Sees::Both),
+            ("ip", Sees::V4),
+            ("inet", Sees::Both),
+            ("ip6", Sees::V6),
+        ][dice.below(4)];
         text += &table(dice, family, sees, number);
     }
     if dice.percent(12) {
@@ -62,7 +66,10 @@ fn everyday(dice: &mut Dice) -> String {
             _ => String::new(),
         };
         let protocol = protocol(dice);
-        rules.push(format!("{from}{} accept", ports(dice, protocol).replace("@ports", "{ 22, 7946 }")));
+        rules.push(format!(
+            "{from}{} accept",
+            ports(dice, protocol).replace("@ports", "{ 22, 7946 }")
+        ));
     }
     format!(
         "table inet filter {{\nchain input {{ type filter hook input priority filter; policy {policy};\n{}\n{end}\n}}\n}}\n",
@@ -108,7 +115,12 @@ fn table(dice: &mut Dice, family: &str, sees: Sees, number: usize) -> String {
     let users = dice.below(4);
     let names: Vec<String> = (0..users).map(|n| format!("c{n}")).collect();
     for at in (0..users).rev() {
-        let chains = Chains { below: names[at + 1..].to_vec(), sees, hook: None, early: false };
+        let chains = Chains {
+            below: names[at + 1..].to_vec(),
+            sees,
+            hook: None,
+            early: false,
+        };
         let rules = rules(dice, &chains, 5);
         writeln!(text, "chain c{at} {{\n{rules}}}").unwrap();
     }
@@ -123,17 +135,35 @@ fn table(dice: &mut Dice, family: &str, sees: Sees, number: usize) -> String {
         .unwrap();
     }
     for base in 0..=dice.below(3) {
-        let hook = dice.one(&["input", "input", "input", "output", "output", "prerouting", "postrouting"]);
+        let hook = dice.one(&[
+            "input",
+            "input",
+            "input",
+            "output",
+            "output",
+            "prerouting",
+            "postrouting",
+        ]);
         let priority = match hook {
-            "prerouting" | "output" => {
-                dice.one(&["-400", "-300", "-250", "-199", "-150", "-100", "0", "0", "10", "100"])
-            }
+            "prerouting" | "output" => dice.one(&[
+                "-400", "-300", "-250", "-199", "-150", "-100", "0", "0", "10", "100",
+            ]),
             _ => dice.one(&["-150", "-5", "0", "0", "0", "10", "100"]),
         };
-        let early = matches!(hook, "prerouting" | "output") && priority.parse::<i32>().unwrap() < -200;
+        let early =
+            matches!(hook, "prerouting" | "output") && priority.parse::<i32>().unwrap() < -200;
         let policy = if dice.percent(22) { "drop" } else { "accept" };
-        let chains = Chains { below: names.clone(), sees, hook: Some(hook), early };
-        let kind = if hook == "output" && dice.percent(15) { "route" } else { "filter" };
+        let chains = Chains {
+            below: names.clone(),
+            sees,
+            hook: Some(hook),
+            early,
+        };
+        let kind = if hook == "output" && dice.percent(15) {
+            "route"
+        } else {
+            "filter"
+        };
         let mut rules = rules(dice, &chains, 7);
         if dice.percent(40) && !early {
             rules = format!("ct state established,related accept\n{rules}");
@@ -151,7 +181,11 @@ fn table(dice: &mut Dice, family: &str, sees: Sees, number: usize) -> String {
             "oifname \"wg0\" masquerade",
             "meta l4proto tcp accept",
         ]);
-        writeln!(text, "chain n {{ type nat hook postrouting priority srcnat; {rule}; }}").unwrap();
+        writeln!(
+            text,
+            "chain n {{ type nat hook postrouting priority srcnat; {rule}; }}"
+        )
+        .unwrap();
     }
     text + "}\n"
 }
@@ -172,7 +206,9 @@ fn device(dice: &mut Dice) -> String {
 }
 
 fn rules(dice: &mut Dice, chains: &Chains, most: usize) -> String {
-    (0..=dice.below(most)).map(|_| rule(dice, chains) + "\n").collect()
+    (0..=dice.below(most))
+        .map(|_| rule(dice, chains) + "\n")
+        .collect()
 }
 
 fn rule(dice: &mut Dice, chains: &Chains) -> String {
@@ -191,9 +227,12 @@ fn rule(dice: &mut Dice, chains: &Chains) -> String {
         }
     }
     let tcp = protocol == "tcp" && words.iter().any(|word| word.starts_with("tcp"));
-    for aside in
-        ["log prefix \"x \"", "counter name total", "limit rate 10000/second", "quota over 900 mbytes"]
-    {
+    for aside in [
+        "log prefix \"x \"",
+        "counter name total",
+        "limit rate 10000/second",
+        "quota over 900 mbytes",
+    ] {
         let often = match aside {
             "log prefix \"x \"" => 8,
             "counter name total" => 5,

@@ -55,19 +55,33 @@ impl Machine {
             }
         });
         entered.recv().unwrap()?;
-        Ok(Self { tell: Some(tell), thread: Some(thread) })
+        Ok(Self {
+            tell: Some(tell),
+            thread: Some(thread),
+        })
     }
 
     /// Runs a closure in the namespace and waits for its result.
     pub(super) fn run_in<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         let (send, received) = mpsc::channel();
-        self.tell.as_ref().unwrap().send(Box::new(move || drop(send.send(job())))).unwrap();
+        self.tell
+            .as_ref()
+            .unwrap()
+            .send(Box::new(move || drop(send.send(job()))))
+            .unwrap();
         received.recv().unwrap()
     }
 
     /// Runs a program in the namespace with this input; returns its output, or its error message.
-    #[expect(clippy::disallowed_methods, reason = "the packet filter of a test is set by its program")]
-    pub(super) fn run(&self, words: &'static [&'static str], input: String) -> Result<String, String> {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the packet filter of a test is set by its program"
+    )]
+    pub(super) fn run(
+        &self,
+        words: &'static [&'static str],
+        input: String,
+    ) -> Result<String, String> {
         self.run_in(move || {
             let mut child = Command::new(words[0])
                 .args(&words[1..])
@@ -80,7 +94,11 @@ impl Machine {
             drop(child.stdin.take().unwrap().write_all(input.as_bytes()));
             let output = child.wait_with_output().unwrap();
             let said = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-            if output.status.success() { Ok(said(&output.stdout)) } else { Err(said(&output.stderr)) }
+            if output.status.success() {
+                Ok(said(&output.stdout))
+            } else {
+                Err(said(&output.stderr))
+            }
         })
     }
 
@@ -155,10 +173,17 @@ impl Wire {
     pub(super) fn between(here: Machine, there: Machine, own: &[IpAddr], peers: &[IpAddr]) -> Self {
         let mac = |machine: &Machine| machine.run_in(|| mac_address("eth0"));
         let (mac_here, mac_there) = (mac(&here), mac(&there));
-        for (machine, has, knows, at) in [(&here, own, peers, &mac_there), (&there, peers, own, &mac_here)] {
+        for (machine, has, knows, at) in [
+            (&here, own, peers, &mac_there),
+            (&there, peers, own, &mac_here),
+        ] {
             let mut script = "ip link set eth0 up\n".to_owned();
             for addr in has {
-                let (length, flags) = if addr.is_ipv4() { (24, "") } else { (64, "nodad") };
+                let (length, flags) = if addr.is_ipv4() {
+                    (24, "")
+                } else {
+                    (64, "nodad")
+                };
                 script += &format!("ip addr replace {addr}/{length} dev eth0 {flags}\n");
             }
             // Static neighbour entries, so that ARP does not matter.
@@ -171,8 +196,13 @@ impl Wire {
             machine.sh(script);
         }
         let index = here.run_in(|| nix::net::if_::if_nametoindex("eth0").unwrap());
-        let receivers = [&here, &there].map(|machine| machine.run_in(|| listening(Type::DGRAM))).into();
-        let link = Link { name: "eth0".into(), index };
+        let receivers = [&here, &there]
+            .map(|machine| machine.run_in(|| listening(Type::DGRAM)))
+            .into();
+        let link = Link {
+            name: "eth0".into(),
+            index,
+        };
         Self {
             here,
             there,
@@ -203,9 +233,15 @@ impl Wire {
              ip route add default via 172.18.0.1
              echo 1 >/proc/sys/net/ipv4/tcp_synack_retries"
         ));
-        let index = self.here.run_in(|| nix::net::if_::if_nametoindex(BRIDGE).unwrap());
-        self.bridge = Some(Link { name: BRIDGE.into(), index });
-        self.receivers.push(behind.run_in(|| listening(Type::DGRAM)));
+        let index = self
+            .here
+            .run_in(|| nix::net::if_::if_nametoindex(BRIDGE).unwrap());
+        self.bridge = Some(Link {
+            name: BRIDGE.into(),
+            index,
+        });
+        self.receivers
+            .push(behind.run_in(|| listening(Type::DGRAM)));
         self.behind = Some(behind);
         Ok(self)
     }
@@ -241,7 +277,11 @@ impl Wire {
     }
 
     fn own_towards(&self, peer: IpAddr) -> IpAddr {
-        *self.own.iter().find(|addr| addr.is_ipv4() == peer.is_ipv4()).unwrap()
+        *self
+            .own
+            .iter()
+            .find(|addr| addr.is_ipv4() == peer.is_ipv4())
+            .unwrap()
     }
 
     /// One packet.
@@ -256,7 +296,11 @@ impl Wire {
             (Direction::Out, Flow::Answer) => Direction::In,
             (Direction::Forward, Flow::Answer) => Direction::Forward,
         };
-        let (source, destination) = if way == Direction::In { (asked.peer, own) } else { (own, asked.peer) };
+        let (source, destination) = if way == Direction::In {
+            (asked.peer, own)
+        } else {
+            (own, asked.peer)
+        };
         let caller = asked.from_is_known.then_some(asked.from);
         let (source_port, destination_port) = match flow {
             Flow::New | Flow::Further => (caller, Some(asked.port)),
@@ -285,7 +329,11 @@ impl Wire {
         let caller = asked.from_is_known.then_some(asked.from);
         let outside = (asked.peer, Some(self.link.clone()));
         let inside = (BEHIND.into(), self.bridge.clone());
-        let (calls, called) = if asked.published { (outside, inside) } else { (inside, outside) };
+        let (calls, called) = if asked.published {
+            (outside, inside)
+        } else {
+            (inside, outside)
+        };
         let ((source, link), (destination, onward), source_port, destination_port) = match flow {
             Flow::New | Flow::Further => (calls, called, caller, Some(asked.port)),
             Flow::Answer => (called, calls, Some(asked.port), caller),
@@ -310,12 +358,20 @@ impl Wire {
     /// Sends all packets. Waits for those that `comes` expects; the others can arrive in the same time.
     pub(super) fn send(&mut self, questions: &[Question], comes: &[bool]) -> Vec<Seen> {
         let machines = [&self.here, &self.there].into_iter().chain(&self.behind);
-        let answering: Vec<_> = machines.map(|machine| machine.run_in(|| listening(Type::STREAM))).collect();
+        let answering: Vec<_> = machines
+            .map(|machine| machine.run_in(|| listening(Type::STREAM)))
+            .collect();
         let first = self.sent;
         self.sent += u32::try_from(questions.len()).unwrap();
         let mut calls: Vec<Call> = Vec::new();
         for (id, asked) in (first..).zip(questions) {
-            let mut packet = self.packet(&Question { from_is_known: true, ..*asked }, Flow::New);
+            let mut packet = self.packet(
+                &Question {
+                    from_is_known: true,
+                    ..*asked
+                },
+                Flow::New,
+            );
             if asked.published {
                 packet.destination = self.own_towards(asked.peer);
             }
@@ -332,24 +388,35 @@ impl Wire {
         let began = Instant::now();
         let mut grace = None;
         loop {
-            connections
-                .extend(answering.iter().flatten().flat_map(|socket| std::iter::from_fn(|| taken(socket))));
+            connections.extend(
+                answering
+                    .iter()
+                    .flatten()
+                    .flat_map(|socket| std::iter::from_fn(|| taken(socket))),
+            );
             for ear in self.receivers.iter().flatten().chain(&connections) {
                 came.extend(heard(ear));
             }
             calls.iter_mut().for_each(Call::look);
-            let missing = (first..).zip(comes).any(|(id, comes)| *comes && !came.contains(&id));
+            let missing = (first..)
+                .zip(comes)
+                .any(|(id, comes)| *comes && !came.contains(&id));
             match grace {
                 Some(until) if Instant::now() >= until => break,
                 Some(_) => {}
-                None if !missing || began.elapsed() > PATIENCE => grace = Some(Instant::now() + GRACE),
+                None if !missing || began.elapsed() > PATIENCE => {
+                    grace = Some(Instant::now() + GRACE)
+                }
                 None => {}
             }
             std::thread::sleep(Duration::from_micros(300));
         }
         drop(answering);
         let stray: Vec<_> = came.intersection(&self.lost).collect();
-        assert!(stray.is_empty(), "datagrams that were taken for lost came late: {stray:?}");
+        assert!(
+            stray.is_empty(),
+            "datagrams that were taken for lost came late: {stray:?}"
+        );
         let seen = calls.iter().map(|call| {
             if came.contains(&call.id) {
                 Seen::Came
@@ -360,7 +427,12 @@ impl Wire {
             }
         });
         let seen: Vec<_> = seen.collect();
-        self.lost.extend((first..).zip(&seen).filter(|(_, seen)| **seen != Seen::Came).map(|(id, _)| id));
+        self.lost.extend(
+            (first..)
+                .zip(&seen)
+                .filter(|(_, seen)| **seen != Seen::Came)
+                .map(|(id, _)| id),
+        );
         seen
     }
 }
@@ -369,7 +441,10 @@ impl Wire {
 fn mac_address(name: &str) -> String {
     let addrs = nix::ifaddrs::getifaddrs().unwrap();
     let of_it = addrs.filter(|one| one.interface_name == name);
-    let bytes = of_it.filter_map(|one| one.address?.as_link_addr()?.addr()).next().unwrap();
+    let bytes = of_it
+        .filter_map(|one| one.address?.as_link_addr()?.addr())
+        .next()
+        .unwrap();
     bytes.map(|byte| format!("{byte:02x}")).join(":")
 }
 
@@ -382,7 +457,10 @@ fn listening(kind: Type) -> Vec<Socket> {
         // A child of another test holds the sockets of the last round until it calls exec.
         let address = SocketAddr::from(([0_u16; 8], *port)).into();
         let pause = |_: &std::io::Error| std::thread::sleep(Duration::from_millis(20));
-        assert!((0..250).any(|_| socket.bind(&address).inspect_err(pause).is_ok()), "port {port} is in use");
+        assert!(
+            (0..250).any(|_| socket.bind(&address).inspect_err(pause).is_ok()),
+            "port {port} is in use"
+        );
         if kind == Type::STREAM {
             socket.listen(128).unwrap();
         }
@@ -420,14 +498,29 @@ struct Call {
 
 impl Call {
     fn of(packet: &Packet, id: u32) -> Self {
-        let kind = if packet.protocol == Protocol::Tcp { Type::STREAM } else { Type::DGRAM };
-        let socket = Socket::new(Domain::for_address(SocketAddr::new(packet.source, 0)), kind, None).unwrap();
+        let kind = if packet.protocol == Protocol::Tcp {
+            Type::STREAM
+        } else {
+            Type::DGRAM
+        };
+        let socket = Socket::new(
+            Domain::for_address(SocketAddr::new(packet.source, 0)),
+            kind,
+            None,
+        )
+        .unwrap();
         socket.set_nonblocking(true).unwrap();
         let at = |addr, port: Option<u16>| SocketAddr::new(addr, port.unwrap()).into();
         socket.set_reuse_address(true).unwrap();
         socket.bind(&at(packet.source, packet.source_port)).unwrap();
         let to = at(packet.destination, packet.destination_port);
-        let mut call = Self { socket, protocol: packet.protocol, id, sent: false, notified: false };
+        let mut call = Self {
+            socket,
+            protocol: packet.protocol,
+            id,
+            sent: false,
+            notified: false,
+        };
         let done = match packet.protocol {
             Protocol::Tcp => {
                 // Close with RST, so that no FIN has to be delivered.

@@ -31,21 +31,30 @@ pub(crate) fn interface(doctor: Doctor<'_>) -> Result<Interface> {
 
 /// The lines of a part of the help, up to the next empty one.
 fn section<'a>(help: &'a str, title: &'a str) -> impl Iterator<Item = &'a str> {
-    help.lines().skip_while(move |line| *line != title).skip(1).take_while(|line| !line.is_empty())
+    help.lines()
+        .skip_while(move |line| *line != title)
+        .skip(1)
+        .take_while(|line| !line.is_empty())
 }
 
 /// The names of the commands, and their aliases.
 fn subcommands(help: &str) -> impl Iterator<Item = &str> {
-    let names = section(help, "Commands:").filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    let aliases = section(help, "Commands:").filter_map(|line| line.split_once("[alias")?.1.split_once(": "));
+    let names =
+        section(help, "Commands:").filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let aliases =
+        section(help, "Commands:").filter_map(|line| line.split_once("[alias")?.1.split_once(": "));
     let aliases = aliases.flat_map(|(_, list)| list.trim_end_matches(']').split(", "));
-    names.chain(aliases).filter(|name| !["", "help"].contains(name))
+    names
+        .chain(aliases)
+        .filter(|name| !["", "help"].contains(name))
 }
 
 /// The variables of swarm-doctor. The help leaves out the common beginning of most.
 fn variables(help: &str) -> impl Iterator<Item = String> {
     let words = section(help, "Environment:").flat_map(|line| line.split([' ', ',']));
-    let ends = words.map(|word| word.trim_start_matches("SWARM_DOCTOR")).filter(|end| end.starts_with('_'));
+    let ends = words
+        .map(|word| word.trim_start_matches("SWARM_DOCTOR"))
+        .filter(|end| end.starts_with('_'));
     ends.map(|end| format!("variable SWARM_DOCTOR{end}"))
 }
 
@@ -58,15 +67,26 @@ fn options(command: &str, help: &str) -> Vec<String> {
         if text.starts_with('-') && line.len() - text.len() <= 6 {
             let usage = text.split("  ").next().unwrap_or_default();
             let value = if usage.contains('<') { " VALUE" } else { "" };
-            for name in usage.split([' ', ',', '[']).filter(|word| word.starts_with('-')) {
+            for name in usage
+                .split([' ', ',', '['])
+                .filter(|word| word.starts_with('-'))
+            {
                 lines.push(format!("option {command} {name}{value}"));
                 last = Some(name);
             }
         }
-        let described = text.strip_prefix("- ").and_then(|rest| rest.split(':').next());
-        let listed = text.split_once("[possible values: ").and_then(|(_, rest)| rest.split(']').next());
+        let described = text
+            .strip_prefix("- ")
+            .and_then(|rest| rest.split(':').next());
+        let listed = text
+            .split_once("[possible values: ")
+            .and_then(|(_, rest)| rest.split(']').next());
         if let (Some(name), Some(values)) = (last, described.or(listed)) {
-            lines.extend(values.split(", ").map(|value| format!("option {command} {name} = {value}")));
+            lines.extend(
+                values
+                    .split(", ")
+                    .map(|value| format!("option {command} {name} = {value}")),
+            );
         }
     }
     lines

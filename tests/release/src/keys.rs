@@ -11,11 +11,14 @@ pub(crate) fn of_document(path: &str, value: &Value, lines: &mut Interface) {
         Value::Number(_) => "number",
         Value::String(_) => "string",
         Value::Array(items) => {
-            items.iter().for_each(|item| of_document(&format!("{path}[]"), item, lines));
+            items
+                .iter()
+                .for_each(|item| of_document(&format!("{path}[]"), item, lines));
             "array"
         }
         Value::Object(keys) => {
-            keys.iter().for_each(|(key, value)| of_document(&format!("{path}.{key}"), value, lines));
+            keys.iter()
+                .for_each(|(key, value)| of_document(&format!("{path}.{key}"), value, lines));
             "object"
         }
     };
@@ -24,7 +27,12 @@ pub(crate) fn of_document(path: &str, value: &Value, lines: &mut Interface) {
 
 /// Adds each key that a schema allows, and the values of those that have a fixed list.
 pub(crate) fn of_schema(path: &str, schema: &Value, lines: &mut Interface) {
-    Schema { root: schema, entered: Vec::new(), lines }.walk(path, schema);
+    Schema {
+        root: schema,
+        entered: Vec::new(),
+        lines,
+    }
+    .walk(path, schema);
 }
 
 struct Schema<'a> {
@@ -37,7 +45,10 @@ struct Schema<'a> {
 impl<'a> Schema<'a> {
     fn walk(&mut self, path: &str, schema: &'a Value) {
         let list = |key: &str| schema[key].as_array().into_iter().flatten();
-        for value in list("enum").chain(schema.get("const")).filter_map(Value::as_str) {
+        for value in list("enum")
+            .chain(schema.get("const"))
+            .filter_map(Value::as_str)
+        {
             self.lines.insert(format!("{path} = {value}"));
         }
         for (key, below) in schema["properties"].as_object().into_iter().flatten() {
@@ -53,7 +64,9 @@ impl<'a> Schema<'a> {
         for variant in ["allOf", "anyOf", "oneOf"].into_iter().flat_map(list) {
             self.walk(path, variant);
         }
-        if let Some(reference) = schema["$ref"].as_str().filter(|reference| !self.entered.contains(reference))
+        if let Some(reference) = schema["$ref"]
+            .as_str()
+            .filter(|reference| !self.entered.contains(reference))
             && let Some(definition) = self.root.pointer(reference.trim_start_matches('#'))
         {
             self.entered.push(reference);

@@ -57,8 +57,12 @@ END
 
 /// The routes and the keys of the input of programs, of the swarm-doctor that is installed on a node.
 pub fn interface(node: &Node) -> Result<Interface> {
-    let mut lines: Interface =
-        node.exec(&["bash", "-c", ROUTES])?.stdout.lines().map(str::to_owned).collect();
+    let mut lines: Interface = node
+        .exec(&["bash", "-c", ROUTES])?
+        .stdout
+        .lines()
+        .map(str::to_owned)
+        .collect();
     let input = node.shell(INPUT, &[])?;
     if !input.is_empty() {
         keys::of_document("input program", &serde_json::from_str(&input)?, &mut lines);

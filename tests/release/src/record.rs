@@ -11,7 +11,10 @@ const SET: &str = "/root/set";
 
 /// Commands that store a file, with their arguments. The keys in the backup are those of a lab that is then removed.
 const STORED: [(&str, &str); 2] = [
-    ("merge", "-f merged.tar.zst node1.tar.zst node2.tar.zst || test -s merged.tar.zst"),
+    (
+        "merge",
+        "-f merged.tar.zst node1.tar.zst node2.tar.zst || test -s merged.tar.zst",
+    ),
     ("backup", "-f backup.tar.zst"),
 ];
 
@@ -48,7 +51,11 @@ until = 2999-01-31
 
 /// Records what a binary writes and accepts into a new folder. `rules` is the folder with the example rules of the release.
 pub fn record(binary: &Path, rules: &Path, folder: &Path) -> Result<()> {
-    ensure!(!folder.exists(), "{} exists; the set of a release never changes", folder.display());
+    ensure!(
+        !folder.exists(),
+        "{} exists; the set of a release never changes",
+        folder.display()
+    );
     let program = fs::read(binary).with_context(|| format!("cannot read {}", binary.display()))?;
     let lab = Lab::builder().managers(1).workers(1).up()?;
     for node in lab.nodes() {
@@ -61,7 +68,10 @@ pub fn record(binary: &Path, rules: &Path, folder: &Path) -> Result<()> {
     let doctor = |words: &[&str]| node.exec(&[&["env", "-C", SET, "swarm-doctor"], words].concat());
     let mut interface = help::interface(&doctor)?;
     if interface.contains("command rules") {
-        for path in fs::read_dir(rules)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()? {
+        for path in fs::read_dir(rules)?
+            .map(|entry| Ok(entry?.path()))
+            .collect::<Result<Vec<_>>>()?
+        {
             if path.extension().is_some_and(|end| end == "toml")
                 && let Some(name) = path.file_name()
             {
@@ -101,13 +111,20 @@ pub fn record(binary: &Path, rules: &Path, folder: &Path) -> Result<()> {
 /// Bundles before and after a fix, a baseline, a configuration, and in `host/` the receipts with the files that an undo needs.
 fn write_files(node: &Node, worker: &Node) -> Result<()> {
     let in_set = |node: &Node, script: &str| node.shell(&format!("cd {SET}; {script}"), &[]);
-    let collect =
-        |node: &Node, name: &str| in_set(node, &format!("swarm-doctor collect --log-lines 20 -f {name}"));
+    let collect = |node: &Node, name: &str| {
+        in_set(
+            node,
+            &format!("swarm-doctor collect --log-lines 20 -f {name}"),
+        )
+    };
     let [live_restore, _] = FAULTS;
     node.shell(live_restore.make, &[])?;
     collect(node, "node1.tar.zst")?;
     collect(worker, "node2.tar.zst")?;
-    node.write_file(&format!("{SET}/node2.tar.zst"), worker.read_file(&format!("{SET}/node2.tar.zst"))?)?;
+    node.write_file(
+        &format!("{SET}/node2.tar.zst"),
+        worker.read_file(&format!("{SET}/node2.tar.zst"))?,
+    )?;
     node.write_file(&format!("{SET}/config.toml"), CONFIGURATION)?;
     in_set(
         node,
@@ -117,7 +134,13 @@ fn write_files(node: &Node, worker: &Node) -> Result<()> {
         node.shell(fault.make, &[])?;
         let fix = node.exec(&["swarm-doctor", "fix", fault.check, "--yes"])?;
         let is_fixed = node.shell(fault.present, &[]).is_err();
-        ensure!(is_fixed, "{} was not fixed: {}{}", fault.check, fix.stdout, fix.stderr);
+        ensure!(
+            is_fixed,
+            "{} was not fixed: {}{}",
+            fault.check,
+            fix.stdout,
+            fix.stderr
+        );
     }
     collect(node, "fixed.tar.zst")?;
     node.shell(FAILED_SERVICE, &[])?;

@@ -19,8 +19,16 @@ pub struct Architecture {
 impl Architecture {
     /// Those of a release.
     pub const ALL: [Self; 2] = [
-        Self { name: "x86_64", debian: "amd64", elf: 62 },
-        Self { name: "aarch64", debian: "arm64", elf: 183 },
+        Self {
+            name: "x86_64",
+            debian: "amd64",
+            elf: 62,
+        },
+        Self {
+            name: "aarch64",
+            debian: "arm64",
+            elf: 183,
+        },
     ];
 
     /// The one with either of these names.
@@ -37,10 +45,15 @@ impl Architecture {
         std::fs::File::open(path)
             .and_then(|mut file| file.read_exact(&mut header))
             .with_context(|| format!("failed to read {}", path.display()))?;
-        let found = Self::ALL
-            .into_iter()
-            .find(|known| header.starts_with(b"\x7fELF") && header.ends_with(&known.elf.to_le_bytes()));
-        found.with_context(|| format!("{} is not a Linux program for x86_64 or aarch64", path.display()))
+        let found = Self::ALL.into_iter().find(|known| {
+            header.starts_with(b"\x7fELF") && header.ends_with(&known.elf.to_le_bytes())
+        });
+        found.with_context(|| {
+            format!(
+                "{} is not a Linux program for x86_64 or aarch64",
+                path.display()
+            )
+        })
     }
 
     /// Whether this host has it.

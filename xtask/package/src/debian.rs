@@ -39,16 +39,25 @@ pub fn package(source: &Source, compression: Compression) -> anyhow::Result<Path
     let control = staged.path().join("DEBIAN");
     std::fs::create_dir(&control)?;
     let architecture = source.architecture()?.debian;
-    std::fs::write(control.join("control"), fields(architecture, bytes.div_ceil(1024)))?;
+    std::fs::write(
+        control.join("control"),
+        fields(architecture, bytes.div_ceil(1024)),
+    )?;
     for (name, script) in [("postinst", AFTER_INSTALL), ("prerm", BEFORE_REMOVAL)] {
         std::fs::write(control.join(name), script)?;
         std::fs::set_permissions(control.join(name), Permissions::from_mode(0o755))?;
     }
-    let path = source.folder.join(format!("swarm-doctor_{VERSION}_{architecture}.deb"));
+    let path = source
+        .folder
+        .join(format!("swarm-doctor_{VERSION}_{architecture}.deb"));
     let output = Command::new("dpkg-deb")
         .args([
             "--root-owner-group",
-            if compression == Compression::Xz { "-Zxz" } else { "-Znone" },
+            if compression == Compression::Xz {
+                "-Zxz"
+            } else {
+                "-Znone"
+            },
             "--build",
         ])
         .arg(staged.path())
@@ -56,7 +65,11 @@ pub fn package(source: &Source, compression: Compression) -> anyhow::Result<Path
         .env("SOURCE_DATE_EPOCH", source.time.to_string())
         .output()
         .context("failed to start dpkg-deb")?;
-    ensure!(output.status.success(), "dpkg-deb: {}", String::from_utf8_lossy(&output.stderr));
+    ensure!(
+        output.status.success(),
+        "dpkg-deb: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(path)
 }
 

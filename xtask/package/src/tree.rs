@@ -23,20 +23,45 @@ pub fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
     let repository = packaging.join("../..");
     let read = |path: PathBuf| -> anyhow::Result<Entry> {
         let executable = std::fs::metadata(&path)?.permissions().mode() & 0o100 != 0;
-        Ok(Entry::File(if executable { 0o755 } else { 0o644 }, std::fs::read(path)?))
+        Ok(Entry::File(
+            if executable { 0o755 } else { 0o644 },
+            std::fs::read(path)?,
+        ))
     };
     let mut entries = vec![
-        ("usr/bin/swarm-doctor".into(), Entry::File(0o755, std::fs::read(&source.binary)?)),
-        ("usr/libexec/docker/cli-plugins/docker-doctor".into(), Entry::Link("../../../bin/swarm-doctor")),
+        (
+            "usr/bin/swarm-doctor".into(),
+            Entry::File(0o755, std::fs::read(&source.binary)?),
+        ),
+        (
+            "usr/libexec/docker/cli-plugins/docker-doctor".into(),
+            Entry::Link("../../../bin/swarm-doctor"),
+        ),
         ("etc/swarm-doctor/checks.d".into(), Entry::Folder),
     ];
-    for unit in ["swarm-doctor.service", "swarm-doctor-metrics.service", "swarm-doctor-metrics.timer"] {
-        entries.push((Path::new("usr/lib/systemd/system").join(unit), read(packaging.join(unit))?));
+    for unit in [
+        "swarm-doctor.service",
+        "swarm-doctor-metrics.service",
+        "swarm-doctor-metrics.timer",
+    ] {
+        entries.push((
+            Path::new("usr/lib/systemd/system").join(unit),
+            read(packaging.join(unit))?,
+        ));
     }
     for (file, path) in [
-        ("completions.bash", "usr/share/bash-completion/completions/swarm-doctor"),
-        ("completions.zsh", "usr/share/zsh/vendor-completions/_swarm-doctor"),
-        ("completions.fish", "usr/share/fish/vendor_completions.d/swarm-doctor.fish"),
+        (
+            "completions.bash",
+            "usr/share/bash-completion/completions/swarm-doctor",
+        ),
+        (
+            "completions.zsh",
+            "usr/share/zsh/vendor-completions/_swarm-doctor",
+        ),
+        (
+            "completions.fish",
+            "usr/share/fish/vendor_completions.d/swarm-doctor.fish",
+        ),
         ("copyright", "usr/share/doc/swarm-doctor/copyright"),
     ] {
         entries.push((path.into(), read(packaging.join(file))?));
@@ -47,7 +72,10 @@ pub fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
         read(repository.join("crates/diagnosis/src/policy/swarm-doctor.toml"))?,
     ));
     let changes = std::fs::read(repository.join("CHANGELOG.md"))?;
-    entries.push((documents.join("changelog.gz"), Entry::File(0o644, gzip(&changes)?)));
+    entries.push((
+        documents.join("changelog.gz"),
+        Entry::File(0o644, gzip(&changes)?),
+    ));
     let pages = repository.join("docs");
     for entry in walkdir::WalkDir::new(&pages) {
         let file = entry?.into_path();
@@ -69,25 +97,39 @@ pub fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
 /// The licences, which the image has too.
 pub fn notices(source: &Source) -> impl Iterator<Item = (PathBuf, Entry)> {
     let folder = Path::new("usr/share/licenses/swarm-doctor");
-    source.notices.iter().map(|(name, text)| (folder.join(name), Entry::File(0o644, text.clone())))
+    source
+        .notices
+        .iter()
+        .map(|(name, text)| (folder.join(name), Entry::File(0o644, text.clone())))
 }
 
 /// The manual pages, by name: of the program and of each command.
 fn manual(source: &Source) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
-    let mut pages = vec![("swarm-doctor".to_owned(), output_of(&source.binary, &["man"])?)];
+    let mut pages = vec![(
+        "swarm-doctor".to_owned(),
+        output_of(&source.binary, &["man"])?,
+    )];
     let help = String::from_utf8(output_of(&source.binary, &["help"])?)?;
-    let listed =
-        help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let listed = help
+        .lines()
+        .skip_while(|line| *line != "Commands:")
+        .skip(1)
+        .take_while(|line| !line.is_empty());
     let commands = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     for command in commands.filter(|name| !["", "help"].contains(name)) {
-        pages.push((format!("swarm-doctor-{command}"), output_of(&source.binary, &["man", command])?));
+        pages.push((
+            format!("swarm-doctor-{command}"),
+            output_of(&source.binary, &["man", command])?,
+        ));
     }
     Ok(pages)
 }
 
 /// Compressed without a time and a name, so that it is always the same.
 pub fn gzip(content: &[u8]) -> std::io::Result<Vec<u8>> {
-    let mut encoder = GzBuilder::new().mtime(0).write(Vec::new(), Compression::best());
+    let mut encoder = GzBuilder::new()
+        .mtime(0)
+        .write(Vec::new(), Compression::best());
     encoder.write_all(content)?;
     encoder.finish()
 }
@@ -130,6 +172,10 @@ fn output_of(binary: &Path, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
         .env_clear()
         .output()
         .context("failed to start the binary")?;
-    anyhow::ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    anyhow::ensure!(
+        output.status.success(),
+        "{arguments:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(output.stdout)
 }

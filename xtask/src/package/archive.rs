@@ -5,8 +5,14 @@ use super::{Source, VERSION};
 use std::path::{Path, PathBuf};
 
 pub(super) fn archive(source: &Source) -> anyhow::Result<PathBuf> {
-    let name = format!("swarm-doctor-{VERSION}-{}-linux", source.architecture()?.name);
+    let name = format!(
+        "swarm-doctor-{VERSION}-{}-linux",
+        source.architecture()?.name
+    );
     let path = source.folder.join(format!("{name}.tar.gz"));
-    std::fs::write(&path, gzip(&tar(&entries(source)?, Path::new(&name), source.time)?)?)?;
+    std::fs::write(
+        &path,
+        gzip(&tar(&entries(source)?, Path::new(&name), source.time)?)?,
+    )?;
     Ok(path)
 }

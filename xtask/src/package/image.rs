@@ -61,18 +61,24 @@ pub(super) fn image(source: &Source) -> anyhow::Result<PathBuf> {
         "RepoTags": [format!("{NAME}:{VERSION}")],
         "Layers": [blob(&layer)],
     }]);
-    let text =
-        |value: &Value| -> anyhow::Result<Entry> { Ok(Entry::File(0o644, serde_json::to_vec(value)?)) };
+    let text = |value: &Value| -> anyhow::Result<Entry> {
+        Ok(Entry::File(0o644, serde_json::to_vec(value)?))
+    };
     let mut files: Vec<(PathBuf, Entry)> = vec![
-        ("oci-layout".into(), text(&json!({ "imageLayoutVersion": "1.0.0" }))?),
+        (
+            "oci-layout".into(),
+            text(&json!({ "imageLayoutVersion": "1.0.0" }))?,
+        ),
         ("index.json".into(), text(&index)?),
         ("manifest.json".into(), text(&saved)?),
     ];
     for content in [config, manifest, layer] {
         files.push((blob(&content).into(), Entry::File(0o644, content)));
     }
-    let path =
-        source.folder.join(format!("swarm-doctor-{VERSION}-{}-image.tar", source.architecture()?.name));
+    let path = source.folder.join(format!(
+        "swarm-doctor-{VERSION}-{}-image.tar",
+        source.architecture()?.name
+    ));
     std::fs::write(&path, tar(&files, Path::new(""), source.time)?)?;
     Ok(path)
 }

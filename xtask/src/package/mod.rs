@@ -16,9 +16,17 @@ use swarm_package::{Architecture, Source, VERSION, debian, tree};
 /// Packs static binaries. Where none is named, it builds them for these architectures, or else for all.
 pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> anyhow::Result<()> {
     if binaries.is_empty() {
-        let wanted = if wanted.is_empty() { &Architecture::ALL } else { wanted };
+        let wanted = if wanted.is_empty() {
+            &Architecture::ALL
+        } else {
+            wanted
+        };
         wanted.iter().copied().try_for_each(dist::ensure_tools)?;
-        binaries = wanted.iter().copied().map(dist::dist).collect::<anyhow::Result<_>>()?;
+        binaries = wanted
+            .iter()
+            .copied()
+            .map(dist::dist)
+            .collect::<anyhow::Result<_>>()?;
     }
     let folder = crate::root().join("target/package");
     if folder.exists() {
@@ -28,15 +36,33 @@ pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> an
     let mut made = Vec::new();
     for binary in binaries {
         let notices = notices::notices(Architecture::of_binary(&binary)?)?;
-        let source = Source { binary, notices, time: time()?, folder: folder.clone() };
-        let program = folder.join(format!("swarm-doctor-{VERSION}-{}", source.architecture()?.name));
+        let source = Source {
+            binary,
+            notices,
+            time: time()?,
+            folder: folder.clone(),
+        };
+        let program = folder.join(format!(
+            "swarm-doctor-{VERSION}-{}",
+            source.architecture()?.name
+        ));
         std::fs::copy(&source.binary, &program)?;
         // The bare binary has no place for its notices.
-        let notices =
-            folder.join(format!("swarm-doctor-{VERSION}-{}-notices.txt", source.architecture()?.name));
-        let with_heading =
-            |(name, text): &(&str, Vec<u8>)| [format!("\n======== {name}\n\n").as_bytes(), text].concat();
-        std::fs::write(&notices, source.notices.iter().flat_map(with_heading).collect::<Vec<u8>>())?;
+        let notices = folder.join(format!(
+            "swarm-doctor-{VERSION}-{}-notices.txt",
+            source.architecture()?.name
+        ));
+        let with_heading = |(name, text): &(&str, Vec<u8>)| {
+            [format!("\n======== {name}\n\n").as_bytes(), text].concat()
+        };
+        std::fs::write(
+            &notices,
+            source
+                .notices
+                .iter()
+                .flat_map(with_heading)
+                .collect::<Vec<u8>>(),
+        )?;
         made.extend([
             program,
             notices,
@@ -51,7 +77,11 @@ pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> an
         let content = std::fs::read(path)?;
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         sums.push_str(&format!("{}  {name}\n", digest(&content)));
-        println!("{}: {:.1} MiB", path.display(), content.len() as f64 / f64::from(1 << 20));
+        println!(
+            "{}: {:.1} MiB",
+            path.display(),
+            content.len() as f64 / f64::from(1 << 20)
+        );
     }
     std::fs::write(folder.join("SHA256SUMS"), sums)?;
     Ok(())
@@ -60,13 +90,23 @@ pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> an
 /// `SOURCE_DATE_EPOCH`, else the time of the last commit.
 fn time() -> anyhow::Result<u64> {
     if let Ok(seconds) = std::env::var("SOURCE_DATE_EPOCH") {
-        return seconds.parse().context("SOURCE_DATE_EPOCH is not a number of seconds");
+        return seconds
+            .parse()
+            .context("SOURCE_DATE_EPOCH is not a number of seconds");
     }
-    let output =
-        Command::new("git").current_dir(crate::root()).args(["log", "-1", "--format=%ct"]).output()?;
-    String::from_utf8(output.stdout)?.trim().parse().context("git has no commit to take the time from")
+    let output = Command::new("git")
+        .current_dir(crate::root())
+        .args(["log", "-1", "--format=%ct"])
+        .output()?;
+    String::from_utf8(output.stdout)?
+        .trim()
+        .parse()
+        .context("git has no commit to take the time from")
 }
 
 fn digest(content: &[u8]) -> String {
-    Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
+    Sha256::digest(content)
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }

@@ -14,15 +14,20 @@ const NAMES: [&str; 5] = ["COPYING", "COPYRIGHT", "LICENCE", "LICENSE", "NOTICE"
 pub(super) fn notices(architecture: Architecture) -> Result<Vec<(&'static str, Vec<u8>)>> {
     let rust = Path::new(output("rustc", "--print sysroot")?.trim()).join("share/doc/rust");
     let files: [(_, PathBuf); 4] = [
-        ("Apache-2.0.txt", "/usr/share/common-licenses/Apache-2.0".into()),
+        (
+            "Apache-2.0.txt",
+            "/usr/share/common-licenses/Apache-2.0".into(),
+        ),
         ("LGPL-2.1.txt", "/usr/share/common-licenses/LGPL-2.1".into()),
         ("glibc.txt", "/usr/share/doc/libc6/copyright".into()),
         ("rust.html", rust.join("COPYRIGHT-library.html")),
     ];
     let mut notices = vec![("crates.txt", of_crates(architecture)?.into_bytes())];
     for (name, path) in files {
-        notices
-            .push((name, std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?));
+        notices.push((
+            name,
+            std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?,
+        ));
     }
     Ok(notices)
 }
@@ -32,7 +37,9 @@ fn of_crates(architecture: Architecture) -> Result<String> {
     let target = format!("{}-unknown-linux-gnu", architecture.name);
     let tree = output(
         "cargo",
-        &format!("tree --locked -p swarm-doctor -e normal,no-proc-macro --prefix none --target {target}"),
+        &format!(
+            "tree --locked -p swarm-doctor -e normal,no-proc-macro --prefix none --target {target}"
+        ),
     )?;
     let linked: BTreeSet<&str> = tree.lines().collect();
     let metadata: Value = serde_json::from_str(&output(
@@ -41,7 +48,10 @@ fn of_crates(architecture: Architecture) -> Result<String> {
     )?)?;
 
     let (mut page, mut texts) = (String::new(), BTreeMap::<String, BTreeSet<String>>::new());
-    for package in metadata["packages"].as_array().context("cargo lists no packages")? {
+    for package in metadata["packages"]
+        .as_array()
+        .context("cargo lists no packages")?
+    {
         let field = |key: &str| package[key].as_str().unwrap_or_default();
         // The line of one of our own crates also has its path.
         let name = format!("{} v{}", field("name"), field("version"));
@@ -50,10 +60,17 @@ fn of_crates(architecture: Architecture) -> Result<String> {
         }
         page += &format!("{name}: {}, {}\n", field("license"), field("repository"));
         // Some crates name their licence, but ship no file with its copyright holders.
-        for author in package["authors"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        for author in package["authors"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+        {
             page += &format!("    by {author}\n");
         }
-        let folder = Path::new(field("manifest_path")).parent().context("a crate has no folder")?;
+        let folder = Path::new(field("manifest_path"))
+            .parent()
+            .context("a crate has no folder")?;
         for file in walkdir::WalkDir::new(folder) {
             let file = file?;
             let upper = file.file_name().to_string_lossy().to_ascii_uppercase();
@@ -71,7 +88,14 @@ fn of_crates(architecture: Architecture) -> Result<String> {
 }
 
 fn output(program: &str, arguments: &str) -> Result<String> {
-    let output = Command::new(program).args(arguments.split(' ')).current_dir(crate::root()).output()?;
-    ensure!(output.status.success(), "{program} {arguments}: {}", String::from_utf8_lossy(&output.stderr));
+    let output = Command::new(program)
+        .args(arguments.split(' '))
+        .current_dir(crate::root())
+        .output()?;
+    ensure!(
+        output.status.success(),
+        "{program} {arguments}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(String::from_utf8(output.stdout)?)
 }

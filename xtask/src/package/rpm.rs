@@ -10,8 +10,13 @@ pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
     let time = Timestamp(u32::try_from(source.time)?);
     let license = env!("CARGO_PKG_LICENSE");
     let architecture = source.architecture()?.name;
-    let mut builder =
-        PackageBuilder::new("swarm-doctor", VERSION, license, architecture, "Diagnoses a Docker Swarm");
+    let mut builder = PackageBuilder::new(
+        "swarm-doctor",
+        VERSION,
+        license,
+        architecture,
+        "Diagnoses a Docker Swarm",
+    );
     builder
         .using_config(BuildConfig::v4().source_date(time).compression(CompressionType::Gzip))
         .release("1")
@@ -24,13 +29,17 @@ pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
     for (path, entry) in with_own_folders(entries(source)?) {
         let path = format!("/{}", path.display());
         match entry {
-            Entry::File(mode, content) => builder
-                .with_file_contents(content, FileOptions::new(path).permissions(u16::try_from(mode)?))?,
+            Entry::File(mode, content) => builder.with_file_contents(
+                content,
+                FileOptions::new(path).permissions(u16::try_from(mode)?),
+            )?,
             Entry::Link(to) => builder.with_symlink(FileOptions::symlink(path, to))?,
             Entry::Folder => builder.with_dir_entry(FileOptions::dir(path).permissions(0o755))?,
         };
     }
-    let path = source.folder.join(format!("swarm-doctor-{VERSION}-1.{architecture}.rpm"));
+    let path = source
+        .folder
+        .join(format!("swarm-doctor-{VERSION}-1.{architecture}.rpm"));
     builder.build()?.write_file(&path)?;
     Ok(path)
 }
@@ -40,7 +49,12 @@ fn with_own_folders(entries: Vec<(PathBuf, Entry)>) -> BTreeMap<PathBuf, Entry> 
     let is_own = |folder: &&Path| folder.iter().any(|name| name == "swarm-doctor");
     let mut all = BTreeMap::new();
     for (path, entry) in entries {
-        all.extend(path.ancestors().skip(1).filter(is_own).map(|folder| (folder.to_owned(), Entry::Folder)));
+        all.extend(
+            path.ancestors()
+                .skip(1)
+                .filter(is_own)
+                .map(|folder| (folder.to_owned(), Entry::Folder)),
+        );
         all.insert(path, entry);
     }
     all
@@ -53,9 +67,18 @@ mod tests {
     #[test]
     fn the_package_lists_its_own_folders_and_no_shared_one() {
         let files = ["bin/swarm-doctor", "doc/swarm-doctor/rules/README.md"];
-        let all = with_own_folders(files.map(|path| (path.into(), Entry::File(0o644, Vec::new()))).into());
-        let folders = all.iter().filter(|(_, entry)| matches!(entry, Entry::Folder));
+        let all = with_own_folders(
+            files
+                .map(|path| (path.into(), Entry::File(0o644, Vec::new())))
+                .into(),
+        );
+        let folders = all
+            .iter()
+            .filter(|(_, entry)| matches!(entry, Entry::Folder));
         let folders: Vec<_> = folders.map(|(path, _)| path).collect();
-        assert_eq!(folders, ["doc/swarm-doctor", "doc/swarm-doctor/rules"].map(Path::new));
+        assert_eq!(
+            folders,
+            ["doc/swarm-doctor", "doc/swarm-doctor/rules"].map(Path::new)
+        );
     }
 }

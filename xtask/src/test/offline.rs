@@ -45,7 +45,9 @@ impl Offline {
 
     fn test(&self, arguments: &[&str]) -> Result<()> {
         let mut cargo = isolated_cargo()?;
-        cargo.args(["test", "--workspace", "--no-fail-fast"]).args(arguments);
+        cargo
+            .args(["test", "--workspace", "--no-fail-fast"])
+            .args(arguments);
         cargo.env(swarm_lab::SKIPS, skips::file());
         if self.all_scenarios {
             cargo.env(ALL_SCENARIOS, "1");
@@ -58,7 +60,9 @@ impl Offline {
 
 /// Cargo with only a loopback interface; where this host does not allow that, plain cargo and a note of the skip.
 fn isolated_cargo() -> Result<Command> {
-    let is_possible = with_loopback_only("true").status().is_ok_and(|status| status.success());
+    let is_possible = with_loopback_only("true")
+        .status()
+        .is_ok_and(|status| status.success());
     if is_possible {
         return Ok(with_loopback_only("cargo"));
     }
@@ -71,6 +75,13 @@ fn isolated_cargo() -> Result<Command> {
 
 fn with_loopback_only(program: &str) -> Command {
     let mut unshare = crate::command("unshare");
-    unshare.args(["--net", "sh", "-c", r#"ip link set lo up && exec "$@""#, "sh", program]);
+    unshare.args([
+        "--net",
+        "sh",
+        "-c",
+        r#"ip link set lo up && exec "$@""#,
+        "sh",
+        program,
+    ]);
     unshare
 }

@@ -17,7 +17,10 @@ impl Times {
         let failure = if result.is_err() { ", FAILED" } else { "" };
         let line = format!("{name}: {} s{failure}", began.elapsed().as_secs());
         println!("== {line}");
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(line);
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(line);
         result.with_context(|| format!("{name} failed"))
     }
 

@@ -45,15 +45,22 @@ fn expected(scenario: &str, node: &str, ipvs: bool) -> Result<&'static [Finding<
         ("before-swarm" | "idle" | "used" | "sealed" | "sealed-again" | "resolved", _, true)
         | ("emptied", "node1", true) => &[],
         ("esp-in" | "esp-out", "node1", true) => &[("error network/esp-blocked", &[])],
-        ("esp-in" | "esp-out", "node2", true) => {
-            &[("error host/firewall-drops-swarm", &["error network/esp-blocked"])]
-        }
+        ("esp-in" | "esp-out", "node2", true) => &[(
+            "error host/firewall-drops-swarm",
+            &["error network/esp-blocked"],
+        )],
         ("mistakes", "node1", true) => &[("error service/target-port-closed", &[]), VIP_IN_HOSTS],
         ("mistakes", "node2", true) => &[VIP_IN_HOSTS],
         ("emptied", "node2", true) => &[("error network/vip-unreachable", &[])],
         ("before-swarm", _, false) => &[("warning host/ipvs-missing", &[])],
-        ("asleep", _, true) => &[("error host/ipvs-missing", &["error network/vip-unreachable"])],
-        ("idle" | "used", _, false) => &[("warning host/ipvs-missing", &["warning network/vip-unreachable"])],
+        ("asleep", _, true) => &[(
+            "error host/ipvs-missing",
+            &["error network/vip-unreachable"],
+        )],
+        ("idle" | "used", _, false) => &[(
+            "warning host/ipvs-missing",
+            &["warning network/vip-unreachable"],
+        )],
         _ => bail!("no expectation for {scenario}"),
     })
 }
@@ -61,9 +68,10 @@ fn expected(scenario: &str, node: &str, ipvs: bool) -> Result<&'static [Finding<
 /// Texts that the summary of the first finding must contain.
 fn words(scenario: &str, node: &str) -> &'static [&'static str] {
     match (scenario, node) {
-        ("esp-in" | "esp-out", "node1") => {
-            &["network sealed is blocked between node1 and node2", "none arrives from the peer"]
-        }
+        ("esp-in" | "esp-out", "node1") => &[
+            "network sealed is blocked between node1 and node2",
+            "none arrives from the peer",
+        ],
         ("esp-in", "node2") => &["ESP (IP protocol 50) from ", "-A INPUT -p esp -j DROP"],
         ("esp-out", "node2") => &["ESP (IP protocol 50) to ", "inet site out"],
         ("asleep", _) => &["dockerd failed to load it"],
@@ -77,7 +85,12 @@ impl Report {
         let mut words = line.splitn(4, ' ');
         let mut word = || words.next().context("a word is missing");
         let (scenario, node, exit) = (word()?.to_owned(), word()?.to_owned(), word()?.parse()?);
-        Ok(Self { scenario, node, exit, json: serde_json::from_str(word()?)? })
+        Ok(Self {
+            scenario,
+            node,
+            exit,
+            json: serde_json::from_str(word()?)?,
+        })
     }
 
     fn findings(&self) -> Vec<(String, Vec<String>)> {
@@ -86,8 +99,12 @@ impl Report {
             format!("{} {}", word("severity"), word("check"))
         };
         let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-        let one =
-            |finding: &Value| (short(finding), list(&finding["consequences"]).iter().map(short).collect());
+        let one = |finding: &Value| {
+            (
+                short(finding),
+                list(&finding["consequences"]).iter().map(short).collect(),
+            )
+        };
         list(&self.json["findings"]).iter().map(one).collect()
     }
 
@@ -99,13 +116,22 @@ impl Report {
         let expected = expected(&self.scenario, &self.node, ipvs)?;
         let found = self.findings();
         let same = found.len() == expected.len()
-            && found.iter().zip(expected).all(|(a, b)| a.0 == b.0 && a.1 == b.1);
+            && found
+                .iter()
+                .zip(expected)
+                .all(|(a, b)| a.0 == b.0 && a.1 == b.1);
         ensure!(same, "expected {expected:?}");
-        let summary = self.json["findings"][0]["summary"].as_str().unwrap_or_default();
+        let summary = self.json["findings"][0]["summary"]
+            .as_str()
+            .unwrap_or_default();
         for words in words(&self.scenario, &self.node) {
             ensure!(summary.contains(words), "expected {words:?} in {summary:?}");
         }
-        let exit = i32::from(expected.iter().any(|(finding, _)| finding.starts_with("error")));
+        let exit = i32::from(
+            expected
+                .iter()
+                .any(|(finding, _)| finding.starts_with("error")),
+        );
         ensure!(self.exit == exit, "expected exit code {exit}");
         ensure!(
             self.json["summary"]["checks"]["incomplete"] == 0,
@@ -119,11 +145,23 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let one = |(finding, under): (String, Vec<String>)| {
-            if under.is_empty() { finding } else { format!("{finding} ({})", under.join(", ")) }
+            if under.is_empty() {
+                finding
+            } else {
+                format!("{finding} ({})", under.join(", "))
+            }
         };
         let findings: Vec<String> = self.findings().into_iter().map(one).collect();
-        let said = if findings.is_empty() { "no finding".to_owned() } else { findings.join("; ") };
+        let said = if findings.is_empty() {
+            "no finding".to_owned()
+        } else {
+            findings.join("; ")
+        };
         let took = &self.json["took_ms"];
-        write!(f, "{} on {}: {said}, exit {}, {took} ms", self.scenario, self.node, self.exit)
+        write!(
+            f,
+            "{} on {}: {said}, exit {}, {took} ms",
+            self.scenario, self.node, self.exit
+        )
     }
 }

@@ -10,7 +10,8 @@ pub(super) fn denied(
     engine: Option<&Sourced<EngineProcess>>,
     out: &mut Findings<'_>,
 ) {
-    let summary = "most swarm checks are incomplete because this user has no permission to access the engine";
+    let summary =
+        "most swarm checks are incomplete because this user has no permission to access the engine";
     let finding = out.report(host, summary, Evidence::gap(gap));
     // The engine may work: what its log shows is no consequence of this.
     finding.severity(Severity::Warning).role = swarm_model::conditions::Role::NONE;
@@ -18,7 +19,10 @@ pub(super) fn denied(
         && let Some(socket) = &engine.socket
     {
         let mode = socket.mode & 0o7777;
-        let shown = format!("{}: mode {mode:o}, uid {}, gid {}", socket.path, socket.uid, socket.gid);
+        let shown = format!(
+            "{}: mode {mode:o}, uid {}, gid {}",
+            socket.path, socket.uid, socket.gid
+        );
         finding.with(Evidence::value(engine, shown));
     }
     // Without facts about the process this is a container, which has no sudo.
@@ -40,16 +44,24 @@ pub(super) fn certificate_rejected(
     engine: Option<&Sourced<EngineProcess>>,
     out: &mut Findings<'_>,
 ) {
-    let reason = what.split_once(BAD_CERTIFICATE).map_or(what, |(_, reason)| reason);
+    let reason = what
+        .split_once(BAD_CERTIFICATE)
+        .map_or(what, |(_, reason)| reason);
     let reason = reason.split(": verification time").next().unwrap_or(reason);
-    let args = engine.and_then(|engine| engine.running()).map(|process| process.args.as_slice());
-    let file = args.unwrap_or_default().iter().find_map(|arg| arg.strip_prefix("--tlscert="));
+    let args = engine
+        .and_then(|engine| engine.running())
+        .map(|process| process.args.as_slice());
+    let file = args
+        .unwrap_or_default()
+        .iter()
+        .find_map(|arg| arg.strip_prefix("--tlscert="));
     let file = file.unwrap_or("/etc/docker/server-cert.pem");
     let remedy = if reason.contains("expired") {
         remedy!("engine/renew-api-certificate", host, file)
     } else {
         remedy!("engine/use-api-ca", host, file)
     };
-    let summary = format!("the engine answers, but the TLS certificate of its API is rejected: {reason}");
+    let summary =
+        format!("the engine answers, but the TLS certificate of its API is rejected: {reason}");
     out.report(host, summary, Evidence::gap(gap)).remedy(remedy);
 }

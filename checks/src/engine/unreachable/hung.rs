@@ -13,21 +13,27 @@ pub(super) fn hung(
     out: &mut Findings<'_>,
 ) {
     let process = engine.and_then(|engine| engine.running());
-    let pid = process.map(|process| process.pid.to_string()).unwrap_or_else(|| "$(pidof dockerd)".into());
+    let pid = process
+        .map(|process| process.pid.to_string())
+        .unwrap_or_else(|| "$(pidof dockerd)".into());
     let name = process.map(|process| format!("dockerd (pid {})", process.pid));
     let name = name.unwrap_or_else(|| "the engine".into());
     let state = process.map(|process| process.state);
     let summary = match state {
         Some('T' | 't') => format!("{name} is stopped (SIGSTOP)"),
         Some('D') => {
-            format!("{name} hangs in uninterruptible sleep, waiting for a disk or a network file system")
+            format!(
+                "{name} hangs in uninterruptible sleep, waiting for a disk or a network file system"
+            )
         }
         _ => format!("{name} hangs after accepting a connection (no answer within {after_ms} ms)"),
     };
     let finding = out.report(host, summary, Evidence::gap(gap));
     if let (Some(engine), Some(process)) = (engine, process) {
-        finding
-            .with(Evidence::value(engine, format!("dockerd pid {}, state {}", process.pid, process.state)));
+        finding.with(Evidence::value(
+            engine,
+            format!("dockerd pid {}, state {}", process.pid, process.state),
+        ));
     }
     finding.remedy(match state {
         Some('T' | 't') => remedy!("engine/resume", host, pid),
@@ -50,24 +56,37 @@ pub(super) fn stuck_start(
         since.as_mins(),
         last.message
     );
-    out.report(host, summary, Evidence::gap(gap)).with(Evidence::log(log, last)).remedy(remedy!(
-        "engine/examine-start",
-        host,
-        pid
-    ));
+    out.report(host, summary, Evidence::gap(gap))
+        .with(Evidence::log(log, last))
+        .remedy(remedy!("engine/examine-start", host, pid));
 }
 
 /// dockerd runs, and its endpoint refuses connections or does not exist.
-pub(super) fn no_endpoint(host: &Host, gap: &Gap, engine: &Sourced<EngineProcess>, out: &mut Findings<'_>) {
+pub(super) fn no_endpoint(
+    host: &Host,
+    gap: &Gap,
+    engine: &Sourced<EngineProcess>,
+    out: &mut Findings<'_>,
+) {
     let process = engine.running();
     let pid = process.map_or(0, |process| process.pid);
-    let args = process.map(|process| process.args.join(" ")).unwrap_or_default();
+    let args = process
+        .map(|process| process.args.join(" "))
+        .unwrap_or_default();
     let configured = process.map(Process::endpoints).unwrap_or_default();
-    let elsewhere = configured.iter().find(|addr| addr.contains("://") && !addr.starts_with("fd:"));
-    let state = format!("dockerd (pid {pid}) is running but does not answer at {}", engine.endpoint);
+    let elsewhere = configured
+        .iter()
+        .find(|addr| addr.contains("://") && !addr.starts_with("fd:"));
+    let state = format!(
+        "dockerd (pid {pid}) is running but does not answer at {}",
+        engine.endpoint
+    );
     let (summary, remedy) = match elsewhere {
         Some(elsewhere) if *elsewhere != engine.endpoint => (
-            format!("{state}: it is configured to listen at {}", configured.join(" and ")),
+            format!(
+                "{state}: it is configured to listen at {}",
+                configured.join(" and ")
+            ),
             remedy!("engine/use-endpoint", host, elsewhere),
         ),
         // Its socket, or the one that systemd holds for it, was removed while it runs.
@@ -86,6 +105,9 @@ pub(super) fn no_endpoint(host: &Host, gap: &Gap, engine: &Sourced<EngineProcess
         _ => (state, remedy!("engine/find-endpoint", host)),
     };
     out.report(host, summary, Evidence::gap(gap))
-        .with(Evidence::value(engine, format!("dockerd pid {pid}: {args}")))
+        .with(Evidence::value(
+            engine,
+            format!("dockerd pid {pid}: {args}"),
+        ))
         .remedy(remedy);
 }

@@ -11,27 +11,47 @@ use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::engine_history::{idle_since_boot, start_limit};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
 
-pub(super) fn not_installed(host: &Host, gap: &Gap, engine: &Sourced<EngineProcess>, out: &mut Findings<'_>) {
+pub(super) fn not_installed(
+    host: &Host,
+    gap: &Gap,
+    engine: &Sourced<EngineProcess>,
+    out: &mut Findings<'_>,
+) {
     out.report(host, "this host has no engine", Evidence::gap(gap))
-        .with(Evidence::absent(engine, "no dockerd program, no dockerd process and no socket"))
+        .with(Evidence::absent(
+            engine,
+            "no dockerd program, no dockerd process and no socket",
+        ))
         .remedy(remedy!("engine/run-elsewhere", host));
 }
 
 /// Of a copy only the log is known: whether the last start of its engine failed.
-pub(super) fn ended(host: &Host, gap: &Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+pub(super) fn ended(
+    host: &Host,
+    gap: &Gap,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
     let reason = match exit_reason(log) {
-        reason @ (Some(ExitReason::Stopped(_)) | None) => {
-            blocking_containerd_exit(log).map(ExitReason::Failed).or(reason)
-        }
+        reason @ (Some(ExitReason::Stopped(_)) | None) => blocking_containerd_exit(log)
+            .map(ExitReason::Failed)
+            .or(reason),
         reason => reason,
     };
     match reason {
         Some(ExitReason::Panicked(line)) => panicked(host, gap, log, line, out),
-        Some(ExitReason::Failed(line)) => {
-            failed(host, gap, log, containerd_exit(log).unwrap_or(line), ctx, out)
-        }
-        Some(ExitReason::Stopped(line)) if stopped_with_containerd(log, line) && left_stopped(log, line) => {
+        Some(ExitReason::Failed(line)) => failed(
+            host,
+            gap,
+            log,
+            containerd_exit(log).unwrap_or(line),
+            ctx,
+            out,
+        ),
+        Some(ExitReason::Stopped(line))
+            if stopped_with_containerd(log, line) && left_stopped(log, line) =>
+        {
             left_behind(host, gap, log, line, out);
         }
         // The kernel's victim is started again, and who stops an engine knows it.
@@ -48,13 +68,21 @@ pub(super) fn not_running(
     out: &mut Findings<'_>,
 ) {
     let log = host.log.get().ok();
-    let no_containerd =
-        engine.and_then(|engine| engine.containerd.as_ref()).is_some_and(|found| found.is_empty());
-    let of_containerd = if no_containerd { log.and_then(|log| containerd_exit(log)) } else { None };
-    let reason = of_containerd.map(ExitReason::Failed).or_else(|| log.and_then(|log| exit_reason(log)));
+    let no_containerd = engine
+        .and_then(|engine| engine.containerd.as_ref())
+        .is_some_and(|found| found.is_empty());
+    let of_containerd = if no_containerd {
+        log.and_then(|log| containerd_exit(log))
+    } else {
+        None
+    };
+    let reason = of_containerd
+        .map(ExitReason::Failed)
+        .or_else(|| log.and_then(|log| exit_reason(log)));
     let subject = Subject::Node(host.name.clone());
-    let masked =
-        engine.and_then(|engine| engine.service.as_ref()).filter(|service| !service.masked.is_empty());
+    let masked = engine
+        .and_then(|engine| engine.service.as_ref())
+        .filter(|service| !service.masked.is_empty());
     match (log, reason) {
         (Some(log), Some(ExitReason::Panicked(line))) => panicked(host, gap, log, line, out),
         (Some(log), Some(ExitReason::Failed(line))) if !is_outdated(line, host) => {
@@ -65,7 +93,9 @@ pub(super) fn not_running(
                 format!("the engine does not answer: {}", gap.why)
             } else if let Some(service) = masked {
                 let list = service.masked.join(", ");
-                format!("dockerd is not running, and systemd does not start it because {list} is masked")
+                format!(
+                    "dockerd is not running, and systemd does not start it because {list} is masked"
+                )
             } else {
                 why_not_started(host, reason)
             };
@@ -76,11 +106,16 @@ pub(super) fn not_running(
             finding.remedy(start(host, engine.is_some(), masked));
         }
     }
-    let Some(finding) = out.found.last_mut() else { return };
+    let Some(finding) = out.found.last_mut() else {
+        return;
+    };
     if let Some(engine) = engine {
         finding.with(Evidence::absent(engine, "no process dockerd"));
         if let Some(service) = masked {
-            finding.with(Evidence::value(engine, format!("masked units: {}", service.masked.join(", "))));
+            finding.with(Evidence::value(
+                engine,
+                format!("masked units: {}", service.masked.join(", ")),
+            ));
         }
     }
     if let Some((log, line)) = log.and_then(|log| Some((log, start_limit(log)?))) {
@@ -95,15 +130,24 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
     };
     let because = match reason {
         None if start_limit(log).is_none() => return "dockerd is not running".to_owned(),
-        Some(ExitReason::Failed(_)) => "it was not started again after its settings were changed".to_owned(),
+        Some(ExitReason::Failed(_)) => {
+            "it was not started again after its settings were changed".to_owned()
+        }
         _ if idle_since_boot(engine, log).is_some() => {
             "nothing has started it since the host booted".to_owned()
         }
         Some(ExitReason::OutOfMemory(line)) => {
-            format!("the kernel killed it{} when memory was exhausted", at(line, host))
+            format!(
+                "the kernel killed it{} when memory was exhausted",
+                at(line, host)
+            )
         }
         Some(ExitReason::Stopped(line)) if start_limit(log).is_none() => {
-            let with = if stopped_with_containerd(log, line) { ", together with containerd" } else { "" };
+            let with = if stopped_with_containerd(log, line) {
+                ", together with containerd"
+            } else {
+                ""
+            };
             format!("it received a stop signal{}{with}", at(line, host))
         }
         _ => "it was started too often, and hit systemd's start limit".to_owned(),
@@ -124,7 +168,10 @@ fn stopped_with_containerd(log: &Log, signal: &Line) -> bool {
 
 /// Whether containerd was started again after dockerd had received this signal.
 fn left_stopped(log: &Log, signal: &Line) -> bool {
-    let later = log.lines.iter().skip_while(|line| !std::ptr::eq(*line, signal));
+    let later = log
+        .lines
+        .iter()
+        .skip_while(|line| !std::ptr::eq(*line, signal));
     let mut of_systemd = later.filter(|line| line.program == Program::Systemd);
     of_systemd.any(|line| line.message.starts_with("Started containerd"))
 }
@@ -135,26 +182,40 @@ fn left_behind(host: &Host, gap: &Gap, log: &Sourced<Log>, signal: &Line, out: &
         "dockerd was stopped{} together with containerd, but only containerd was started again, as happens in a package upgrade",
         at(signal, host)
     );
-    report_exit(host, gap, summary, log, signal, out).remedy(remedy!("engine/start-after-containerd", host));
+    report_exit(host, gap, summary, log, signal, out)
+        .remedy(remedy!("engine/start-after-containerd", host));
 }
 
 fn start(host: &Host, seen: bool, masked: Option<&EngineService>) -> Remedy {
     let Some(service) = masked else {
-        return if seen { remedy!("engine/start", host) } else { remedy!("engine/start-and-read-log", host) };
+        return if seen {
+            remedy!("engine/start", host)
+        } else {
+            remedy!("engine/start-and-read-log", host)
+        };
     };
-    let commands = service.masked.iter().map(|unit| format!("systemctl unmask {unit}"));
+    let commands = service
+        .masked
+        .iter()
+        .map(|unit| format!("systemctl unmask {unit}"));
     let mut remedy = remedy!("engine/unmask-and-start", host);
-    remedy.steps.insert(0, step!("engine/unmask-units", host).running(commands));
+    remedy
+        .steps
+        .insert(0, step!("engine/unmask-units", host).running(commands));
     remedy
 }
 
 fn at(line: &Line, host: &Host) -> String {
     let date = host.log.peek().and_then(|log| log.date_of(line));
-    date.map(|at| at.strftime(" at %Y-%m-%d %H:%M:%S UTC").to_string()).unwrap_or_default()
+    date.map(|at| at.strftime(" at %Y-%m-%d %H:%M:%S UTC").to_string())
+        .unwrap_or_default()
 }
 
 /// Whether the log ends with a failure of dockerd. A missing process alone may be hidden from this user.
 pub(super) fn last_start_failed(host: &Host) -> bool {
     let reason = host.log.get().ok().and_then(|log| exit_reason(log));
-    matches!(reason, Some(ExitReason::Failed(_) | ExitReason::Panicked(_)))
+    matches!(
+        reason,
+        Some(ExitReason::Failed(_) | ExitReason::Panicked(_))
+    )
 }

@@ -24,19 +24,38 @@ pub(in crate::host) fn report_dropped_arp(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let firewall = host.firewall.get()?;
-    if !firewall.tables.iter().any(|table| table.family == Family::Arp) {
+    if !firewall
+        .tables
+        .iter()
+        .any(|table| table.family == Family::Arp)
+    {
         return Ok(());
     }
     let (probes, neighbours) = (host.probes.get()?, host.neighbours.get()?);
-    let own: Vec<IpAddr> =
-        host.interfaces.get()?.iter().flat_map(|one| &one.addresses).map(|address| address.addr).collect();
+    let own: Vec<IpAddr> = host
+        .interfaces
+        .get()?
+        .iter()
+        .flat_map(|one| &one.addresses)
+        .map(|address| address.addr)
+        .collect();
     let fails = |addr| {
-        neighbours.iter().any(|neighbour| neighbour.addr == addr && neighbour.state == NeighbourState::Failed)
+        neighbours
+            .iter()
+            .any(|neighbour| neighbour.addr == addr && neighbour.state == NeighbourState::Failed)
     };
-    let silent: Vec<Reach<'_>> =
-        by_peer(probes).into_iter().filter(|it| !it.host_answers() && fails(it.peer.addr)).collect();
+    let silent: Vec<Reach<'_>> = by_peer(probes)
+        .into_iter()
+        .filter(|it| !it.host_answers() && fails(it.peer.addr))
+        .collect();
     let Some((first, dropped)) = silent.iter().find_map(|reach| {
-        Some((reach, dropped(&firewall.tables, &[own.as_slice(), &[reach.peer.addr]].concat())?))
+        Some((
+            reach,
+            dropped(
+                &firewall.tables,
+                &[own.as_slice(), &[reach.peer.addr]].concat(),
+            )?,
+        ))
     }) else {
         return Ok(());
     };
@@ -46,16 +65,26 @@ pub(in crate::host) fn report_dropped_arp(
         Some(rule) => format!("{place}: a rule drops packets # handle {}", rule.handle),
         None => format!("{place}: policy drop"),
     };
-    let names: Vec<_> = silent.iter().map(|reach| ctx.name_of_peer(reach.peer)).collect();
+    let names: Vec<_> = silent
+        .iter()
+        .map(|reach| ctx.name_of_peer(reach.peer))
+        .collect();
     let list = joined(names.iter());
-    let summary =
-        format!("the firewall of {} drops ARP packets, and {list} does not answer ARP: {shown}", host.name);
+    let summary = format!(
+        "the firewall of {} drops ARP packets, and {list} does not answer ARP: {shown}",
+        host.name
+    );
     let finding = out.report(host, summary, Evidence::value(firewall, shown));
     finding
-        .with(Evidence::value(neighbours, format!("{}: no answer to ARP", first.peer.addr)))
+        .with(Evidence::value(
+            neighbours,
+            format!("{}: no answer to ARP", first.peer.addr),
+        ))
         .with(Evidence::value(probes, first.describe()))
         .confidence(Confidence::Medium);
-    finding.also_affects_all(names.iter().cloned().map(Subject::Node)).between(names);
+    finding
+        .also_affects_all(names.iter().cloned().map(Subject::Node))
+        .between(names);
     let (table, chain) = (shell_quote(&table.name), shell_quote(&chain.name));
     let change = match rule {
         Some(rule) => format!("nft delete rule arp {table} {chain} handle {}", rule.handle),
@@ -67,16 +96,32 @@ pub(in crate::host) fn report_dropped_arp(
 
 /// The rule or policy that drops ARP packets between these addresses.
 fn dropped<'a>(tables: &'a [Table], between: &[IpAddr]) -> Option<Dropped<'a>> {
-    let arp = tables.iter().filter(|table| table.family == Family::Arp && !table.dormant);
-    arp.flat_map(|table| table.chains.iter().map(move |chain| (table, chain))).find_map(|(table, chain)| {
-        let base = chain.base.as_ref().filter(|base| matches!(base.hook, Hook::Input | Hook::Output))?;
-        let rule = chain.rules.iter().find(|rule| drops(rule) && concerns(rule, between));
-        (rule.is_some() || base.drops).then_some(Dropped { table, chain, rule })
-    })
+    let arp = tables
+        .iter()
+        .filter(|table| table.family == Family::Arp && !table.dormant);
+    arp.flat_map(|table| table.chains.iter().map(move |chain| (table, chain)))
+        .find_map(|(table, chain)| {
+            let base = chain
+                .base
+                .as_ref()
+                .filter(|base| matches!(base.hook, Hook::Input | Hook::Output))?;
+            let rule = chain
+                .rules
+                .iter()
+                .find(|rule| drops(rule) && concerns(rule, between));
+            (rule.is_some() || base.drops).then_some(Dropped { table, chain, rule })
+        })
 }
 
 fn drops(rule: &Rule) -> bool {
-    rule.exprs.iter().any(|expr| matches!(expr, Expr::Verdict { verdict: Verdict::Drop }))
+    rule.exprs.iter().any(|expr| {
+        matches!(
+            expr,
+            Expr::Verdict {
+                verdict: Verdict::Drop
+            }
+        )
+    })
 }
 
 /// Whether each address that the rule compares is one of these. Load balancers drop ARP packets for their own address alone.

@@ -16,8 +16,8 @@ use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::remedy::shell_quote;
 use swarm_model::vitals::{Channel, Outage};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Severity, Step,
-    Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Flow,
+    Severity, Step, Subject, Target,
 };
 
 /// What rules do with a flow.
@@ -60,27 +60,46 @@ pub(in crate::host) fn report_blocked(
         let mut lost = None;
         let (location, rejected, effect) = match evaluate(&firewall.value, &flow.packet) {
             Outcome::Passes => continue,
-            Outcome::Undetermined { location, depends_on, blocked_at } => {
+            Outcome::Undetermined {
+                location,
+                depends_on,
+                blocked_at,
+            } => {
                 let part = lost_echo(host, flow, ctx);
-                let effect = if part.is_some() { Effect::BlockPart } else { Effect::BlockSilent };
-                lost = blocked_at.as_ref().and_then(|_| part.or_else(|| silent_peer(host, flow)));
+                let effect = if part.is_some() {
+                    Effect::BlockPart
+                } else {
+                    Effect::BlockSilent
+                };
+                lost = blocked_at
+                    .as_ref()
+                    .and_then(|_| part.or_else(|| silent_peer(host, flow)));
                 match blocked_at {
                     Some(location) if lost.is_some() => (location, false, effect),
                     _ => {
-                        undetermined.get_or_insert_with(|| unclear(firewall, flow, &location, &depends_on));
+                        undetermined
+                            .get_or_insert_with(|| unclear(firewall, flow, &location, &depends_on));
                         continue;
                     }
                 }
             }
-            Outcome::Blocked { location, rejected, .. } => (location, rejected.is_some(), Effect::Block),
+            Outcome::Blocked {
+                location, rejected, ..
+            } => (location, rejected.is_some(), Effect::Block),
             Outcome::Redirected { location, .. } => (location, false, Effect::Redirect),
         };
-        let blocked = by_owner.entry((RuleOwner::of(&location), effect)).or_default();
+        let blocked = by_owner
+            .entry((RuleOwner::of(&location), effect))
+            .or_default();
         blocked.rejects |= rejected;
         // The probes of a peer are lost for each of its flows.
         let lost = lost.filter(|lost| !blocked.lost.contains(lost));
         blocked.lost.extend(lost);
-        blocked.flows.entry((flow.kind, flow.port)).or_default().insert(&flow.peer);
+        blocked
+            .flows
+            .entry((flow.kind, flow.port))
+            .or_default()
+            .insert(&flow.peer);
         let inbound = (flow.kind == FlowKind::InboundRequest).then_some((flow.port, flow.sender));
         let same = |one: &&mut BlockingRule<'_>| {
             one.location.chain == location.chain && one.location.rule == location.rule
@@ -101,7 +120,10 @@ pub(in crate::host) fn report_blocked(
     }
     let mut peers: BTreeMap<(FlowKind, Port), BTreeSet<&Peer>> = BTreeMap::new();
     for flow in flows {
-        peers.entry((flow.kind, flow.port)).or_default().insert(&flow.peer);
+        peers
+            .entry((flow.kind, flow.port))
+            .or_default()
+            .insert(&flow.peer);
     }
     let all = peers.values().map(BTreeSet::len).max().unwrap_or(0);
     for (owner, blocked) in &by_owner {
@@ -122,28 +144,40 @@ fn lost_echo(host: &Host, flow: &RequiredFlow, ctx: &CheckContext<'_>) -> Option
     let overlays = host.overlays.get().ok()?;
     let nodes = by_node(overlays);
     let carried = |echo: &&OverlayEcho<'_>| {
-        flow.port == Port { number: echo.plane.port, protocol: Protocol::Udp }
+        flow.port
+            == Port {
+                number: echo.plane.port,
+                protocol: Protocol::Udp,
+            }
             && echo.is_lossy(ctx.thresholds)
     };
     let of_peer = nodes.iter().find(|node| node.node == flow.peer.addr)?;
     let echo = of_peer.over(false).find(carried)?;
-    let everywhere = nodes.iter().all(|node| node.over(false).any(|echo| echo.is_lossy(ctx.thresholds)));
+    let everywhere = nodes
+        .iter()
+        .all(|node| node.over(false).any(|echo| echo.is_lossy(ctx.thresholds)));
     everywhere.then(|| Evidence::value(overlays, echo.describe()))
 }
 
 /// Whether an echo over VXLAN was answered. Only that proves that the rules let some packets pass.
 fn echo_passes(host: &Host) -> bool {
-    host.overlays.get().is_ok_and(|overlays| by_node(overlays).iter().any(|node| node.answers(false)))
+    host.overlays
+        .get()
+        .is_ok_and(|overlays| by_node(overlays).iter().any(|node| node.answers(false)))
 }
 
 /// The probes of a peer that answered none of them, although it answers ARP: its packets arrive, and are dropped here.
 fn silent_peer(host: &Host, flow: &RequiredFlow) -> Option<Evidence> {
     // Of the TCP ports only those of the swarm are probed.
-    if flow.port.protocol == Protocol::Tcp && ![MANAGER_PORT, GOSSIP_PORT].contains(&flow.port.number) {
+    if flow.port.protocol == Protocol::Tcp
+        && ![MANAGER_PORT, GOSSIP_PORT].contains(&flow.port.number)
+    {
         return None;
     }
     let (probes, neighbours) = (host.probes.get().ok()?, host.neighbours.get().ok()?);
-    let reach = by_peer(probes).into_iter().find(|reach| reach.peer.addr == flow.peer.addr)?;
+    let reach = by_peer(probes)
+        .into_iter()
+        .find(|reach| reach.peer.addr == flow.peer.addr)?;
     let answers_arp = neighbours
         .iter()
         .any(|entry| entry.addr == flow.peer.addr && entry.state == NeighbourState::Reachable);
@@ -157,7 +191,11 @@ fn unclear(
     location: &Location<'_>,
     depends_on: &str,
 ) -> Gap {
-    let direction = if flow.kind.direction() == Direction::In { "from" } else { "to" };
+    let direction = if flow.kind.direction() == Direction::In {
+        "from"
+    } else {
+        "to"
+    };
     let what = format!(
         "whether {} {direction} {} passes depends on {depends_on} in {}",
         flow.port,
@@ -176,7 +214,9 @@ fn report<'out>(
     all: usize,
     out: &'out mut Findings<'_>,
 ) -> Option<&'out mut Finding> {
-    let [first, more @ ..] = blocked.rules.as_slice() else { return None };
+    let [first, more @ ..] = blocked.rules.as_slice() else {
+        return None;
+    };
     let summary = format!(
         "{} on {} {} {}: {}{}",
         owner.name(),
@@ -198,46 +238,78 @@ fn report<'out>(
     let shown = |one: &BlockingRule<'_>| {
         let mut kinds: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (kind, port) in &one.flows {
-            kinds.entry(kind.as_str()).or_default().push(port.to_string());
+            kinds
+                .entry(kind.as_str())
+                .or_default()
+                .push(port.to_string());
         }
-        let kinds: Vec<_> =
-            kinds.into_iter().map(|(kind, ports)| format!("{} {kind}", ports.join(", "))).collect();
-        Evidence::value(firewall, format!("{}: {}", kinds.join("; "), render(&one.location)))
+        let kinds: Vec<_> = kinds
+            .into_iter()
+            .map(|(kind, ports)| format!("{} {kind}", ports.join(", ")))
+            .collect();
+        Evidence::value(
+            firewall,
+            format!("{}: {}", kinds.join("; "), render(&one.location)),
+        )
     };
     let finding = out.report(host, summary, shown(first));
     finding.with_all(more.iter().map(shown));
     if matches!(effect, Effect::BlockPart | Effect::BlockSilent) {
-        blocked.lost.iter().cloned().fold(&mut *finding, Finding::with).confidence(Confidence::Medium);
+        blocked
+            .lost
+            .iter()
+            .cloned()
+            .fold(&mut *finding, Finding::with)
+            .confidence(Confidence::Medium);
     }
-    let peers: BTreeSet<NodeName> =
-        blocked.flows.values().flatten().map(|peer| ctx.name_of_peer(peer)).collect();
+    let peers: BTreeSet<NodeName> = blocked
+        .flows
+        .values()
+        .flatten()
+        .map(|peer| ctx.name_of_peer(peer))
+        .collect();
     // An echo over an overlay passes the rules of both nodes. No probe from here passes this node's rules for the other ports.
     let is_data = |port: &Port| {
         port.protocol == swarm_facts::host::Protocol::Udp && port.number == host.data_path_port()
     };
     if matches!(effect, Effect::Block) && blocked.flows.keys().all(|(_, port)| is_data(port)) {
-        finding.outages.extend(peers.iter().map(|peer| Outage::Link {
-            node: host.name.clone(),
-            peers: vec![peer.clone()],
-            channel: Channel::Overlay,
-        }));
+        finding
+            .outages
+            .extend(peers.iter().map(|peer| Outage::Link {
+                node: host.name.clone(),
+                peers: vec![peer.clone()],
+                channel: Channel::Overlay,
+            }));
     }
-    finding.also_affects_all(peers.iter().cloned().map(Subject::Node)).between(peers);
+    finding
+        .also_affects_all(peers.iter().cloned().map(Subject::Node))
+        .between(peers);
     for (_, Port { number, protocol }) in blocked.flows.keys() {
-        finding.about(Flow { protocol: *protocol, port: *number });
+        finding.about(Flow {
+            protocol: *protocol,
+            port: *number,
+        });
     }
     let node = host.name.clone();
-    let ports: BTreeSet<String> = blocked.flows.keys().map(|(_, port)| port.to_string()).collect();
+    let ports: BTreeSet<String> = blocked
+        .flows
+        .keys()
+        .map(|(_, port)| port.to_string())
+        .collect();
     let ports = joined(ports);
     let remedy = match owner {
         RuleOwner::Ban(_) => remedy!("host/lift-ban", host, program = owner.name()),
         _ => remedy!("host/open-ports", host, ports),
     };
     finding.remedy(if *effect == Effect::Redirect {
-        remedy.then([remove_redirect(first, node.clone())]).then(end_redirect(blocked, node))
+        remedy
+            .then([remove_redirect(first, node.clone())])
+            .then(end_redirect(blocked, node))
     } else {
         let own = firewall_remedy(owner, &blocked.rules, &firewall.value).step(node);
-        remedy.then([own]).then(on_other_nodes(host, owner, blocked))
+        remedy
+            .then([own])
+            .then(on_other_nodes(host, owner, blocked))
     });
     Some(finding)
 }
@@ -246,14 +318,20 @@ fn report<'out>(
 /// this firewall hides theirs.
 fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Option<Step> {
     let is_for_all = |location: &Location<'_>| {
-        location.rule.is_none_or(|(_, rule)| conditions(location.table, rule).0.is_empty())
+        location
+            .rule
+            .is_none_or(|(_, rule)| conditions(location.table, rule).0.is_empty())
     };
     let is_default = matches!(owner, RuleOwner::Firewalld { panic: false, .. })
         || blocked.rules.iter().any(|rule| is_for_all(&rule.location));
-    let inbound =
-        blocked.flows.keys().filter(|(kind, _)| *kind == FlowKind::InboundRequest).map(|(_, port)| port);
-    let ports: Vec<_> =
-        inbound.filter(|it| it.number == GOSSIP_PORT || it.protocol == Protocol::Udp).collect();
+    let inbound = blocked
+        .flows
+        .keys()
+        .filter(|(kind, _)| *kind == FlowKind::InboundRequest)
+        .map(|(_, port)| port);
+    let ports: Vec<_> = inbound
+        .filter(|it| it.number == GOSSIP_PORT || it.protocol == Protocol::Udp)
+        .collect();
     let probes = (is_default && !ports.is_empty()).then(|| host.probes.get().ok())??;
     // An open port there shows another firewall.
     let may_be_closed = |reach: &Reach<'_>| {
@@ -269,7 +347,9 @@ fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Opti
 
 /// A redirect comes before every rule that could accept the packet.
 fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
-    let Location { table, chain, rule, .. } = &blocking.location;
+    let Location {
+        table, chain, rule, ..
+    } = &blocking.location;
     let (name, chain) = (shell_quote(&table.name), shell_quote(&chain.name));
     let list = if table.legacy {
         format!("iptables-legacy -t {name} -S {chain}")
@@ -280,7 +360,11 @@ fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
         if table.legacy {
             format!("iptables-legacy -t {name} -D {chain} {number}")
         } else {
-            FirewallChange::NftDelete { chain: nft_chain(&blocking.location), handle: rule.handle }.command()
+            FirewallChange::NftDelete {
+                chain: nft_chain(&blocking.location),
+                handle: rule.handle,
+            }
+            .command()
         }
     });
     step!("host/review-rule", node.clone()).running(std::iter::once(list).chain(delete))
@@ -288,7 +372,10 @@ fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
 
 /// What ends the redirect of the UDP flows that are open.
 fn end_redirect(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {
-    let udp = blocked.flows.keys().filter(|(_, port)| port.protocol == Protocol::Udp);
+    let udp = blocked
+        .flows
+        .keys()
+        .filter(|(_, port)| port.protocol == Protocol::Udp);
     let ports: BTreeSet<u16> = udp.map(|(_, port)| port.number).collect();
     let reason = "open flows keep the redirect as long as packets come";
     (!ports.is_empty()).then(|| forget_flows(node, ports, reason))
@@ -298,7 +385,10 @@ fn end_redirect(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {
 fn blocked_flows(ctx: &CheckContext<'_>, blocked: &Blocked<'_>, all: usize) -> String {
     let mut parts: Vec<(FlowKind, Vec<String>, &BTreeSet<&Peer>)> = Vec::new();
     for ((kind, port), peers) in &blocked.flows {
-        match parts.iter_mut().find(|(other, _, others)| other == kind && *others == peers) {
+        match parts
+            .iter_mut()
+            .find(|(other, _, others)| other == kind && *others == peers)
+        {
             Some((_, ports, _)) => ports.push(port.to_string()),
             None => parts.push((*kind, vec![port.to_string()], peers)),
         }
@@ -328,16 +418,27 @@ fn phrase(kind: FlowKind, ports: &str) -> String {
 fn reason(owner: &RuleOwner, location: &Location<'_>) -> String {
     match (owner, location.rule) {
         (RuleOwner::Firewalld { panic: true, .. }, _) => "firewalld is in panic mode".to_owned(),
-        (RuleOwner::Firewalld { zone: Some(zone), .. }, Some(_))
-            if location.chain.name.ends_with("_deny") =>
-        {
+        (
+            RuleOwner::Firewalld {
+                zone: Some(zone), ..
+            },
+            Some(_),
+        ) if location.chain.name.ends_with("_deny") => {
             format!("a rich rule of zone {zone} blocks it, {}", render(location))
         }
-        (RuleOwner::Firewalld { zone: Some(zone), .. }, _) => {
+        (
+            RuleOwner::Firewalld {
+                zone: Some(zone), ..
+            },
+            _,
+        ) => {
             format!("zone {zone} does not open the port")
         }
         (RuleOwner::Ufw, None) => {
-            format!("no ufw rule allows it, and the default is {}", render(location))
+            format!(
+                "no ufw rule allows it, and the default is {}",
+                render(location)
+            )
         }
         _ => render(location),
     }

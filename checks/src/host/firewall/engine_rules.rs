@@ -17,17 +17,24 @@ pub(in crate::host) enum RuleBackend {
 /// The backend by the arguments of the running engine and by daemon.json.
 pub(in crate::host) fn rule_backend(host: &Host) -> Result<RuleBackend, Gap> {
     let process = host.engine.get()?;
-    let flag = |name: &str| process.running().and_then(|process| process.flag(name)).map(str::to_owned);
+    let flag = |name: &str| {
+        process
+            .running()
+            .and_then(|process| process.flag(name))
+            .map(str::to_owned)
+    };
     let file = host.daemon_options()?;
     let option = |name: &str| {
-        let written = file.and_then(|config| config.get(name)).map(|value| match value.as_str() {
-            Some(text) => text.to_owned(),
-            None => value.to_string(),
-        });
+        let written = file
+            .and_then(|config| config.get(name))
+            .map(|value| match value.as_str() {
+                Some(text) => text.to_owned(),
+                None => value.to_string(),
+            });
         flag(name).or(written)
     };
-    let off =
-        option("iptables").is_some_and(|value| matches!(value.to_lowercase().as_str(), "false" | "f" | "0"));
+    let off = option("iptables")
+        .is_some_and(|value| matches!(value.to_lowercase().as_str(), "false" | "f" | "0"));
     Ok(if off {
         RuleBackend::Disabled
     } else if option("firewall-backend").as_deref() == Some("nftables") {
@@ -45,9 +52,9 @@ pub(in crate::host) fn has_chain(rules: &Ruleset, table: &str, chain: &str) -> b
 /// Whether a rule of a chain jumps to one of these chains.
 pub(in crate::host) fn jumps(rules: &Ruleset, table: &str, from: &str, to: &[&str]) -> bool {
     let goes = |expr: &Expr| match expr {
-        Expr::Verdict { verdict: Verdict::Jump(chain) | Verdict::Goto(chain) } => {
-            to.contains(&chain.as_str())
-        }
+        Expr::Verdict {
+            verdict: Verdict::Jump(chain) | Verdict::Goto(chain),
+        } => to.contains(&chain.as_str()),
         _ => false,
     };
     tables(rules, table)
@@ -58,6 +65,12 @@ pub(in crate::host) fn jumps(rules: &Ruleset, table: &str, from: &str, to: &[&st
 }
 
 /// The IPv4 tables of this name in both iptables backends.
-pub(in crate::host) fn tables<'a>(rules: &'a Ruleset, name: &'a str) -> impl Iterator<Item = &'a Table> {
-    rules.tables.iter().filter(move |table| table.family == Family::Ip && table.name == name)
+pub(in crate::host) fn tables<'a>(
+    rules: &'a Ruleset,
+    name: &'a str,
+) -> impl Iterator<Item = &'a Table> {
+    rules
+        .tables
+        .iter()
+        .filter(move |table| table.family == Family::Ip && table.name == name)
 }

@@ -28,7 +28,9 @@ pub(in crate::host) struct Obstacle<'a> {
 impl Obstacle<'_> {
     /// Lets containers connect to the outside. With `only_replies`, their own packets pass already.
     pub(in crate::host) fn let_out(&self, only_replies: bool) -> Remedy {
-        let Some(chain) = self.chain() else { return self.ask_owner("ADDRESS") };
+        let Some(chain) = self.chain() else {
+            return self.ask_owner("ADDRESS");
+        };
         let rules = match chain {
             RuleChain::Iptables { .. } => [
                 format!("-i {GATEWAY} ! -o {GATEWAY} -j {}", self.iptables_verdict()),
@@ -39,11 +41,25 @@ impl Obstacle<'_> {
                 format!("oifname {GATEWAY} ct state established,related accept"),
             ],
         };
-        let (what, rules) =
-            if only_replies { ("replies", &rules[1..]) } else { ("packets of the bridge", &rules[..]) };
-        let text = format!("accept {what} now, and in the file that the rules are loaded from at boot");
-        let accept = self.change(text, rules.iter().map(|rule| chain.insert(arguments(rule))).collect());
-        let deletion = if only_replies { None } else { self.deletion().map(Step::instead) };
+        let (what, rules) = if only_replies {
+            ("replies", &rules[1..])
+        } else {
+            ("packets of the bridge", &rules[..])
+        };
+        let text =
+            format!("accept {what} now, and in the file that the rules are loaded from at boot");
+        let accept = self.change(
+            text,
+            rules
+                .iter()
+                .map(|rule| chain.insert(arguments(rule)))
+                .collect(),
+        );
+        let deletion = if only_replies {
+            None
+        } else {
+            self.deletion().map(Step::instead)
+        };
         accept.then(deletion)
     }
 
@@ -61,39 +77,68 @@ impl Obstacle<'_> {
         if RuleOwner::of(self.location) == RuleOwner::Ufw {
             return let_in_by_ufw(self.host, ports);
         }
-        let Some(chain) = self.chain() else { return self.ask_owner("ADDRESS").not_automatic(true) };
+        let Some(chain) = self.chain() else {
+            return self.ask_owner("ADDRESS").not_automatic(true);
+        };
         let is_policy = admits_some(self.location);
-        let opened = Vec::from_iter(ports.iter().filter(|port| !is_policy || WEB_PORTS.contains(&port.port)));
+        let opened = Vec::from_iter(
+            ports
+                .iter()
+                .filter(|port| !is_policy || WEB_PORTS.contains(&port.port)),
+        );
         if opened.is_empty() {
             return remedy!("host/review-allow-list", self.host);
         }
         let rule = |port| arguments(&self.accept_rule(&chain, port));
         // Tasks that use the same port inside share a rule.
-        let distinct = BTreeMap::from_iter(opened.iter().map(|port| (self.accept_rule(&chain, port), *port)));
-        let commands = distinct.values().map(|port| chain.insert(rule(port)).command());
+        let distinct = BTreeMap::from_iter(
+            opened
+                .iter()
+                .map(|port| (self.accept_rule(&chain, port), *port)),
+        );
+        let commands = distinct
+            .values()
+            .map(|port| chain.insert(rule(port)).command());
         let repairs = distinct.values().map(|port| Repair::AcceptPort {
             protocol: port.protocol.to_string(),
             port: port.forwarded(),
             chain: chain.clone(),
             rule: rule(port),
         });
-        let text = "accept the connections now, and in the file that the rules are loaded from at boot";
+        let text =
+            "accept the connections now, and in the file that the rules are loaded from at boot";
         let step = Step::manual(self.host, Effect::GrantsAccess, text, commands).offering(repairs);
-        let ports = joined(opened.iter().map(|port| format!("port {}", port.describe())));
+        let ports = joined(
+            opened
+                .iter()
+                .map(|port| format!("port {}", port.describe())),
+        );
         remedy!("host/open-published-ports", self.host, ports).then([step])
     }
 
     /// In the family bridge the interface of a packet is the port.
     pub(in crate::host) fn accept_on_bridge(&self, side: Direction) -> Remedy {
-        let (table, chain) = (shell_quote(&self.location.table.name), shell_quote(&self.location.chain.name));
-        let port = if side == Direction::In { "iifname" } else { "oifname" };
+        let (table, chain) = (
+            shell_quote(&self.location.table.name),
+            shell_quote(&self.location.chain.name),
+        );
+        let port = if side == Direction::In {
+            "iifname"
+        } else {
+            "oifname"
+        };
         let text = "accept the frames of containers now, and in the file that the table is loaded from at boot (nft or ebtables)";
-        self.by_hand(text, format!("nft insert rule bridge {table} {chain} {port} 'veth*' accept"))
+        self.by_hand(
+            text,
+            format!("nft insert rule bridge {table} {chain} {port} 'veth*' accept"),
+        )
     }
 
     /// Where a new rule goes. `None` if another program writes these rules.
     pub(in crate::host) fn chain(&self) -> Option<RuleChain> {
-        let Location { table, chain, rule, .. } = self.location;
+        let Location {
+            table, chain, rule, ..
+        } = self.location;
         match RuleOwner::of(self.location) {
             RuleOwner::Iptables { legacy, .. } => Some(RuleChain::Iptables {
                 needs_legacy: legacy && self.ruleset.tables.iter().any(|other| !other.legacy),
@@ -110,7 +155,11 @@ impl Obstacle<'_> {
 
     /// A return from DOCKER-USER leaves the engine's own rules in force, which keep its networks apart.
     fn iptables_verdict(&self) -> &'static str {
-        if self.location.chain.name == "DOCKER-USER" { "RETURN" } else { "ACCEPT" }
+        if self.location.chain.name == "DOCKER-USER" {
+            "RETURN"
+        } else {
+            "ACCEPT"
+        }
     }
 
     fn accept_rule(&self, chain: &RuleChain, port: &Published<'_>) -> String {
@@ -121,15 +170,21 @@ impl Obstacle<'_> {
             .iter()
             .find(|chain| self.location.path.first() == Some(&chain.name.as_str()));
         // Before routing, a packet still has the published port, and no interface to leave by.
-        let is_routed =
-            entered.and_then(|chain| chain.base.as_ref()).is_none_or(|base| base.hook > Hook::Prerouting);
-        let (protocol, inside, verdict) = (port.protocol, port.forwarded(), self.iptables_verdict());
+        let is_routed = entered
+            .and_then(|chain| chain.base.as_ref())
+            .is_none_or(|base| base.hook > Hook::Prerouting);
+        let (protocol, inside, verdict) =
+            (port.protocol, port.forwarded(), self.iptables_verdict());
         match (chain, is_routed) {
             (RuleChain::Iptables { .. }, true) => {
                 format!("-o {GATEWAY} -p {protocol} --dport {inside} -j {verdict}")
             }
-            (RuleChain::Iptables { .. }, false) => format!("-p {protocol} --dport {} -j ACCEPT", port.port),
-            (RuleChain::Nft { .. }, true) => format!("oifname {GATEWAY} {protocol} dport {inside} accept"),
+            (RuleChain::Iptables { .. }, false) => {
+                format!("-p {protocol} --dport {} -j ACCEPT", port.port)
+            }
+            (RuleChain::Nft { .. }, true) => {
+                format!("oifname {GATEWAY} {protocol} dport {inside} accept")
+            }
             (RuleChain::Nft { .. }, false) => format!("{protocol} dport {} accept", port.port),
         }
     }
@@ -138,9 +193,11 @@ impl Obstacle<'_> {
     fn deletion(&self) -> Option<Step> {
         let (number, rule) = self.location.rule?;
         let command = match self.chain()? {
-            RuleChain::Nft { chain, .. } => {
-                FirewallChange::NftDelete { chain, handle: rule.handle }.command()
+            RuleChain::Nft { chain, .. } => FirewallChange::NftDelete {
+                chain,
+                handle: rule.handle,
             }
+            .command(),
             RuleChain::Iptables { .. } => {
                 let program = RuleOwner::of(self.location).program(self.ruleset);
                 iptables_delete(program, self.location, (number, rule))
@@ -202,7 +259,9 @@ impl Obstacle<'_> {
 /// The engine writes the rules for a port in host mode when it starts the container.
 pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
     let mut containers = host.clients.peek().into_iter().flatten();
-    if let Some(plain) = containers.find(|client| ports.iter().any(|port| port.service == client.name)) {
+    if let Some(plain) =
+        containers.find(|client| ports.iter().any(|port| port.service == client.name))
+    {
         return remedy!("host/restore-task-rules", host, services = plain.name)
             .running([format!("docker restart {}", shell_quote(&plain.name))]);
     }
@@ -212,7 +271,11 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
         Target::AnyManager,
         services = Vec::from_iter(services.iter().copied()).join(", ")
     )
-    .running(services.iter().map(|it| format!("docker service update --force {}", shell_quote(it))))
+    .running(
+        services
+            .iter()
+            .map(|it| format!("docker service update --force {}", shell_quote(it))),
+    )
     .offering(services.iter().map(|service| Repair::Update {
         service: (*service).to_owned(),
         changes: vec![ServiceChange::Force],
@@ -223,10 +286,11 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
 fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
     let opened = ports.iter().map(|port| (port.protocol, port.forwarded()));
     remedy!("host/route-in-ufw", host)
-        .running(
-            opened.clone().map(|(protocol, port)| {
-                format!("ufw route allow proto {protocol} from any to any port {port}")
-            }),
-        )
-        .offering(opened.map(|(protocol, port)| Repair::AllowPort { protocol: protocol.to_string(), port }))
+        .running(opened.clone().map(|(protocol, port)| {
+            format!("ufw route allow proto {protocol} from any to any port {port}")
+        }))
+        .offering(opened.map(|(protocol, port)| Repair::AllowPort {
+            protocol: protocol.to_string(),
+            port,
+        }))
 }

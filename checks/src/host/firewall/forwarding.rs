@@ -31,39 +31,67 @@ impl Forwarding {
             let interface = named(route.interface.as_ref()?).filter(|one| one.kind != "bridge")?;
             Some((route.prefix, v4(route.network)?, interface))
         });
-        let (Some(bridge), Some((prefix, network, interface))) =
-            (named(GATEWAY), routes.min_by_key(|(prefix, network, _)| (*prefix, *network)))
-        else {
+        let (Some(bridge), Some((prefix, network, interface))) = (
+            named(GATEWAY),
+            routes.min_by_key(|(prefix, network, _)| (*prefix, *network)),
+        ) else {
             return Ok(None);
         };
         let Some(gateway) = bridge.addresses.iter().find_map(|address| v4(address.addr)) else {
             return Ok(None);
         };
-        let outside = if prefix == 0 { OUTSIDE } else { after(network).into() };
+        let outside = if prefix == 0 {
+            OUTSIDE
+        } else {
+            after(network).into()
+        };
         Ok(Some(Self {
-            bridge: Link { name: bridge.name.clone(), index: bridge.index },
+            bridge: Link {
+                name: bridge.name.clone(),
+                index: bridge.index,
+            },
             // The first address belongs to the ingress sandbox.
             container: after(gateway).into(),
-            link: Link { name: interface.name.clone(), index: interface.index },
+            link: Link {
+                name: interface.name.clone(),
+                index: interface.index,
+            },
             outside,
         }))
     }
 
     /// The same flows for the container with this address.
     pub(in crate::host) fn with_container(&self, container: IpAddr) -> Self {
-        Self { bridge: self.bridge.clone(), container, link: self.link.clone(), outside: self.outside }
+        Self {
+            bridge: self.bridge.clone(),
+            container,
+            link: self.link.clone(),
+            outside: self.outside,
+        }
     }
 
     /// Whether a rule may treat single tasks differently: it has a set, or an address of the subnet after the first one.
     pub(in crate::host) fn may_differ(&self, ruleset: &Ruleset, subnet: Address) -> bool {
         let of_task = |addr: IpAddr| addr > self.container && subnet.covers(addr);
-        let rules = ruleset.tables.iter().flat_map(|table| &table.chains).flat_map(|chain| &chain.rules);
+        let rules = ruleset
+            .tables
+            .iter()
+            .flat_map(|table| &table.chains)
+            .flat_map(|chain| &chain.rules);
         rules.flat_map(|rule| &rule.exprs).any(|expr| match expr {
             Expr::Compare { data, .. } | Expr::Range { from: data, .. } => {
-                <[u8; 4]>::try_from(data.0.as_slice()).is_ok_and(|octets| of_task(IpAddr::from(octets)))
+                <[u8; 4]>::try_from(data.0.as_slice())
+                    .is_ok_and(|octets| of_task(IpAddr::from(octets)))
             }
-            Expr::Match { ask: Xt::Source(net) | Xt::Destination(net), .. } => of_task(net.addr),
-            Expr::Lookup { .. } | Expr::Match { ask: Xt::Set { .. } | Xt::AddressRange { .. }, .. } => true,
+            Expr::Match {
+                ask: Xt::Source(net) | Xt::Destination(net),
+                ..
+            } => of_task(net.addr),
+            Expr::Lookup { .. }
+            | Expr::Match {
+                ask: Xt::Set { .. } | Xt::AddressRange { .. },
+                ..
+            } => true,
             _ => false,
         })
     }
@@ -74,7 +102,13 @@ impl Forwarding {
             flow,
             link: Some(self.bridge.clone()),
             onward: Some(self.link.clone()),
-            ..Packet::first(Direction::Forward, Protocol::Tcp, self.container, self.outside, Some(HTTPS))
+            ..Packet::first(
+                Direction::Forward,
+                Protocol::Tcp,
+                self.container,
+                self.outside,
+                Some(HTTPS),
+            )
         };
         let reply = Packet {
             flow: Flow::Answer,
@@ -92,7 +126,13 @@ impl Forwarding {
             link: Some(self.link.clone()),
             onward: Some(self.bridge.clone()),
             redirected: true,
-            ..Packet::first(Direction::Forward, protocol, self.outside, self.container, Some(port))
+            ..Packet::first(
+                Direction::Forward,
+                protocol,
+                self.outside,
+                self.container,
+                Some(port),
+            )
         }
     }
 
@@ -107,14 +147,23 @@ impl Forwarding {
         let own = interface.addresses.iter().find(|own| own.addr.is_ipv4())?;
         Some(Packet {
             link: Some(link.clone()),
-            ..Packet::first(Direction::In, forwarded.protocol, forwarded.source, own.addr, Some(port))
+            ..Packet::first(
+                Direction::In,
+                forwarded.protocol,
+                forwarded.source,
+                own.addr,
+                Some(port),
+            )
         })
     }
 }
 
 /// The address that a container has in the subnet of the bridge.
 pub(in crate::host) fn on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
-    let mut addresses = interfaces.iter().flat_map(|one| &one.addresses).map(|own| own.addr);
+    let mut addresses = interfaces
+        .iter()
+        .flat_map(|one| &one.addresses)
+        .map(|own| own.addr);
     addresses.find(|addr| *addr != subnet.addr && subnet.covers(*addr))
 }
 

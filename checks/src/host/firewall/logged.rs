@@ -34,8 +34,11 @@ impl Packet {
         if !shows(Kind::PacketBlocked, prefix) {
             return None;
         }
-        let field =
-            |name: &str| fields.split(' ').find_map(|field| field.strip_prefix(name)?.strip_prefix('='));
+        let field = |name: &str| {
+            fields
+                .split(' ')
+                .find_map(|field| field.strip_prefix(name)?.strip_prefix('='))
+        };
         // Without an input interface it left this node; with an output interface it was forwarded.
         if fields.starts_with(' ') || !field("OUT")?.is_empty() {
             return None;
@@ -46,12 +49,23 @@ impl Packet {
             _ => return None,
         };
         let port = field("DPT")?.parse().ok()?;
-        let of_swarm =
-            matches!((port, protocol), (2377 | 7946, Protocol::Tcp) | (7946 | 4789, Protocol::Udp));
+        let of_swarm = matches!(
+            (port, protocol),
+            (2377 | 7946, Protocol::Tcp) | (7946 | 4789, Protocol::Udp)
+        );
         let from: IpAddr = field("SRC")?.parse().ok()?;
         let to: IpAddr = field("DST")?.parse().ok()?;
-        let near = Address { addr: to, prefix: if to.is_ipv4() { 24 } else { 64 } }.covers(from);
-        of_swarm.then_some(Self { from, port, protocol, near })
+        let near = Address {
+            addr: to,
+            prefix: if to.is_ipv4() { 24 } else { 64 },
+        }
+        .covers(from);
+        of_swarm.then_some(Self {
+            from,
+            port,
+            protocol,
+            near,
+        })
     }
 }
 
@@ -64,21 +78,43 @@ pub(in crate::host) fn report_logged(
 ) -> bool {
     let now = log.now(ctx.snapshot.taken);
     let mut blocked: BTreeMap<(IpAddr, u16, Protocol), (u32, &Line)> = BTreeMap::new();
-    for line in log.lines.iter().filter(|line| line.age(now) <= freshness::RECENT.as_secs()) {
+    for line in log
+        .lines
+        .iter()
+        .filter(|line| line.age(now) <= freshness::RECENT.as_secs())
+    {
         let packet = Some(line).filter(|line| line.program == Program::Kernel);
-        let Some(packet) = packet.and_then(|line| Packet::parse(&line.message)) else { continue };
+        let Some(packet) = packet.and_then(|line| Packet::parse(&line.message)) else {
+            continue;
+        };
         // Strangers of the Internet knock at every port.
         if !(packet.near || is_private(packet.from) || is_node(packet.from, log, ctx)) {
             continue;
         }
-        let entry = blocked.entry((packet.from, packet.port, packet.protocol)).or_insert((0, line));
+        let entry = blocked
+            .entry((packet.from, packet.port, packet.protocol))
+            .or_insert((0, line));
         *entry = (entry.0 + line.repeated.max(1), line);
     }
-    blocked.retain(|_, (packets, last)| *packets >= PACKETS && last.age(now) <= MAX_PACKET_AGE.as_secs());
-    let Some((_, first)) = blocked.values().next() else { return false };
-    let peers: BTreeSet<String> = blocked.keys().map(|(from, ..)| ctx.name_of(*from).to_string()).collect();
-    let flows: BTreeSet<Flow> = blocked.keys().map(|&(_, port, protocol)| Flow { protocol, port }).collect();
-    let ports = flows.iter().map(Flow::to_string).collect::<Vec<_>>().join(", ");
+    blocked.retain(|_, (packets, last)| {
+        *packets >= PACKETS && last.age(now) <= MAX_PACKET_AGE.as_secs()
+    });
+    let Some((_, first)) = blocked.values().next() else {
+        return false;
+    };
+    let peers: BTreeSet<String> = blocked
+        .keys()
+        .map(|(from, ..)| ctx.name_of(*from).to_string())
+        .collect();
+    let flows: BTreeSet<Flow> = blocked
+        .keys()
+        .map(|&(_, port, protocol)| Flow { protocol, port })
+        .collect();
+    let ports = flows
+        .iter()
+        .map(Flow::to_string)
+        .collect::<Vec<_>>()
+        .join(", ");
     let packets: u32 = blocked.values().map(|(packets, _)| packets).sum();
     let summary = format!(
         "the firewall of {} blocks {} from {} ({packets} packets logged in 10 min)",
@@ -87,13 +123,26 @@ pub(in crate::host) fn report_logged(
         peers.into_iter().collect::<Vec<_>>().join(", "),
     );
     let finding = out.report(host, summary, Evidence::log(log, first));
-    finding.with_all(blocked.values().skip(1).take(3).map(|(_, last)| Evidence::log(log, last)));
+    finding.with_all(
+        blocked
+            .values()
+            .skip(1)
+            .take(3)
+            .map(|(_, last)| Evidence::log(log, last)),
+    );
     for (from, port, protocol) in blocked.keys() {
         let name = ctx.name_of(*from);
-        finding.also_affects(Subject::Node(name.clone())).between([name]);
-        finding.about(Flow { protocol: *protocol, port: *port });
+        finding
+            .also_affects(Subject::Node(name.clone()))
+            .between([name]);
+        finding.about(Flow {
+            protocol: *protocol,
+            port: *port,
+        });
     }
-    let steps = flows.iter().flat_map(|port| open_port(host.name.clone(), *port, Direction::In, host).steps);
+    let steps = flows
+        .iter()
+        .flat_map(|port| open_port(host.name.clone(), *port, Direction::In, host).steps);
     let remedy = remedy!("shared/open-firewall", host, port = ports).then(steps);
     finding.confidence(Confidence::Medium).remedy(remedy);
     true
@@ -101,7 +150,11 @@ pub(in crate::host) fn report_logged(
 
 /// Whether gossip or the managers know a node with this address.
 fn is_node(addr: IpAddr, log: &Log, ctx: &CheckContext<'_>) -> bool {
-    ctx.known_name(addr).is_some() || log.lines.iter().any(|line| joined_addr(&line.message) == Some(addr))
+    ctx.known_name(addr).is_some()
+        || log
+            .lines
+            .iter()
+            .any(|line| joined_addr(&line.message) == Some(addr))
 }
 
 #[cfg(test)]
@@ -116,13 +169,28 @@ mod tests {
             ))
         };
         let vxlan = "PROTO=UDP SPT=41000 DPT=4789 LEN=114 ";
-        let packet =
-            Packet { from: "192.0.2.11".parse().unwrap(), port: 4789, protocol: Protocol::Udp, near: true };
-        for prefix in ["[UFW BLOCK] ", "filter_IN_public_REJECT: ", "FINAL_REJECT: ", "IPTables-Dropped: "] {
+        let packet = Packet {
+            from: "192.0.2.11".parse().unwrap(),
+            port: 4789,
+            protocol: Protocol::Udp,
+            near: true,
+        };
+        for prefix in [
+            "[UFW BLOCK] ",
+            "filter_IN_public_REJECT: ",
+            "FINAL_REJECT: ",
+            "IPTables-Dropped: ",
+        ] {
             assert_eq!(of(prefix, vxlan).as_ref(), Some(&packet), "{prefix}");
         }
         assert_eq!(of("[UFW ALLOW] ", vxlan), None);
-        assert_eq!(of("[UFW BLOCK] ", "PROTO=TCP SPT=41000 DPT=443 WINDOW=1024 SYN"), None);
+        assert_eq!(
+            of(
+                "[UFW BLOCK] ",
+                "PROTO=TCP SPT=41000 DPT=443 WINDOW=1024 SYN"
+            ),
+            None
+        );
         let forwarded = "[UFW BLOCK] IN=eth0 OUT=docker_gwbridge SRC=192.0.2.11 DST=172.18.0.3 PROTO=TCP SPT=1 DPT=7946 SYN";
         assert_eq!(Packet::parse(forwarded), None);
         assert_eq!(

@@ -11,7 +11,9 @@ use swarm_facts::firewall::{
 };
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::networks::gateway_bridge::working;
-use swarm_model::networks::mesh_ports::{Certainty, PROTOCOLS, PortHolder, PortInMesh, ingress_sandbox};
+use swarm_model::networks::mesh_ports::{
+    Certainty, PROTOCOLS, PortHolder, PortInMesh, ingress_sandbox,
+};
 
 /// Why the engine's rules do not lead a packet to the load balancer.
 pub(in crate::host) enum Obstacle<'a> {
@@ -38,15 +40,34 @@ pub(in crate::host) struct MeshPath<'a> {
 impl<'a> MeshPath<'a> {
     /// `None` where the bridge or a route to the outside does not exist.
     pub(in crate::host) fn of(host: &'a Host) -> Result<Option<Self>, Gap> {
-        let Some(forwarding) = Forwarding::of(host)? else { return Ok(None) };
+        let Some(forwarding) = Forwarding::of(host)? else {
+            return Ok(None);
+        };
         let firewall = host.firewall.get()?;
-        let tables = firewall.tables.iter().filter(|table| does_nat(table)).cloned().collect();
-        let nat = Ruleset { tables, ipsets: firewall.ipsets.clone() };
-        Ok(Some(Self { host, firewall, nat, forwarding, balancer: balancer_address(host)? }))
+        let tables = firewall
+            .tables
+            .iter()
+            .filter(|table| does_nat(table))
+            .cloned()
+            .collect();
+        let nat = Ruleset {
+            tables,
+            ipsets: firewall.ipsets.clone(),
+        };
+        Ok(Some(Self {
+            host,
+            firewall,
+            nat,
+            forwarding,
+            balancer: balancer_address(host)?,
+        }))
     }
 
     /// What stops the first packet to a port. A port whose protocol is not known has the one that is redirected.
-    pub(in crate::host) fn obstacle(&self, port: &PortInMesh<'_>) -> Result<Option<Obstacle<'_>>, Gap> {
+    pub(in crate::host) fn obstacle(
+        &self,
+        port: &PortInMesh<'_>,
+    ) -> Result<Option<Obstacle<'_>>, Gap> {
         if port.certainty != Certainty::Assumed {
             return self.follow(port);
         }
@@ -75,12 +96,14 @@ impl<'a> MeshPath<'a> {
                 return Err(self.firewall.undecidable(what));
             }
             Outcome::Passes => {
-                let is_admitted = !matches!(evaluate(self.firewall, &arrival), Outcome::Blocked { .. });
+                let is_admitted =
+                    !matches!(evaluate(self.firewall, &arrival), Outcome::Blocked { .. });
                 if self.has_proxy(port)? && is_admitted {
                     return Ok(None);
                 }
                 return Ok(Some(
-                    self.chain_with_rule(port).map_or(Obstacle::NoRule, Obstacle::RuleNotReached),
+                    self.chain_with_rule(port)
+                        .map_or(Obstacle::NoRule, Obstacle::RuleNotReached),
                 ));
             }
         };
@@ -107,24 +130,39 @@ impl<'a> MeshPath<'a> {
     }
 
     fn chain_with_rule(&self, port: &PortInMesh<'_>) -> Option<&str> {
-        self.nat.tables.iter().filter(|table| table.family == Family::Ip).find_map(|table| {
-            let mut chains = table.chains.iter().filter(|chain| is_engine_chain(&chain.name));
-            let chain = chains.find(|chain| chain.rules.iter().any(|rule| redirects(table, rule, port)))?;
-            Some(chain.name.as_str())
-        })
+        self.nat
+            .tables
+            .iter()
+            .filter(|table| table.family == Family::Ip)
+            .find_map(|table| {
+                let mut chains = table
+                    .chains
+                    .iter()
+                    .filter(|chain| is_engine_chain(&chain.name));
+                let chain = chains
+                    .find(|chain| chain.rules.iter().any(|rule| redirects(table, rule, port)))?;
+                Some(chain.name.as_str())
+            })
     }
 }
 
 /// The address of the load balancer on docker_gwbridge. It is not always the first one.
 pub(in crate::host) fn balancer_address(host: &Host) -> Result<Option<IpAddr>, Gap> {
-    let Some((_, subnet)) = working(host)? else { return Ok(None) };
+    let Some((_, subnet)) = working(host)? else {
+        return Ok(None);
+    };
     Ok(ingress_sandbox(host).and_then(|sandbox| on_bridge(&sandbox.interfaces, subnet)))
 }
 
 /// Whether a forwarded packet ends here although the engine's rules could have accepted it before.
 pub(in crate::host) fn is_left_to_engine(location: &Location<'_>) -> bool {
-    let has_engine_chains = location.table.chains.iter().any(|chain| is_engine_chain(&chain.name));
-    has_engine_chains && (location.rule.is_none() || location.path.iter().copied().any(is_engine_chain))
+    let has_engine_chains = location
+        .table
+        .chains
+        .iter()
+        .any(|chain| is_engine_chain(&chain.name));
+    has_engine_chains
+        && (location.rule.is_none() || location.path.iter().copied().any(is_engine_chain))
 }
 
 /// Whether the engine writes the rules of this chain.
@@ -133,7 +171,10 @@ pub(in crate::host) fn is_engine_chain(name: &str) -> bool {
 }
 
 fn does_nat(table: &Table) -> bool {
-    table.chains.iter().any(|chain| chain.base.as_ref().is_some_and(|base| base.nat))
+    table
+        .chains
+        .iter()
+        .any(|chain| chain.base.as_ref().is_some_and(|base| base.nat))
 }
 
 fn redirects(table: &Table, rule: &Rule, port: &PortInMesh<'_>) -> bool {
@@ -143,7 +184,9 @@ fn redirects(table: &Table, rule: &Rule, port: &PortInMesh<'_>) -> bool {
             condition.field == field && !condition.negated && condition.values.contains(&value)
         })
     };
-    rule.exprs.iter().any(|expr| matches!(expr, Expr::Redirect { .. }))
+    rule.exprs
+        .iter()
+        .any(|expr| matches!(expr, Expr::Redirect { .. }))
         && asks(Field::Protocol, port.protocol.to_string())
         && asks(Field::DestinationPort, port.published.to_string())
 }

@@ -8,7 +8,8 @@ use super::rule_owner::render;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_facts::firewall::{
-    Expr, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, evaluate, evaluate_before_routing,
+    Expr, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, evaluate,
+    evaluate_before_routing,
 };
 use swarm_facts::host::{Interface, Protocol};
 use swarm_facts::{Gap, Host};
@@ -51,22 +52,39 @@ impl Published<'_> {
     ) -> Result<Option<Block<'a>>, String> {
         let interfaces = host.interfaces.items();
         let mut outside = forwarding.inward(self.protocol, self.forwarded());
-        outside.destination =
-            self.task.map(|task| task.ip()).or(self.balancer).unwrap_or(outside.destination);
-        let Some(mut block) = self.follow(&outside, interfaces, rules)? else { return Ok(None) };
+        outside.destination = self
+            .task
+            .map(|task| task.ip())
+            .or(self.balancer)
+            .unwrap_or(outside.destination);
+        let Some(mut block) = self.follow(&outside, interfaces, rules)? else {
+            return Ok(None);
+        };
         // A neighbour on each network of the node, such as a VPN.
-        let networks = interfaces.iter().filter(|one| one.up && one.name != "lo" && one.kind != "bridge");
+        let networks = interfaces
+            .iter()
+            .filter(|one| one.up && one.name != "lo" && one.kind != "bridge");
         let mut neighbours = networks
             .flat_map(|one| one.addresses.iter().map(move |own| (one, own)))
             .filter_map(|(one, own)| {
-                let IpAddr::V4(addr) = own.addr else { return None };
-                let link = Some(Link { name: one.name.clone(), index: one.index });
-                Some(Packet { source: Ipv4Addr::from(addr.to_bits() ^ 1).into(), link, ..outside.clone() })
+                let IpAddr::V4(addr) = own.addr else {
+                    return None;
+                };
+                let link = Some(Link {
+                    name: one.name.clone(),
+                    index: one.index,
+                });
+                Some(Packet {
+                    source: Ipv4Addr::from(addr.to_bits() ^ 1).into(),
+                    link,
+                    ..outside.clone()
+                })
             });
         block.for_all = block.lacks_engine_rule
             || self.task.is_some()
                 && !admits_some(&block.location)
-                && neighbours.all(|packet| matches!(self.follow(&packet, interfaces, rules), Ok(Some(_))));
+                && neighbours
+                    .all(|packet| matches!(self.follow(&packet, interfaces, rules), Ok(Some(_))));
         Ok(Some(block))
     }
 
@@ -78,26 +96,45 @@ impl Published<'_> {
         rules: &'a Ruleset,
     ) -> Result<Option<Block<'a>>, String> {
         let block = |location, rejected: Option<&str>, lacks_engine_rule| {
-            Ok(Some(Block { location, rejects: rejected.is_some(), lacks_engine_rule, for_all: false }))
+            Ok(Some(Block {
+                location,
+                rejects: rejected.is_some(),
+                lacks_engine_rule,
+                for_all: false,
+            }))
         };
         let arrival = Forwarding::arrival(forwarded, self.port, interfaces);
         let mut is_redirected = false;
-        match arrival.as_ref().map(|packet| (packet, evaluate_before_routing(rules, packet))) {
-            Some((_, Outcome::Blocked { location, rejected, .. })) => {
+        match arrival
+            .as_ref()
+            .map(|packet| (packet, evaluate_before_routing(rules, packet)))
+        {
+            Some((
+                _,
+                Outcome::Blocked {
+                    location, rejected, ..
+                },
+            )) => {
                 return block(location, rejected, false);
             }
             Some((_, Outcome::Redirected { .. })) => is_redirected = true,
             // Without its DNAT rule, docker-proxy serves the port like any program of the host.
-            Some((packet, Outcome::Passes)) if self.task.is_some() && has_chain(rules, "nat", "DOCKER") => {
+            Some((packet, Outcome::Passes))
+                if self.task.is_some() && has_chain(rules, "nat", "DOCKER") =>
+            {
                 return match evaluate(rules, packet) {
-                    Outcome::Blocked { location, rejected, .. } => block(location, rejected, true),
+                    Outcome::Blocked {
+                        location, rejected, ..
+                    } => block(location, rejected, true),
                     _ => Ok(None),
                 };
             }
             _ => {}
         }
         match evaluate(rules, forwarded) {
-            Outcome::Blocked { location, rejected, .. } => {
+            Outcome::Blocked {
+                location, rejected, ..
+            } => {
                 let passed_ports = location.rule.is_none() || location.path.contains(&"DOCKER");
                 match self.task {
                     // The chain DOCKER accepts each port in host mode.
@@ -113,7 +150,11 @@ impl Published<'_> {
                     _ => block(location, rejected, false),
                 }
             }
-            Outcome::Undetermined { location, depends_on, .. } => Err(format!(
+            Outcome::Undetermined {
+                location,
+                depends_on,
+                ..
+            } => Err(format!(
                 "whether port {} is forwarded depends on {depends_on} in {}",
                 self.describe(),
                 render(&location)
@@ -137,22 +178,36 @@ impl Block<'_> {
     /// Whether one finding covers both.
     pub(in crate::host) fn is_like(&self, other: &Self) -> bool {
         let (own, its) = (&self.location, &other.location);
-        own.rule == its.rule && own.chain == its.chain && self.lacks_engine_rule == other.lacks_engine_rule
+        own.rule == its.rule
+            && own.chain == its.chain
+            && self.lacks_engine_rule == other.lacks_engine_rule
     }
 }
 
 /// Whether a rule on the way looks at the client, as a list of allowed addresses does. Another rule that drops admits no one.
 pub(super) fn admits_some(location: &Location<'_>) -> bool {
-    let passed = location.table.chains.iter().filter(|chain| location.path.contains(&chain.name.as_str()));
+    let passed = location
+        .table
+        .chains
+        .iter()
+        .filter(|chain| location.path.contains(&chain.name.as_str()));
     let is_blocking = |rule: &Rule| location.rule.is_some_and(|(_, blocking)| blocking == rule);
     let deciding = passed
         .flat_map(|chain| &chain.rules)
         .filter(|rule| is_blocking(rule) || !turns_away(location.table, rule));
-    deciding.flat_map(|rule| &rule.exprs).any(|expr| match expr {
-        Expr::Load { what: Load::Network { offset, .. }, .. } => *offset == SOURCE_ADDRESS,
-        Expr::Match { ask, .. } => matches!(ask, Xt::Source(_) | Xt::Set { .. } | Xt::AddressRange { .. }),
-        _ => false,
-    })
+    deciding
+        .flat_map(|rule| &rule.exprs)
+        .any(|expr| match expr {
+            Expr::Load {
+                what: Load::Network { offset, .. },
+                ..
+            } => *offset == SOURCE_ADDRESS,
+            Expr::Match { ask, .. } => matches!(
+                ask,
+                Xt::Source(_) | Xt::Set { .. } | Xt::AddressRange { .. }
+            ),
+            _ => false,
+        })
 }
 
 /// The offset of the source address in an IPv4 header.
@@ -164,19 +219,25 @@ pub(in crate::host) fn published_ports<'a>(
     ctx: &'a CheckContext<'_>,
 ) -> Result<BTreeSet<Published<'a>>, Gap> {
     let balancer = balancer_address(host)?;
-    let ports = mesh_ports(host, ctx.snapshot.services.items())?.into_iter().map(|port| Published {
-        service: port.service,
-        port: port.published,
-        protocol: port.protocol,
-        task: None,
-        balancer,
-    });
+    let ports = mesh_ports(host, ctx.snapshot.services.items())?
+        .into_iter()
+        .map(|port| Published {
+            service: port.service,
+            port: port.published,
+            protocol: port.protocol,
+            task: None,
+            balancer,
+        });
     let mut ports: BTreeSet<_> = ports.collect();
-    let Some((_, subnet)) = working(host)? else { return Ok(ports) };
+    let Some((_, subnet)) = working(host)? else {
+        return Ok(ports);
+    };
     let containers = host.containers.items().iter();
     for container in containers.filter(|container| !container.ports.is_empty()) {
         let netns = container.netns.get().ok();
-        let Some(addr) = netns.and_then(|netns| on_bridge(&netns.interfaces, subnet)) else { continue };
+        let Some(addr) = netns.and_then(|netns| on_bridge(&netns.interfaces, subnet)) else {
+            continue;
+        };
         ports.extend(container.ports.iter().map(|port| Published {
             service: &container.service_name,
             port: port.published,
@@ -186,7 +247,9 @@ pub(in crate::host) fn published_ports<'a>(
         }));
     }
     for plain in host.clients.peek().into_iter().flatten() {
-        let Some(addr) = plain.outer_address.filter(|addr| subnet.covers(*addr)) else { continue };
+        let Some(addr) = plain.outer_address.filter(|addr| subnet.covers(*addr)) else {
+            continue;
+        };
         ports.extend(plain.published.iter().map(|(port, inside)| Published {
             service: &plain.name,
             port: *port,

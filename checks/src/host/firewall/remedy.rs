@@ -38,7 +38,11 @@ enum Change {
 impl Change {
     /// A change that accepts packets from a sender, whose address a person may have to fill in.
     fn accepting(sender: Sender, change: FirewallChange) -> Self {
-        if sender == Sender::Unknown { Self::Manual(change.command()) } else { Self::Automatic(change) }
+        if sender == Sender::Unknown {
+            Self::Manual(change.command())
+        } else {
+            Self::Automatic(change)
+        }
     }
 }
 
@@ -54,8 +58,17 @@ impl FirewallRemedy {
             Change::Manual(command) => command.clone(),
         };
         match self.changes.iter().map(automatic).collect() {
-            Some(changes) => Step::ChangeFirewall { node: node.into(), text: self.text, changes },
-            None => Step::manual(node, Effect::Configures, self.text, self.changes.iter().map(command)),
+            Some(changes) => Step::ChangeFirewall {
+                node: node.into(),
+                text: self.text,
+                changes,
+            },
+            None => Step::manual(
+                node,
+                Effect::Configures,
+                self.text,
+                self.changes.iter().map(command),
+            ),
         }
     }
 }
@@ -90,11 +103,18 @@ pub(in crate::host) fn firewall_remedy(
         }
     }
     let kept = blocking.iter().filter(|one| !is_specific(one));
-    if kept.flat_map(|one| &one.inbound).any(|(_, sender)| !sender.is_subnet()) {
-        remedy.text.push_str(". Each further node needs the same rules for its address");
+    if kept
+        .flat_map(|one| &one.inbound)
+        .any(|(_, sender)| !sender.is_subnet())
+    {
+        remedy
+            .text
+            .push_str(". Each further node needs the same rules for its address");
     }
-    if matches!(owner, RuleOwner::Iptables { .. } | RuleOwner::Nft | RuleOwner::Ufw)
-        && let Some(banned) = blocking.iter().find_map(banned_neighbour)
+    if matches!(
+        owner,
+        RuleOwner::Iptables { .. } | RuleOwner::Nft | RuleOwner::Ufw
+    ) && let Some(banned) = blocking.iter().find_map(banned_neighbour)
     {
         remedy.text += &format!(
             ". Another rule bans {banned}, which is in the same subnet: keep that ban in front of the new rules"
@@ -114,20 +134,29 @@ fn banned_neighbour(one: &BlockingRule<'_>) -> Option<IpAddr> {
         let covers = |(_, sender): &(Port, Sender)| matches!(*sender, Sender::Subnet(addr, prefix) if Address { addr, prefix }.covers(*host));
         !is_specific(one) && !one.peers.contains(host) && one.inbound.iter().any(covers)
     };
-    one.location.chain.rules.iter().filter(|rule| turns_away(one.location.table, rule)).find_map(|rule| {
-        let (matches, _) = conditions(one.location.table, rule);
-        let sources =
-            matches.iter().filter(|condition| condition.field == Field::Source && !condition.negated);
-        sources
-            .flat_map(|condition| &condition.values)
-            .filter_map(|value| value.parse().ok())
-            .find(is_admitted)
-    })
+    one.location
+        .chain
+        .rules
+        .iter()
+        .filter(|rule| turns_away(one.location.table, rule))
+        .find_map(|rule| {
+            let (matches, _) = conditions(one.location.table, rule);
+            let sources = matches
+                .iter()
+                .filter(|condition| condition.field == Field::Source && !condition.negated);
+            sources
+                .flat_map(|condition| &condition.values)
+                .filter_map(|value| value.parse().ok())
+                .find(is_admitted)
+        })
 }
 
 /// The program that banned a node has to lift the ban, and to leave the nodes alone from now on.
 fn unban(program: BanProgram, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
-    let peers: BTreeSet<IpAddr> = blocking.iter().flat_map(|one| one.peers.iter().copied()).collect();
+    let peers: BTreeSet<IpAddr> = blocking
+        .iter()
+        .flat_map(|one| one.peers.iter().copied())
+        .collect();
     let (text, command) = match program {
         BanProgram::Fail2ban => (
             "fail2ban banned the node after failed logins from it: lift the ban, and add the addresses of all nodes to ignoreip \
@@ -139,19 +168,28 @@ fn unban(program: BanProgram, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
             "cscli decisions delete --ip",
         ),
     };
-    let changes = peers.iter().map(|addr| Change::Manual(format!("{command} {addr}"))).collect();
-    FirewallRemedy { text: text.into(), changes }
+    let changes = peers
+        .iter()
+        .map(|addr| Change::Manual(format!("{command} {addr}")))
+        .collect();
+    FirewallRemedy {
+        text: text.into(),
+        changes,
+    }
 }
 
 /// Each change is made twice, permanent and at run time, so that no reload is needed: on engines before 25.0.13 a reload
 /// of firewalld removes Docker's rules.
 fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
-    let mut text = "open the port to the nodes in firewalld, permanently and at run time".to_owned();
+    let mut text =
+        "open the port to the nodes in firewalld, permanently and at run time".to_owned();
     let mut changes = Vec::new();
     let zone = || zone.map(str::to_owned);
     for one in blocking {
         // Rich rules that drop or reject come before those that accept, unless these have a priority.
-        let is_denied = ["_deny", "_pre"].iter().any(|end| one.location.chain.name.ends_with(end));
+        let is_denied = ["_deny", "_pre"]
+            .iter()
+            .any(|end| one.location.chain.name.ends_with(end));
         let removed = if one.location.chain.name.ends_with("_deny") && is_specific(one) {
             rich_rule(&one.location)
         } else {
@@ -159,7 +197,8 @@ fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemed
         };
         for permanent in [true, false] {
             if let Some(rule) = removed.clone() {
-                text = "remove the rich rule that blocks the port, and open the port to the nodes".to_owned();
+                text = "remove the rich rule that blocks the port, and open the port to the nodes"
+                    .to_owned();
                 changes.push(Change::Automatic(FirewallChange::FirewalldRichRule {
                     zone: zone(),
                     rule,
@@ -170,7 +209,11 @@ fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemed
                 let rule = sender.rich_rule(port.flow(), is_denied && removed.is_none());
                 changes.push(Change::accepting(
                     sender,
-                    FirewallChange::FirewalldAccept { zone: zone(), rule, permanent },
+                    FirewallChange::FirewalldAccept {
+                        zone: zone(),
+                        rule,
+                        permanent,
+                    },
                 ));
             }
         }
@@ -178,8 +221,12 @@ fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemed
     if changes.is_empty() {
         text = "find the policy or direct rule of firewalld that blocks outgoing packets, and remove it"
             .to_owned();
-        changes.push(Change::Manual("firewall-cmd --list-all-policies".to_owned()));
-        changes.push(Change::Manual("firewall-cmd --direct --get-all-rules".to_owned()));
+        changes.push(Change::Manual(
+            "firewall-cmd --list-all-policies".to_owned(),
+        ));
+        changes.push(Change::Manual(
+            "firewall-cmd --direct --get-all-rules".to_owned(),
+        ));
     }
     FirewallRemedy { text, changes }
 }
@@ -188,17 +235,32 @@ fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemed
 fn rich_rule(location: &Location<'_>) -> Option<String> {
     let (_, rule) = location.rule?;
     let (matches, actions) = conditions(location.table, rule);
-    let value = |field: Field| matches.iter().find(|c| c.field == field).and_then(one_value);
+    let value = |field: Field| {
+        matches
+            .iter()
+            .find(|c| c.field == field)
+            .and_then(one_value)
+    };
     let protocol = value(Field::Protocol)?;
     let port = value(Field::DestinationPort)?;
-    let action = if actions.iter().any(|action| action == "drop") { "drop" } else { "reject" };
-    let family = if value(Field::Family).is_some_and(|family| family == "ipv6") { "ipv6" } else { "ipv4" };
+    let action = if actions.iter().any(|action| action == "drop") {
+        "drop"
+    } else {
+        "reject"
+    };
+    let family = if value(Field::Family).is_some_and(|family| family == "ipv6") {
+        "ipv6"
+    } else {
+        "ipv4"
+    };
     Some(match value(Field::Source) {
         Some(source) => format!(
             "rule family=\"{family}\" source address=\"{source}\" port port=\"{port}\" protocol=\"{protocol}\" {action}"
         ),
         None if matches.iter().any(|c| c.field == Field::Family) => {
-            format!("rule family=\"{family}\" port port=\"{port}\" protocol=\"{protocol}\" {action}")
+            format!(
+                "rule family=\"{family}\" port port=\"{port}\" protocol=\"{protocol}\" {action}"
+            )
         }
         None => format!("rule port port=\"{port}\" protocol=\"{protocol}\" {action}"),
     })
@@ -213,15 +275,30 @@ fn one_value(condition: &Condition) -> Option<&str> {
 
 fn ufw(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     let mut changes = Vec::new();
-    let mut text = "allow the port for the nodes in ufw; the rule persists across restarts".to_owned();
+    let mut text =
+        "allow the port for the nodes in ufw; the rule persists across restarts".to_owned();
     for one in blocking {
         let location = &one.location;
         // ufw appends a new rule behind the one that denies, and ignores it if both match the same packets.
-        let deny = if location.chain.name.contains("user") { location.rule } else { None };
-        let (matches, actions) = deny.map(|(_, rule)| conditions(location.table, rule)).unwrap_or_default();
-        let denied =
-            |field: Field| matches.iter().find(|condition| condition.field == field).and_then(one_value);
-        let verb = if actions.iter().any(|action| action == "drop") { "deny" } else { "reject" };
+        let deny = if location.chain.name.contains("user") {
+            location.rule
+        } else {
+            None
+        };
+        let (matches, actions) = deny
+            .map(|(_, rule)| conditions(location.table, rule))
+            .unwrap_or_default();
+        let denied = |field: Field| {
+            matches
+                .iter()
+                .find(|condition| condition.field == field)
+                .and_then(one_value)
+        };
+        let verb = if actions.iter().any(|action| action == "drop") {
+            "deny"
+        } else {
+            "reject"
+        };
         let first = deny.is_some();
         for &(port, sender) in &one.inbound {
             let packets = sender.ufw_match(port.flow());
@@ -232,12 +309,21 @@ fn ufw(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
             }
             changes.push(Change::accepting(
                 sender,
-                FirewallChange::UfwAllowFrom { packets: arguments(&packets), first },
+                FirewallChange::UfwAllowFrom {
+                    packets: arguments(&packets),
+                    first,
+                },
             ));
         }
-        for (_, port) in one.flows.iter().filter(|(kind, _)| *kind == FlowKind::OutboundRequest) {
+        for (_, port) in one
+            .flows
+            .iter()
+            .filter(|(kind, _)| *kind == FlowKind::OutboundRequest)
+        {
             if !has_number(port) {
-                changes.push(Change::Manual("ufw allow out proto esp from any to any".to_owned()));
+                changes.push(Change::Manual(
+                    "ufw allow out proto esp from any to any".to_owned(),
+                ));
                 continue;
             }
             if first {
@@ -256,7 +342,9 @@ fn ufw(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     }
     if changes.is_empty() {
         text = "find the rule before or after those of ufw that blocks replies".to_owned();
-        changes.push(Change::Manual("grep -n . /etc/ufw/before.rules /etc/ufw/after.rules".to_owned()));
+        changes.push(Change::Manual(
+            "grep -n . /etc/ufw/before.rules /etc/ufw/after.rules".to_owned(),
+        ));
     }
     FirewallRemedy { text, changes }
 }
@@ -269,7 +357,8 @@ fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRem
             && is_specific(one)
         {
             changes.push(
-                iptables_delete(program, location, rule).map_or_else(Change::Manual, Change::Automatic),
+                iptables_delete(program, location, rule)
+                    .map_or_else(Change::Manual, Change::Automatic),
             );
             continue;
         }
@@ -293,7 +382,10 @@ fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRem
     }
     let text = "change the rule, then save it so that it survives a reboot (`netfilter-persistent save` \
                 on Debian, `service iptables save` on Red Hat)";
-    FirewallRemedy { text: text.into(), changes }
+    FirewallRemedy {
+        text: text.into(),
+        changes,
+    }
 }
 
 /// The change that deletes a rule. One with quotes, or with a match that has no iptables syntax here, is left to the operator as a
@@ -305,14 +397,24 @@ pub(in crate::host) fn iptables_delete(
 ) -> Result<FirewallChange, String> {
     let (table, chain) = (location.table.name.clone(), location.chain.name.clone());
     match rule.as_iptables(location.table) {
-        Some(written) if !written.contains('"') => {
-            Ok(FirewallChange::IptablesDelete { program, table, chain, rule: arguments(&written), number })
-        }
+        Some(written) if !written.contains('"') => Ok(FirewallChange::IptablesDelete {
+            program,
+            table,
+            chain,
+            rule: arguments(&written),
+            number,
+        }),
         written => {
-            let table =
-                if table == "filter" { String::new() } else { format!("-t {} ", shell_quote(&table)) };
+            let table = if table == "filter" {
+                String::new()
+            } else {
+                format!("-t {} ", shell_quote(&table))
+            };
             let rule = written.unwrap_or_else(|| number.to_string());
-            Err(format!("{program} {table}-D {} {rule}", shell_quote(&chain)))
+            Err(format!(
+                "{program} {table}-D {} {rule}",
+                shell_quote(&chain)
+            ))
         }
     }
 }
@@ -325,19 +427,32 @@ fn iptables_insert(
     rule: &str,
 ) -> FirewallChange {
     let (table, chain) = (location.table.name.clone(), chain.to_owned());
-    FirewallChange::IptablesInsert { program, table, chain, rule: arguments(rule) }
+    FirewallChange::IptablesInsert {
+        program,
+        table,
+        chain,
+        rule: arguments(rule),
+    }
 }
 
 /// The change that puts a rule in front of a location. In front of a rule, nft needs its handle; in front of a policy any position
 /// will do.
 fn nft_insert(location: &Location<'_>, rule: &str) -> FirewallChange {
     let before = location.rule.map(|(_, rule)| rule.handle);
-    FirewallChange::NftInsert { chain: nft_chain(location), before, rule: arguments(rule) }
+    FirewallChange::NftInsert {
+        chain: nft_chain(location),
+        before,
+        rule: arguments(rule),
+    }
 }
 
 /// The family, the table and the chain of a location.
 pub(in crate::host) fn nft_chain(Location { table, chain, .. }: &Location<'_>) -> [String; 3] {
-    [table.family.to_string(), table.name.clone(), chain.name.clone()]
+    [
+        table.family.to_string(),
+        table.name.clone(),
+        chain.name.clone(),
+    ]
 }
 
 fn nft(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
@@ -347,7 +462,10 @@ fn nft(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
             && is_specific(one)
         {
             let chain = nft_chain(&one.location);
-            changes.push(Change::Automatic(FirewallChange::NftDelete { chain, handle: rule.handle }));
+            changes.push(Change::Automatic(FirewallChange::NftDelete {
+                chain,
+                handle: rule.handle,
+            }));
             continue;
         }
         let insert = |rule: &str| nft_insert(&one.location, rule);
@@ -370,7 +488,10 @@ fn nft(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     }
     let text = "change the rule, and do the same in the file that is loaded at boot (/etc/nftables.conf, \
                 /etc/sysconfig/nftables.conf)";
-    FirewallRemedy { text: text.into(), changes }
+    FirewallRemedy {
+        text: text.into(),
+        changes,
+    }
 }
 
 fn nft_accept(port: &Port) -> String {
@@ -393,33 +514,60 @@ pub(super) fn arguments(text: &str) -> Vec<String> {
 /// Whether a rule matches nothing but what it must not block, so that it can be deleted: only ports of the swarm, or only
 /// one other node. A rule that also keeps strangers out stays.
 fn is_specific(one: &BlockingRule<'_>) -> bool {
-    let Some((_, rule)) = one.location.rule else { return false };
+    let Some((_, rule)) = one.location.rule else {
+        return false;
+    };
     let (matches, actions) = conditions(one.location.table, rule);
-    if actions.iter().any(|action| action.starts_with("jump") || action.starts_with("goto")) {
+    if actions
+        .iter()
+        .any(|action| action.starts_with("jump") || action.starts_with("goto"))
+    {
         return false;
     }
-    let is_peer = |addr: &String| addr.parse().is_ok_and(|addr: IpAddr| one.peers.contains(&addr));
+    let is_peer = |addr: &String| {
+        addr.parse()
+            .is_ok_and(|addr: IpAddr| one.peers.contains(&addr))
+    };
     let names_only_peers =
         |c: &Condition| c.field == Field::Source && !c.negated && c.values.iter().all(is_peer);
     if !one.inbound.is_empty() && !matches.iter().any(names_only_peers) {
         return false;
     }
-    let swarm: Vec<String> = one.flows.iter().map(|(_, port)| port.number.to_string()).collect();
+    let swarm: Vec<String> = one
+        .flows
+        .iter()
+        .map(|(_, port)| port.number.to_string())
+        .collect();
     let plain = |c: &&Condition| !c.negated;
     let ports = |c: &&Condition| matches!(c.field, Field::DestinationPort | Field::SourcePort);
     let addresses = |c: &&Condition| matches!(c.field, Field::Source | Field::Destination);
-    let named = matches.iter().filter(plain).filter(ports).flat_map(|c| &c.values).collect::<Vec<_>>();
-    let nodes = matches.iter().filter(plain).filter(addresses).flat_map(|c| &c.values).collect::<Vec<_>>();
+    let named = matches
+        .iter()
+        .filter(plain)
+        .filter(ports)
+        .flat_map(|c| &c.values)
+        .collect::<Vec<_>>();
+    let nodes = matches
+        .iter()
+        .filter(plain)
+        .filter(addresses)
+        .flat_map(|c| &c.values)
+        .collect::<Vec<_>>();
     let esp = |c: &Condition| c.field == Field::Protocol && !c.negated && c.values == ["esp"];
     if !named.is_empty() {
         return named.iter().all(|port| swarm.contains(port));
     }
     matches.iter().any(esp)
-        || !nodes.is_empty() && nodes.iter().all(|addr| addr.parse::<std::net::IpAddr>().is_ok())
+        || !nodes.is_empty()
+            && nodes
+                .iter()
+                .all(|addr| addr.parse::<std::net::IpAddr>().is_ok())
 }
 
 /// Whether a rule drops or rejects the packets that it matches.
 pub(super) fn turns_away(table: &Table, rule: &Rule) -> bool {
     let (_, actions) = conditions(table, rule);
-    actions.iter().any(|action| action == "drop" || action.starts_with("reject"))
+    actions
+        .iter()
+        .any(|action| action == "drop" || action.starts_with("reject"))
 }

@@ -47,7 +47,8 @@ impl BanProgram {
         if table == "f2b-table" || starts(&["f2b-", "fail2ban-"]) {
             return Some(Self::Fail2ban);
         }
-        (table.starts_with("crowdsec") || starts(&["CROWDSEC", "crowdsec"])).then_some(Self::CrowdSec)
+        (table.starts_with("crowdsec") || starts(&["CROWDSEC", "crowdsec"]))
+            .then_some(Self::CrowdSec)
     }
 }
 
@@ -67,36 +68,55 @@ impl RuleOwner {
         }
         let ip = matches!(table.family, Family::Ip | Family::Ip6);
         let usual = ["filter", "nat", "mangle", "raw", "security"].contains(&table.name.as_str());
-        let upper_case =
-            location.path.first().is_some_and(|chain| chain.bytes().all(|byte| byte.is_ascii_uppercase()));
+        let upper_case = location
+            .path
+            .first()
+            .is_some_and(|chain| chain.bytes().all(|byte| byte.is_ascii_uppercase()));
         if !(table.legacy || ip && usual && upper_case) {
             return Self::Nft;
         }
         let ufw = |chain: &str| chain.starts_with("ufw-") || chain.starts_with("ufw6-");
         // A rule that was added beside those of ufw does not belong to ufw.
-        if ufw(&location.chain.name) || location.rule.is_none() && any(|chain| chain.starts_with("ufw")) {
+        if ufw(&location.chain.name)
+            || location.rule.is_none() && any(|chain| chain.starts_with("ufw"))
+        {
             return Self::Ufw;
         }
         if any(|chain| chain == "INPUT_ZONES") {
-            return Self::Firewalld { zone: zone(&location.path, "IN_"), panic: false };
+            return Self::Firewalld {
+                zone: zone(&location.path, "IN_"),
+                panic: false,
+            };
         }
         if ["ts-input", "ts-forward"].contains(&location.chain.name.as_str()) {
             return Self::Tailscale;
         }
-        Self::Iptables { v6: table.family == Family::Ip6, legacy: table.legacy }
+        Self::Iptables {
+            v6: table.family == Family::Ip6,
+            legacy: table.legacy,
+        }
     }
 
     /// Whether firewalld has rules here.
     pub(in crate::host) fn runs_firewalld(ruleset: &Ruleset) -> bool {
-        ruleset.tables.iter().any(|table| !table.legacy && table.name.starts_with("firewalld"))
+        ruleset
+            .tables
+            .iter()
+            .any(|table| !table.legacy && table.name.starts_with("firewalld"))
     }
 
     /// The iptables program that changes its rules; the plain name where only one backend has rules.
     pub(in crate::host) fn program(&self, ruleset: &Ruleset) -> &'static str {
         let both = ruleset.tables.iter().any(|table| !table.legacy);
         match self {
-            Self::Iptables { v6: false, legacy: true } if both => "iptables-legacy",
-            Self::Iptables { v6: true, legacy: true } if both => "ip6tables-legacy",
+            Self::Iptables {
+                v6: false,
+                legacy: true,
+            } if both => "iptables-legacy",
+            Self::Iptables {
+                v6: true,
+                legacy: true,
+            } if both => "ip6tables-legacy",
             Self::Iptables { v6: true, .. } => "ip6tables",
             _ => "iptables",
         }
@@ -110,10 +130,22 @@ impl RuleOwner {
             Self::Tailscale => "tailscaled",
             Self::Ban(BanProgram::Fail2ban) => "fail2ban",
             Self::Ban(BanProgram::CrowdSec) => "CrowdSec",
-            Self::Iptables { v6: false, legacy: false } => "iptables",
-            Self::Iptables { v6: true, legacy: false } => "ip6tables",
-            Self::Iptables { v6: false, legacy: true } => "iptables-legacy",
-            Self::Iptables { v6: true, legacy: true } => "ip6tables-legacy",
+            Self::Iptables {
+                v6: false,
+                legacy: false,
+            } => "iptables",
+            Self::Iptables {
+                v6: true,
+                legacy: false,
+            } => "ip6tables",
+            Self::Iptables {
+                v6: false,
+                legacy: true,
+            } => "iptables-legacy",
+            Self::Iptables {
+                v6: true,
+                legacy: true,
+            } => "ip6tables-legacy",
             Self::Nft => "nftables",
         }
     }
@@ -129,12 +161,18 @@ pub(crate) fn render(location: &Location<'_>) -> String {
     };
     match location.rule {
         None if iptables => format!("-P {} DROP", chain.name),
-        None => format!("{} {} {}: policy drop", table.family, table.name, chain.name),
+        None => format!(
+            "{} {} {}: policy drop",
+            table.family, table.name, chain.name
+        ),
         Some((number, rule)) => match rule.as_iptables(table) {
             Some(written) if iptables => format!("-A {} {written} (rule {number})", chain.name),
             _ => {
                 let written = rule.as_nft(table);
-                format!("{} {} {}: {written} # handle {}", table.family, table.name, chain.name, rule.handle)
+                format!(
+                    "{} {} {}: {written} # handle {}",
+                    table.family, table.name, chain.name, rule.handle
+                )
             }
         },
     }
@@ -142,13 +180,21 @@ pub(crate) fn render(location: &Location<'_>) -> String {
 
 /// The command that deletes the rule at a location, or makes its policy accept.
 pub(crate) fn removal(location: &Location<'_>, ruleset: &Ruleset) -> String {
-    let (table, chain) = (shell_quote(&location.table.name), shell_quote(&location.chain.name));
+    let (table, chain) = (
+        shell_quote(&location.table.name),
+        shell_quote(&location.chain.name),
+    );
     let (owner, family) = (RuleOwner::of(location), location.table.family);
     match (matches!(owner, RuleOwner::Iptables { .. }), location.rule) {
-        (true, Some((number, _))) => format!("{} -t {table} -D {chain} {number}", owner.program(ruleset)),
+        (true, Some((number, _))) => {
+            format!("{} -t {table} -D {chain} {number}", owner.program(ruleset))
+        }
         (true, None) => format!("{} -t {table} -P {chain} ACCEPT", owner.program(ruleset)),
         (false, Some((_, rule))) => {
-            format!("nft delete rule {family} {table} {chain} handle {}", rule.handle)
+            format!(
+                "nft delete rule {family} {table} {chain} handle {}",
+                rule.handle
+            )
         }
         (false, None) => format!("nft chain {family} {table} {chain} '{{ policy accept; }}'"),
     }
@@ -158,6 +204,8 @@ pub(crate) fn removal(location: &Location<'_>, ruleset: &Ruleset) -> String {
 /// a zone passes `filter_IN_public_to_HOST`.
 fn zone(path: &[&str], start: &str) -> Option<String> {
     let zones = path.iter().filter_map(|chain| chain.strip_prefix(start));
-    let zone = zones.into_iter().find(|zone| !zone.starts_with("policy_"))?;
+    let zone = zones
+        .into_iter()
+        .find(|zone| !zone.starts_with("policy_"))?;
     Some(zone.strip_suffix("_to_HOST").unwrap_or(zone).to_owned())
 }

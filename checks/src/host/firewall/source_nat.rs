@@ -8,33 +8,53 @@ use swarm_model::networks::gateway_bridge::GATEWAY;
 
 /// The IPv4 subnet of docker_gwbridge for which no rule does NAT, if the engine creates such a rule.
 pub(in crate::host) fn without_nat(networks: &[Network], rules: &Ruleset) -> Option<Address> {
-    let bridge = networks.iter().find(|network| network.name == GATEWAY && network.masqueraded)?;
+    let bridge = networks
+        .iter()
+        .find(|network| network.name == GATEWAY && network.masqueraded)?;
     let mut subnets = bridge.cidrs();
     let subnet = subnets.find(|subnet| subnet.addr.is_ipv4())?;
     let covered = tables(rules, "nat")
-        .flat_map(|table| table.chains.iter().flat_map(|chain| &chain.rules).map(move |rule| (table, rule)))
+        .flat_map(|table| {
+            table
+                .chains
+                .iter()
+                .flat_map(|chain| &chain.rules)
+                .map(move |rule| (table, rule))
+        })
         .any(|(table, rule)| changes_source(rule) && may_match(table, rule, &subnet));
     (!covered).then_some(subnet)
 }
 
 /// An unknown target may do so.
 fn changes_source(rule: &Rule) -> bool {
-    rule.exprs.iter().any(|expr| matches!(expr, Expr::Masquerade { .. } | Expr::Unknown { .. }))
+    rule.exprs
+        .iter()
+        .any(|expr| matches!(expr, Expr::Masquerade { .. } | Expr::Unknown { .. }))
 }
 
 /// Whether a packet from the subnet that leaves the node may match.
 fn may_match(table: &Table, rule: &Rule, subnet: &Address) -> bool {
     let (asked, _) = conditions(table, rule);
-    asked.iter().filter(|condition| !condition.negated).all(|condition| match condition.field {
-        Field::Source => condition.values.iter().any(|value| may_cover(value, subnet)),
-        // The rule for connections that come back from the node itself.
-        Field::OutInterface => condition.values.iter().any(|name| name != GATEWAY),
-        _ => true,
-    })
+    asked
+        .iter()
+        .filter(|condition| !condition.negated)
+        .all(|condition| match condition.field {
+            Field::Source => condition
+                .values
+                .iter()
+                .any(|value| may_cover(value, subnet)),
+            // The rule for connections that come back from the node itself.
+            Field::OutInterface => condition.values.iter().any(|name| name != GATEWAY),
+            _ => true,
+        })
 }
 
 /// A value that is no prefix, such as a named set, may cover the subnet.
 fn may_cover(value: &str, subnet: &Address) -> bool {
     let single = || value.parse().ok().map(|addr| Address { addr, prefix: 32 });
-    value.parse().ok().or_else(single).is_none_or(|source: Address| source.overlaps(subnet))
+    value
+        .parse()
+        .ok()
+        .or_else(single)
+        .is_none_or(|source: Address| source.overlaps(subnet))
 }

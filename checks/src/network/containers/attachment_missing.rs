@@ -47,21 +47,43 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let lacks_address = |task: &Task| shows(Kind::NoAddress, &task.error);
     for service in services.iter() {
         // A slot that runs a task again has recovered.
-        let refused = slots(service, ctx).into_iter().flat_map(|slot| slot.refused(ctx));
+        let refused = slots(service, ctx)
+            .into_iter()
+            .flat_map(|slot| slot.refused(ctx));
         let refused: Vec<&Task> = refused.filter(fresh).collect();
-        let evicted = || refused.iter().find(|task| is_evicted_by_bug(task, service, nodes));
-        let Some(task) = refused.iter().find(|task| lacks_address(task)).or_else(evicted) else { continue };
+        let evicted = || {
+            refused
+                .iter()
+                .find(|task| is_evicted_by_bug(task, service, nodes))
+        };
+        let Some(task) = refused
+            .iter()
+            .find(|task| lacks_address(task))
+            .or_else(evicted)
+        else {
+            continue;
+        };
         let count = nodes.len() as u64;
-        let overlays = networks.iter().filter(|network| network.driver == "overlay");
-        let demands: Vec<_> = overlays.filter_map(|network| Demand::of(network, services, count)).collect();
-        let used = |demand: &&Demand<'_>| demand.services.iter().any(|other| other.id == service.id);
+        let overlays = networks
+            .iter()
+            .filter(|network| network.driver == "overlay");
+        let demands: Vec<_> = overlays
+            .filter_map(|network| Demand::of(network, services, count))
+            .collect();
+        let used =
+            |demand: &&Demand<'_>| demand.services.iter().any(|other| other.id == service.id);
         let of_service: Vec<_> = demands.iter().filter(used).collect();
         // A network without free addresses is another finding, and so is one with an unknown number.
         if of_service.is_empty() || of_service.iter().any(|demand| demand.is_full()) {
             continue;
         }
-        let node = task.node.as_ref().and_then(|id| nodes.iter().find(|node| node.id == *id));
-        let place = node.map(|node| format!(" on {}", node.name)).unwrap_or_default();
+        let node = task
+            .node
+            .as_ref()
+            .and_then(|id| nodes.iter().find(|node| node.id == *id));
+        let place = node
+            .map(|node| format!(" on {}", node.name))
+            .unwrap_or_default();
         let reason = Reason::of(service, nodes);
         let summary = if lacks_address(task) {
             format!(
@@ -92,12 +114,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         match &reason {
             Reason::GenericResources { kinds, engines } => {
-                let shown = format!("{} reserves the generic resource {}", service.name, kinds.join(", "));
+                let shown = format!(
+                    "{} reserves the generic resource {}",
+                    service.name,
+                    kinds.join(", ")
+                );
                 finding.with(Evidence::value(services, shown));
-                finding.with(Evidence::value(nodes, format!("engines: {}", engines.join(", "))));
+                finding.with(Evidence::value(
+                    nodes,
+                    format!("engines: {}", engines.join(", ")),
+                ));
             }
             Reason::MixedVersions(engines) => {
-                finding.with(Evidence::value(nodes, format!("engines: {}", engines.join(", "))));
+                finding.with(Evidence::value(
+                    nodes,
+                    format!("engines: {}", engines.join(", ")),
+                ));
                 finding.confidence(Confidence::Medium);
             }
             Reason::Unknown => drop(finding.confidence(Confidence::Medium)),
@@ -110,9 +142,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Whether a manager rejected the task from a node that fits it. An attachment updates the node, and the constraint enforcer of old
 /// engines then takes the generic resources of the task for missing (swarmkit#3082).
 fn is_evicted_by_bug(task: &Task, service: &Service, nodes: &[Node]) -> bool {
-    let fits =
-        |node: &Node| task.node.as_ref() == Some(&node.id) && satisfies(&service.placement.constraints, node);
-    task.error.contains("assigned node no longer meets constraints")
+    let fits = |node: &Node| {
+        task.node.as_ref() == Some(&node.id) && satisfies(&service.placement.constraints, node)
+    };
+    task.error
+        .contains("assigned node no longer meets constraints")
         && nodes.iter().any(fits)
         && matches!(Reason::of(service, nodes), Reason::GenericResources { .. })
 }
@@ -134,7 +168,9 @@ impl Reason {
         let mut engines: Vec<String> = nodes.iter().map(|node| node.engine.clone()).collect();
         engines.sort();
         engines.dedup();
-        let old = engines.iter().any(|engine| major(engine).is_some_and(|major| major < FIXED));
+        let old = engines
+            .iter()
+            .any(|engine| major(engine).is_some_and(|major| major < FIXED));
         if old && !service.reserved_kinds.is_empty() {
             return Self::GenericResources {
                 kinds: service.reserved_kinds.keys().cloned().collect(),
@@ -143,16 +179,26 @@ impl Reason {
         }
         let mut majors: Vec<_> = engines.iter().filter_map(|engine| major(engine)).collect();
         majors.dedup();
-        if majors.len() > 1 { Self::MixedVersions(engines) } else { Self::Unknown }
+        if majors.len() > 1 {
+            Self::MixedVersions(engines)
+        } else {
+            Self::Unknown
+        }
     }
 
     fn describe(&self) -> String {
         match self {
             Self::GenericResources { kinds, .. } => {
-                format!(": engines before {FIXED} lose it with generic resources ({})", kinds.join(", "))
+                format!(
+                    ": engines before {FIXED} lose it with generic resources ({})",
+                    kinds.join(", ")
+                )
             }
             Self::MixedVersions(engines) => {
-                format!(": the engines have different versions ({})", engines.join(", "))
+                format!(
+                    ": the engines have different versions ({})",
+                    engines.join(", ")
+                )
             }
             Self::Unknown => String::new(),
         }
@@ -167,7 +213,13 @@ fn remedy(host: &Host, service: &Service, reason: &Reason) -> Remedy {
     match reason {
         Reason::GenericResources { kinds, .. } => {
             let kind = kinds.first().map(String::as_str).unwrap_or("KIND");
-            remedy!("network/replace-generic-resource", host, service = service.name, fixed = FIXED, kind,)
+            remedy!(
+                "network/replace-generic-resource",
+                host,
+                service = service.name,
+                fixed = FIXED,
+                kind,
+            )
         }
         Reason::MixedVersions(_) | Reason::Unknown => {
             remedy!("network/recount-addresses", host, service = service.name)

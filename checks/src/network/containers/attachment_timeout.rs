@@ -38,7 +38,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let node = host.info.get().ok().map(|info| &info.swarm.node_id);
     // A worker has no node list; then the availability is one cause of several.
     let closed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
-        let own = nodes.iter().find(|it| Some(&it.id) == node && it.availability != Availability::Active)?;
+        let own = nodes
+            .iter()
+            .find(|it| Some(&it.id) == node && it.availability != Availability::Active)?;
         Some((nodes, own))
     });
     let why = closed.map(|(_, own)| format!(": the node's availability is {}", own.availability));
@@ -50,7 +52,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let finding = out.report(host, summary, Evidence::log(log, failed.line));
     let name = &host.name;
     let steps = if let Some((nodes, own)) = closed {
-        finding.with(Evidence::value(nodes, format!("{}: Spec.Availability {}", own.name, own.availability)));
+        finding.with(Evidence::value(
+            nodes,
+            format!("{}: Spec.Availability {}", own.name, own.availability),
+        ));
         vec![step!("network/activate-node", Target::AnyManager, name)]
     } else {
         finding.confidence(Confidence::Medium);

@@ -30,8 +30,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
     let interfaces = host.interfaces.get()?;
     for network in &networks.value {
-        let Some(bridge) = &network.bridge else { continue };
-        let interface = interfaces.iter().find(|interface| interface.name == *bridge);
+        let Some(bridge) = &network.bridge else {
+            continue;
+        };
+        let interface = interfaces
+            .iter()
+            .find(|interface| interface.name == *bridge);
         let gone = match interface {
             Some(interface) if interface.up => continue,
             Some(_) => false,
@@ -46,15 +50,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             GATEWAY => "overlay tasks cannot reach the outside, and published ports do not answer",
             _ => "its containers are cut off",
         };
-        let summary =
-            format!("bridge {bridge} of the network {} {state} on {}, so {effect}", network.name, host.name);
+        let summary = format!(
+            "bridge {bridge} of the network {} {state} on {}, so {effect}",
+            network.name, host.name
+        );
         let first = if gone {
             Evidence::absent(interfaces, format!("no interface {bridge}"))
         } else {
             Evidence::value(interfaces, format!("{bridge}: state DOWN"))
         };
         let finding = out.report(host, summary, first);
-        finding.with(Evidence::value(networks, format!("{}: bridge {bridge}", network.name)));
+        finding.with(Evidence::value(
+            networks,
+            format!("{}: bridge {bridge}", network.name),
+        ));
         // A bridge without containers affects nothing yet.
         if network.name != GATEWAY && network.endpoints.is_empty() {
             finding.severity(Severity::Warning);

@@ -33,31 +33,50 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut all = None;
-    for container in host.containers.get()?.iter().filter(|container| container.pid != 0) {
+    for container in host
+        .containers
+        .get()?
+        .iter()
+        .filter(|container| container.pid != 0)
+    {
         let subject = Subject::Service(container.service_name.clone());
-        let Ok(netns) = container.netns.get().map_err(|gap| out.inconclusive(subject.clone(), gap)) else {
+        let Ok(netns) = container
+            .netns
+            .get()
+            .map_err(|gap| out.inconclusive(subject.clone(), gap))
+        else {
             continue;
         };
-        let Some(firewall) = &netns.firewall else { continue };
+        let Some(firewall) = &netns.firewall else {
+            continue;
+        };
         let client_services = all.get_or_insert_with(|| client_services(ctx, |_, _| {}));
-        let blocked =
-            expected(container, netns, client_services, ctx).into_iter().find_map(|(what, packet)| {
-                let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) else { return None };
+        let blocked = expected(container, netns, client_services, ctx)
+            .into_iter()
+            .find_map(|(what, packet)| {
+                let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) else {
+                    return None;
+                };
                 Some((what, location))
             });
-        let Some((what, location)) = blocked else { continue };
+        let Some((what, location)) = blocked else {
+            continue;
+        };
         let (name, rule) = (&container.name, render(&location));
-        let summary = format!("a firewall rule inside {name} on {} blocks {what}: {rule}", host.name);
-        out.report(subject, summary, Evidence::value(netns, rule)).on_nodes([host.name.clone()]).remedy(
-            remedy!(
+        let summary = format!(
+            "a firewall rule inside {name} on {} blocks {what}: {rule}",
+            host.name
+        );
+        out.report(subject, summary, Evidence::value(netns, rule))
+            .on_nodes([host.name.clone()])
+            .remedy(remedy!(
                 "network/allow-in-container",
                 host,
                 what,
                 service = container.service_name,
                 pid = container.pid,
                 shell_removal = removal(&location, firewall)
-            ),
-        );
+            ));
     }
     Ok(())
 }
@@ -73,7 +92,8 @@ fn expected(
     let mut add = |what: String, direction, other: IpAddr, port| {
         let packet = packet(netns, direction, other, port);
         let listens = |packet: &Packet| {
-            direction == Direction::Out || deaf(&netns.listeners, &[packet.destination], port).is_none()
+            direction == Direction::Out
+                || deaf(&netns.listeners, &[packet.destination], port).is_none()
         };
         flows.extend(packet.filter(listens).map(|packet| (what, packet)));
     };
@@ -86,13 +106,22 @@ fn expected(
         );
     }
     for client_service in client_services {
-        for (dependency, port) in
-            client_service.dependencies.iter().filter_map(|dependency| Some((dependency, dependency.port?)))
+        for (dependency, port) in client_service
+            .dependencies
+            .iter()
+            .filter_map(|dependency| Some((dependency, dependency.port?)))
         {
-            let Some(server) = Server::behind(&dependency.host, client_service, ctx) else { continue };
-            let Some(network) = server.network else { continue };
+            let Some(server) = Server::behind(&dependency.host, client_service, ctx) else {
+                continue;
+            };
+            let Some(network) = server.network else {
+                continue;
+            };
             if server.name == container.service_name {
-                let attachments = client_service.container.iter().flat_map(|(client, _)| &client.attachments);
+                let attachments = client_service
+                    .container
+                    .iter()
+                    .flat_map(|(client, _)| &client.attachments);
                 let of_tasks = client_service
                     .service
                     .into_iter()
@@ -111,7 +140,12 @@ fn expected(
             } else if client_service.name == container.service_name
                 && let Some(addr) = server.instances.iter().flat_map(|it| &it.addrs).next()
             {
-                add(format!("connections to {dependency}"), Direction::Out, *addr, port);
+                add(
+                    format!("connections to {dependency}"),
+                    Direction::Out,
+                    *addr,
+                    port,
+                );
             }
         }
     }
@@ -124,9 +158,26 @@ fn expected(
 /// The packet between the container and another address, on the interface of its route there.
 fn packet(netns: &Netns, direction: Direction, other: IpAddr, port: u16) -> Option<Packet> {
     let route = Route::to(other, netns.routes.as_ref()?)?;
-    let interface = netns.interfaces.iter().find(|one| route.interface.as_ref() == Some(&one.name))?;
-    let own = interface.addresses.iter().find(|own| own.addr.is_ipv4())?.addr;
-    let (source, destination) = if direction == Direction::In { (other, own) } else { (own, other) };
-    let link = Some(Link { name: interface.name.clone(), index: interface.index });
-    Some(Packet { link, ..Packet::first(direction, Protocol::Tcp, source, destination, Some(port)) })
+    let interface = netns
+        .interfaces
+        .iter()
+        .find(|one| route.interface.as_ref() == Some(&one.name))?;
+    let own = interface
+        .addresses
+        .iter()
+        .find(|own| own.addr.is_ipv4())?
+        .addr;
+    let (source, destination) = if direction == Direction::In {
+        (other, own)
+    } else {
+        (own, other)
+    };
+    let link = Some(Link {
+        name: interface.name.clone(),
+        index: interface.index,
+    });
+    Some(Packet {
+        link,
+        ..Packet::first(direction, Protocol::Tcp, source, destination, Some(port))
+    })
 }

@@ -27,11 +27,17 @@ check! {
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some((bridge, _)) = working(host)? else { return Ok(()) };
+    let Some((bridge, _)) = working(host)? else {
+        return Ok(());
+    };
     let interfaces = host.interfaces.get()?;
     // The engine sets the MTU of the network on the veth pairs; before 25.0 it does not set that of the bridge.
-    let ports = interfaces.iter().filter(|one| one.running && one.master == Some(bridge.index));
-    let Some(port) = ports.min_by_key(|one| one.mtu) else { return Ok(()) };
+    let ports = interfaces
+        .iter()
+        .filter(|one| one.running && one.master == Some(bridge.index));
+    let Some(port) = ports.min_by_key(|one| one.mtu) else {
+        return Ok(());
+    };
     let route = host
         .routes
         .get()?
@@ -39,7 +45,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .filter(|route| route.prefix <= 1 && route.network.is_ipv4())
         .max_by_key(|route| (route.prefix, std::cmp::Reverse(route.metric)));
     let name = route.and_then(|route| route.interface.as_ref());
-    let uplink = interfaces.iter().find(|one| Some(&one.name) == name && one.mtu <= bridge.mtu);
+    let uplink = interfaces
+        .iter()
+        .find(|one| Some(&one.name) == name && one.mtu <= bridge.mtu);
     let smallest = uplink.unwrap_or(bridge);
     if smallest.mtu >= port.mtu || clamps_mss(&host.firewall.get()?.value) {
         return Ok(());
@@ -48,8 +56,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         "TLS handshakes and large transfers may hang because {} on {} has MTU {}, but tasks use {} for outgoing traffic",
         smallest.name, host.name, smallest.mtu, port.mtu
     );
-    let sizes =
-        format!("{}: mtu {}; {}: mtu {} master {GATEWAY}", smallest.name, smallest.mtu, port.name, port.mtu);
+    let sizes = format!(
+        "{}: mtu {}; {}: mtu {} master {GATEWAY}",
+        smallest.name, smallest.mtu, port.name, port.mtu
+    );
     let finding = out.report(host, summary, Evidence::value(interfaces, sizes));
     if uplink.is_some() {
         finding
@@ -57,12 +67,23 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .confidence(Confidence::Medium)
             .remedy(remedy!("network/clamp-tcp-mss", host));
     } else {
-        finding.remedy(remedy!("network/set-bridge-mtu", host, gateway = GATEWAY, mtu = port.mtu));
+        finding.remedy(remedy!(
+            "network/set-bridge-mtu",
+            host,
+            gateway = GATEWAY,
+            mtu = port.mtu
+        ));
     }
     Ok(())
 }
 
 fn clamps_mss(firewall: &Ruleset) -> bool {
-    let rules = firewall.tables.iter().flat_map(|table| &table.chains).flat_map(|chain| &chain.rules);
-    rules.flat_map(|rule| &rule.exprs).any(|expr| matches!(expr, Expr::Aside { name } if name == "tcpmss"))
+    let rules = firewall
+        .tables
+        .iter()
+        .flat_map(|table| &table.chains)
+        .flat_map(|chain| &chain.rules);
+    rules
+        .flat_map(|rule| &rule.exprs)
+        .any(|expr| matches!(expr, Expr::Aside { name } if name == "tcpmss"))
 }

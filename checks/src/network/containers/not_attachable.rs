@@ -33,17 +33,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let mut seen = BTreeSet::new();
-    for refused in
-        refused_requests(log).rev().filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
+    for refused in refused_requests(log)
+        .rev()
+        .filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
     {
-        let Some(network) = network_of(refused.reason) else { continue };
+        let Some(network) = network_of(refused.reason) else {
+            continue;
+        };
         if !seen.insert(network) || is_over(host, network, refused.at) {
             continue;
         }
         // A worker may not list it.
-        let listed =
-            host.networks.get().ok().and_then(|all| all.iter().find(|it| it.name == network).cloned());
-        let wanted = Network { name: network.to_owned(), attachable: true, ..listed.unwrap_or_default() };
+        let listed = host
+            .networks
+            .get()
+            .ok()
+            .and_then(|all| all.iter().find(|it| it.name == network).cloned());
+        let wanted = Network {
+            name: network.to_owned(),
+            attachable: true,
+            ..listed.unwrap_or_default()
+        };
         let summary = format!(
             "a container on {} could not join the network {network}, which is not attachable",
             host.name
@@ -68,9 +78,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Whether the network was created again as attachable since.
 fn is_over(host: &Host, name: &str, refused: Timestamp) -> bool {
     let replaces = |network: &Network| {
-        network.name == name && network.attachable && network.created.is_some_and(|created| created > refused)
+        network.name == name
+            && network.attachable
+            && network.created.is_some_and(|created| created > refused)
     };
-    host.networks.get().is_ok_and(|networks| networks.iter().any(replaces))
+    host.networks
+        .get()
+        .is_ok_and(|networks| networks.iter().any(replaces))
 }
 
 /// The network in the reason: `Could not attach to network app: ... desc = network app not manually attachable`.

@@ -36,7 +36,18 @@ struct Pair<'a> {
 impl Pair<'_> {
     /// What is wrong with it, and the command that repairs it.
     fn damage(&self, bridge: &Interface) -> (String, String) {
-        let Self { outer: Interface { name, up, master, blocked, mtu: own, .. }, mtu } = self;
+        let Self {
+            outer:
+                Interface {
+                    name,
+                    up,
+                    master,
+                    blocked,
+                    mtu: own,
+                    ..
+                },
+            mtu,
+        } = self;
         let device = shell_quote(name);
         let connect = format!("ip link set {device} master {GATEWAY} up");
         if !up {
@@ -58,46 +69,76 @@ impl Pair<'_> {
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some((bridge, gateway)) = working(host)? else { return Ok(()) };
+    let Some((bridge, gateway)) = working(host)? else {
+        return Ok(());
+    };
     let interfaces = host.interfaces.get()?;
 
     let disconnected = |inside: &[Interface]| {
         let is_on_bridge =
             |one: &&Interface| one.up && one.addresses.iter().any(|own| gateway.covers(own.addr));
         let inner = inside.iter().find(is_on_bridge)?;
-        let outer =
-            interfaces.iter().find(|one| Some(one.index) == inner.peer && one.peer == Some(inner.index))?;
+        let outer = interfaces
+            .iter()
+            .find(|one| Some(one.index) == inner.peer && one.peer == Some(inner.index))?;
         // The ends are read at different moments, so each state needs both: a pair that is being set up shows neither.
         let is_broken = if outer.up {
-            outer.running && (outer.master != Some(bridge.index) || outer.blocked || outer.mtu < inner.mtu)
+            outer.running
+                && (outer.master != Some(bridge.index) || outer.blocked || outer.mtu < inner.mtu)
         } else {
             !inner.running
         };
-        is_broken.then_some(Pair { outer, mtu: inner.mtu })
+        is_broken.then_some(Pair {
+            outer,
+            mtu: inner.mtu,
+        })
     };
     // Each interface with its effect, and the service that has it.
     let mut broken = Vec::new();
-    let sandboxes = out.known(host, host.sandboxes.get()).into_iter().flat_map(|all| all.iter());
+    let sandboxes = out
+        .known(host, host.sandboxes.get())
+        .into_iter()
+        .flat_map(|all| all.iter());
     let outer = sandboxes.filter_map(|sandbox| disconnected(&sandbox.interfaces));
     broken.extend(outer.map(|outer| (outer, "published ports do not answer".to_owned(), None)));
-    for container in host.containers.get()?.iter().filter(|container| container.pid != 0) {
+    for container in host
+        .containers
+        .get()?
+        .iter()
+        .filter(|container| container.pid != 0)
+    {
         let service = &container.service_name;
-        let outer = out.known(container, container.netns.get()).and_then(|it| disconnected(&it.interfaces));
-        broken.extend(
-            outer.map(|it| (it, format!("a task of {service} has no outside access"), Some(service))),
-        );
+        let outer = out
+            .known(container, container.netns.get())
+            .and_then(|it| disconnected(&it.interfaces));
+        broken.extend(outer.map(|it| {
+            (
+                it,
+                format!("a task of {service} has no outside access"),
+                Some(service),
+            )
+        }));
     }
     broken.sort_by_key(|(pair, ..)| pair.outer.index);
-    let Some((first, effect, _)) = broken.first() else { return Ok(()) };
+    let Some((first, effect, _)) = broken.first() else {
+        return Ok(());
+    };
     let state = |pair: &Pair<'_>| pair.damage(bridge).0;
     let more = match broken.len() - 1 {
         0 => String::new(),
         more => format!(" (and {more} more)"),
     };
-    let summary = format!("interface {} on {}{more}, so {effect}", state(first), host.name);
+    let summary = format!(
+        "interface {} on {}{more}, so {effect}",
+        state(first),
+        host.name
+    );
     let finding = out.report(host, summary, Evidence::value(interfaces, state(first)));
     for (outer, effect, _) in broken.iter().skip(1) {
-        finding.with(Evidence::value(interfaces, format!("{}: {effect}", state(outer))));
+        finding.with(Evidence::value(
+            interfaces,
+            format!("{}: {effect}", state(outer)),
+        ));
     }
     for service in broken.iter().filter_map(|(.., service)| *service) {
         finding.also_affects(Subject::Service(service.clone()));

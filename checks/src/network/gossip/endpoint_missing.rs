@@ -47,7 +47,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut missing: BTreeMap<&str, Vec<Missing<'_>>> = BTreeMap::new();
     for host in &ctx.snapshot.hosts {
-        let Some(networks) = out.known(host, host.networks.get()) else { continue };
+        let Some(networks) = out.known(host, host.networks.get()) else {
+            continue;
+        };
         if !expected.covers(host) {
             continue;
         }
@@ -56,9 +58,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             if network.peers.iter().flatten().next().is_none() {
                 continue;
             }
-            let absent = expected.running_on(network, host).filter(|task| !has_record(task, records));
+            let absent = expected
+                .running_on(network, host)
+                .filter(|task| !has_record(task, records));
             for (service, tasks) in by_service(absent, &expected) {
-                let found = tasks.into_iter().map(|task| Missing { host, networks, network, task });
+                let found = tasks.into_iter().map(|task| Missing {
+                    host,
+                    networks,
+                    network,
+                    task,
+                });
                 missing.entry(service).or_default().extend(found);
             }
         }
@@ -80,11 +89,16 @@ fn report(
     let hosts = joined(hosts);
     let tasks: BTreeSet<_> = missing.iter().map(|it| &it.task.id).collect();
     let of_service = |task: &&Task| {
-        task.state == TaskState::Running && expected.service_of(task).is_some_and(|it| it.name == service)
+        task.state == TaskState::Running
+            && expected
+                .service_of(task)
+                .is_some_and(|it| it.name == service)
     };
     let running = expected.tasks.iter().filter(of_service).count();
-    let nodes: BTreeSet<NodeName> =
-        missing.iter().filter_map(|it| Some(node(it, expected)?.name.clone())).collect();
+    let nodes: BTreeSet<NodeName> = missing
+        .iter()
+        .filter_map(|it| Some(node(it, expected)?.name.clone()))
+        .collect();
     let on = joined(nodes.iter());
     let summary = format!(
         "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {on})",
@@ -92,7 +106,9 @@ fn report(
     );
     let absent = |missing: &Missing<'_>| {
         let addrs = joined(missing.task.addresses_on(&missing.network.id));
-        let node = node(missing, expected).map(|node| format!(" on {}", node.name)).unwrap_or_default();
+        let node = node(missing, expected)
+            .map(|node| format!(" on {}", node.name))
+            .unwrap_or_default();
         let what = format!(
             "{}: record of task {}{node}, {addrs}, in Services.{service}.Tasks of {}",
             missing.host.name, missing.task.id, missing.network.name
@@ -100,17 +116,32 @@ fn report(
         Evidence::absent(missing.networks, what)
     };
     let shown = missing.iter().take(MAX_SHOWN).map(absent);
-    let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else { return };
+    let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else {
+        return;
+    };
     if let Some(Missing { host, task, .. }) = missing.first() {
-        let text = format!("task {}: running for {} s", task.id, lasted(task.since, host));
+        let text = format!(
+            "task {}: running for {} s",
+            task.id,
+            lasted(task.since, host)
+        );
         finding.with(Evidence::value(expected.tasks, text));
     }
     for it in missing.iter().take(1) {
-        let Some(node) = node(it, expected) else { continue };
-        let known =
-            it.network.peers.iter().flatten().any(|peer| addresses(node).any(|addr| addr == peer.addr));
+        let Some(node) = node(it, expected) else {
+            continue;
+        };
+        let known = it
+            .network
+            .peers
+            .iter()
+            .flatten()
+            .any(|peer| addresses(node).any(|addr| addr == peer.addr));
         if !known {
-            let what = format!("{}: {} in Peers of {}", it.host.name, node.name, it.network.name);
+            let what = format!(
+                "{}: {} in Peers of {}",
+                it.host.name, node.name, it.network.name
+            );
             finding.with(Evidence::absent(it.networks, what));
         }
     }
@@ -125,8 +156,13 @@ fn report(
         ));
     }
     finding.on_nodes(missing.iter().map(|it| it.host.name.clone()).chain(nodes));
-    let upgrade = affected
-        .map(|version| step!("network/upgrade-for-gossip", Target::EachNode, engine = version.engine));
+    let upgrade = affected.map(|version| {
+        step!(
+            "network/upgrade-for-gossip",
+            Target::EachNode,
+            engine = version.engine
+        )
+    });
     let replace = step!("network/announce-tasks-again", Target::AnyManager, service);
     finding.remedy(
         remedy!("network/replace-tasks", Target::AnyManager, service)
@@ -134,6 +170,9 @@ fn report(
     );
 }
 
-fn node<'a>(missing: &Missing<'_>, expected: &Expected<'a>) -> Option<&'a swarm_facts::swarm::Node> {
+fn node<'a>(
+    missing: &Missing<'_>,
+    expected: &Expected<'a>,
+) -> Option<&'a swarm_facts::swarm::Node> {
     expected.ready_node(missing.task.node.as_ref())
 }

@@ -39,14 +39,23 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut ghosts: BTreeMap<&str, Vec<Ghost<'_>>> = BTreeMap::new();
     for host in &ctx.snapshot.hosts {
-        let Some(networks) = out.known(host, host.networks.get()) else { continue };
+        let Some(networks) = out.known(host, host.networks.get()) else {
+            continue;
+        };
         for (network, records) in settled_overlays(host, networks) {
             let data_path = expected.data_path_addresses(records);
             for record in records {
                 match verdict(record, host, network, &data_path, &expected) {
                     Verdict::Live => {}
                     Verdict::Ghost(proof, confidence) => {
-                        let ghost = Ghost { host, networks, network, record, proof, confidence };
+                        let ghost = Ghost {
+                            host,
+                            networks,
+                            network,
+                            record,
+                            proof,
+                            confidence,
+                        };
                         ghosts.entry(&record.service).or_default().push(ghost);
                     }
                     Verdict::TooEarly => out.inconclusive(
@@ -86,16 +95,31 @@ fn verdict(
     data_path: &BTreeSet<IpAddr>,
     expected: &Expected<'_>,
 ) -> Verdict {
-    let Some(id) = record.task() else { return Verdict::Live };
+    let Some(id) = record.task() else {
+        return Verdict::Live;
+    };
     let is_gone = |addr: &IpAddr| !expected.lists_address(*addr) && !data_path.contains(addr);
     let gone_node = record.host.filter(is_gone);
-    let node = gone_node.map(|addr| format!("; no node has the address {addr}")).unwrap_or_default();
-    let service = expected.services.iter().find(|service| service.name == record.service);
+    let node = gone_node
+        .map(|addr| format!("; no node has the address {addr}"))
+        .unwrap_or_default();
+    let service = expected
+        .services
+        .iter()
+        .find(|service| service.name == record.service);
     // Where no task of the service runs, a stale record does no additional harm.
-    if service.is_some_and(|service| !expected.settled(host).any(|task| task.service == service.id)) {
+    if service.is_some_and(|service| {
+        !expected
+            .settled(host)
+            .any(|task| task.service == service.id)
+    }) {
         return Verdict::Live;
     }
-    let confidence = if gone_node.is_some() { Confidence::High } else { Confidence::Medium };
+    let confidence = if gone_node.is_some() {
+        Confidence::High
+    } else {
+        Confidence::Medium
+    };
     if let Some(task) = expected.task(&id) {
         // The engine of a node that is not Ready may still run what the managers gave up; a rejected task had no
         // endpoint.
@@ -126,7 +150,11 @@ fn verdict(
 }
 
 fn is_peer(addr: Option<IpAddr>, network: &Network) -> bool {
-    network.peers.iter().flatten().any(|peer| Some(peer.addr) == addr)
+    network
+        .peers
+        .iter()
+        .flatten()
+        .any(|peer| Some(peer.addr) == addr)
 }
 
 fn too_early(service: &str, expected: &Expected<'_>) -> Gap {
@@ -140,41 +168,84 @@ fn too_early(service: &str, expected: &Expected<'_>) -> Gap {
 fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mut Findings<'_>) {
     let hosts: BTreeSet<&NodeName> = ghosts.iter().map(|ghost| &ghost.host.name).collect();
     let hosts: Vec<&str> = hosts.into_iter().map(NodeName::as_str).collect();
-    let addrs: BTreeSet<String> =
-        ghosts.iter().map(|ghost| format!("{} on {}", ghost.record.addr, ghost.network.name)).collect();
+    let addrs: BTreeSet<String> = ghosts
+        .iter()
+        .map(|ghost| format!("{} on {}", ghost.record.addr, ghost.network.name))
+        .collect();
     let what = match addrs.len() {
         1 => format!("an endpoint of {service} that no longer exists"),
         many => format!("{many} endpoints of {service} that no longer exist"),
     };
     let addrs = joined(addrs);
-    let summary = format!("service discovery on {} still lists {what} ({addrs})", hosts.join(", "));
+    let summary = format!(
+        "service discovery on {} still lists {what} ({addrs})",
+        hosts.join(", ")
+    );
     let record = |ghost: &Ghost<'_>| {
-        let Ghost { host, network, record, proof, .. } = ghost;
-        let on = record.host.map(|addr| format!(", Host IP {addr}")).unwrap_or_default();
-        let text =
-            format!("{}: {} on {}: {}{on}: {proof}", host.name, record.name, network.name, record.addr);
+        let Ghost {
+            host,
+            network,
+            record,
+            proof,
+            ..
+        } = ghost;
+        let on = record
+            .host
+            .map(|addr| format!(", Host IP {addr}"))
+            .unwrap_or_default();
+        let text = format!(
+            "{}: {} on {}: {}{on}: {proof}",
+            host.name, record.name, network.name, record.addr
+        );
         Evidence::value(ghost.networks, text)
     };
     let shown = ghosts.iter().take(MAX_SHOWN).map(record);
-    let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else { return };
-    let confidence = ghosts.iter().map(|ghost| ghost.confidence).max().unwrap_or(Confidence::Medium);
-    finding.confidence(confidence).on_nodes(ghosts.iter().map(|ghost| ghost.host.name.clone()));
-    let network = ghosts.first().map_or("", |ghost| ghost.network.name.as_str());
+    let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else {
+        return;
+    };
+    let confidence = ghosts
+        .iter()
+        .map(|ghost| ghost.confidence)
+        .max()
+        .unwrap_or(Confidence::Medium);
+    finding
+        .confidence(confidence)
+        .on_nodes(ghosts.iter().map(|ghost| ghost.host.name.clone()));
+    let network = ghosts
+        .first()
+        .map_or("", |ghost| ghost.network.name.as_str());
     // The owner of a record deletes it. Without an owner each node that has the record reads it again from the others.
-    let owner =
-        ghosts.iter().find_map(|ghost| expected.ready_node_at(ghost.record.host?)).map(|node| &node.name);
+    let owner = ghosts
+        .iter()
+        .find_map(|ghost| expected.ready_node_at(ghost.record.host?))
+        .map(|node| &node.name);
     let holders: Vec<NodeName> = match owner {
         Some(owner) => vec![owner.clone()],
-        None => hosts.iter().map(|host| NodeName((*host).to_owned())).collect(),
+        None => hosts
+            .iter()
+            .map(|host| NodeName((*host).to_owned()))
+            .collect(),
     };
     let restarted = joined(holders.iter());
-    let restart = holders.iter().map(|node| step!("network/restart-if-record-stays", node.clone(), network));
+    let restart = holders
+        .iter()
+        .map(|node| step!("network/restart-if-record-stays", node.clone(), network));
     let exists = expected.services.iter().any(|it| it.name == service);
-    let replace = exists.then(|| step!("network/exchange-records-again", Target::AnyManager, service));
+    let replace = exists.then(|| {
+        step!(
+            "network/exchange-records-again",
+            Target::AnyManager,
+            service
+        )
+    });
     let remedy = if exists {
         remedy!("network/replace-ghost-tasks", Target::AnyManager, service)
     } else {
-        remedy!("network/restart-record-holders", Target::AnyManager, restarted)
+        remedy!(
+            "network/restart-record-holders",
+            Target::AnyManager,
+            restarted
+        )
     };
     finding.remedy(remedy.then(replace).then(restart));
 }

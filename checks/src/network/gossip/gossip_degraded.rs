@@ -40,8 +40,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let in_window = log.within(now, freshness::PERIODIC.as_secs());
-    let reports: Vec<(&Line, u32)> = in_window.filter_map(|line| Some((line, score(line)?))).collect();
-    let Some((last, score)) = reports.last().filter(|(line, _)| line.age(now) <= MAX_REPORT_AGE.as_secs())
+    let reports: Vec<(&Line, u32)> = in_window
+        .filter_map(|line| Some((line, score(line)?)))
+        .collect();
+    let Some((last, score)) = reports
+        .last()
+        .filter(|(line, _)| line.age(now) <= MAX_REPORT_AGE.as_secs())
     else {
         return Ok(());
     };
@@ -57,7 +61,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if let Some((first, _)) = reports.first() {
         finding.with(Evidence::log(log, first));
     }
-    finding.confidence(Confidence::Medium).remedy(remedy!("network/check-load-and-loss", host));
+    finding
+        .confidence(Confidence::Medium)
+        .remedy(remedy!("network/check-load-and-loss", host));
     Ok(())
 }
 

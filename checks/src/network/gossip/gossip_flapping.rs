@@ -54,20 +54,32 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             lines.len()
         );
         let subject = Subject::link(host, name.clone());
-        let [first, .., last] = lines.as_slice() else { continue };
+        let [first, .., last] = lines.as_slice() else {
+            continue;
+        };
         out.report(subject, summary, Evidence::log(log, last))
             .confidence(Confidence::Medium)
             .with(Evidence::log(log, first))
-            .remedy(remedy!("network/find-gossip-interruption", name.clone(), host = host.name));
+            .remedy(remedy!(
+                "network/find-gossip-interruption",
+                name.clone(),
+                host = host.name
+            ));
     }
     Ok(())
 }
 
 /// Whether the last failure is longer ago than any two of them are apart.
 fn is_over(failures: &[&Line], now: i64) -> bool {
-    let at: Vec<i64> = failures.iter().filter_map(|line| line.at).map(|at| at.as_second()).collect();
+    let at: Vec<i64> = failures
+        .iter()
+        .filter_map(|line| line.at)
+        .map(|at| at.as_second())
+        .collect();
     let longest = at.windows(2).map(|pair| pair[1] - pair[0]).max();
-    at.last().zip(longest).is_some_and(|(last, longest)| now - last > longest)
+    at.last()
+        .zip(longest)
+        .is_some_and(|(last, longest)| now - last > longest)
 }
 
 /// What gossip logs about a node.
@@ -81,7 +93,9 @@ enum Change {
 /// The gossip name and the change in `Node ca2a97533ba0 change state NodeActive --> NodeFailed`.
 fn change(line: &Line) -> Option<(&str, Change)> {
     let message = (line.program == Program::Engine).then_some(line.message.as_str())?;
-    let (node, states) = message.strip_prefix("Node ")?.split_once(" change state ")?;
+    let (node, states) = message
+        .strip_prefix("Node ")?
+        .split_once(" change state ")?;
     match states.trim_end() {
         "NodeActive --> NodeFailed" => Some((node, Change::Failed)),
         "NodeFailed --> NodeLeft" => Some((node, Change::Replaced)),

@@ -12,7 +12,9 @@ use swarm_model::links::gossip::gossip_keys::undecrypted;
 use swarm_model::links::gossip::gossip_members::{event, joined_addr};
 use swarm_model::links::open_port::{Direction, allow, open_port, run_on_peer};
 use swarm_model::links::reachability::by_peer;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject,
+};
 
 check! {
     /// The engine logs that gossip cannot reach another node, and no probe contradicts it.
@@ -55,45 +57,79 @@ struct Failure<'a> {
 }
 
 /// The reasons for which gossip fails.
-const REASONS: [Kind; 6] =
-    [Kind::Refused, Kind::TimedOut, Kind::NoRoute, Kind::Reset, Kind::NotSent, Kind::OtherKeys];
+const REASONS: [Kind; 6] = [
+    Kind::Refused,
+    Kind::TimedOut,
+    Kind::NoRoute,
+    Kind::Reset,
+    Kind::NotSent,
+    Kind::OtherKeys,
+];
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let probes = host.probes.get();
-    let probed = probes.as_ref().map(|probes| by_peer(&probes.value)).unwrap_or_default();
+    let probed = probes
+        .as_ref()
+        .map(|probes| by_peer(&probes.value))
+        .unwrap_or_default();
     let fresh = |at: Timestamp| now.as_second() - at.as_second() <= MAX_LINE_AGE.as_secs();
     // Without probes it is not known which senders are nodes of this swarm.
     if let Err(gap) = &probes
-        && log.lines.iter().any(|line| undecrypted(&line.message).is_some() && line.at.is_none_or(fresh))
+        && log
+            .lines
+            .iter()
+            .any(|line| undecrypted(&line.message).is_some() && line.at.is_none_or(fresh))
     {
         out.inconclusive(host, gap.clone());
     }
-    let was_probed =
-        |addr: IpAddr| probed.iter().any(|reach| reach.peer.addr == addr && reach.gossip().is_some());
-    let logged = if log.ends.is_some() { peers_with_other_keys(log, now) } else { Vec::new() };
+    let was_probed = |addr: IpAddr| {
+        probed
+            .iter()
+            .any(|reach| reach.peer.addr == addr && reach.gossip().is_some())
+    };
+    let logged = if log.ends.is_some() {
+        peers_with_other_keys(log, now)
+    } else {
+        Vec::new()
+    };
     let mut failed: Vec<_> = failed(log, |addr| was_probed(addr) || logged.contains(&addr))
         .into_iter()
         // A probe is newer than the log: the port is open again, or another check reports it. It does not compare the keys.
-        .filter(|(addr, failure)| !was_probed(*addr) || failure.reason == Kind::OtherKeys && failure.lasts())
-        .filter(|(addr, _)| !host.gossip_reopened.peek().is_some_and(|open| open.contains(addr)))
+        .filter(|(addr, failure)| {
+            !was_probed(*addr) || failure.reason == Kind::OtherKeys && failure.lasts()
+        })
+        .filter(|(addr, _)| {
+            !host
+                .gossip_reopened
+                .peek()
+                .is_some_and(|open| open.contains(addr))
+        })
         .filter(|(_, failure)| probes.is_err() || !failure.is_of_stopped_engine())
         .filter(|(addr, failure)| failure.last.at.is_none_or(fresh) && !is_former(*addr, host, ctx))
         .collect();
     failed.sort_by_key(|(addr, _)| *addr);
     if let [(_, one), (_, other), ..] = failed.as_slice()
-        && failed.iter().all(|(_, failure)| failure.reason == one.reason)
+        && failed
+            .iter()
+            .all(|(_, failure)| failure.reason == one.reason)
     {
         // The same failure for several nodes has its cause on this node.
-        let names: Vec<_> = failed.iter().map(|(addr, _)| ctx.name_of(*addr).0).collect();
+        let names: Vec<_> = failed
+            .iter()
+            .map(|(addr, _)| ctx.name_of(*addr).0)
+            .collect();
         let (here, names) = (&host.name, names.join(", "));
         let summary = match one.reason {
             Kind::OtherKeys => format!(
                 "{here} cannot exchange task names and addresses with {names} because their gossip keys differ"
             ),
             reason => {
-                format!("gossip on {here} cannot reach {names} on {GOSSIP_PORT}/tcp: {}", reason.cause())
+                format!(
+                    "gossip on {here} cannot reach {names} on {GOSSIP_PORT}/tcp: {}",
+                    reason.cause()
+                )
             }
         };
         let finding = out.report(host, summary, Evidence::log(log, one.last));
@@ -101,10 +137,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             finding.with(Evidence::log(log, other.last));
         }
         if one.reason == Kind::OtherKeys {
-            finding.confidence(Confidence::Medium).remedy(remedy!("network/refresh-gossip-keys", host));
+            finding
+                .confidence(Confidence::Medium)
+                .remedy(remedy!("network/refresh-gossip-keys", host));
             return Ok(());
         }
-        let remedy = open_port(host.name.clone(), Flow::tcp(GOSSIP_PORT), Direction::Out, host);
+        let remedy = open_port(
+            host.name.clone(),
+            Flow::tcp(GOSSIP_PORT),
+            Direction::Out,
+            host,
+        );
         finding
             .about(Flow::tcp(GOSSIP_PORT))
             .suspect(format!("check {}'s firewall and network", host.name))
@@ -122,22 +165,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         );
         let subject = Subject::link(host, to.clone());
         let finding = out.report(subject, summary, Evidence::log(log, failure.last));
-        finding.about(Flow::tcp(GOSSIP_PORT)).confidence(Confidence::Medium).remedy(remedy(
-            to,
-            addr,
-            failure.reason,
-            host,
-        ));
+        finding
+            .about(Flow::tcp(GOSSIP_PORT))
+            .confidence(Confidence::Medium)
+            .remedy(remedy(to, addr, failure.reason, host));
     }
     Ok(())
 }
 
 /// Whether the address is that of no node any more, and gossip knows each node at its present one.
 fn is_former(addr: IpAddr, host: &Host, ctx: &CheckContext<'_>) -> bool {
-    let (Ok(nodes), Ok(networks)) = (ctx.snapshot.nodes.get(), host.networks.get()) else { return false };
-    let peers = || networks.iter().flat_map(|network| network.peers.iter().flatten()).map(|peer| peer.addr);
+    let (Ok(nodes), Ok(networks)) = (ctx.snapshot.nodes.get(), host.networks.get()) else {
+        return false;
+    };
+    let peers = || {
+        networks
+            .iter()
+            .flat_map(|network| network.peers.iter().flatten())
+            .map(|peer| peer.addr)
+    };
     let is_known = |node: &Node| node.addresses().any(|own| peers().any(|peer| peer == own));
-    nodes.iter().all(|node| is_known(node) && node.addresses().all(|own| own != addr))
+    nodes
+        .iter()
+        .all(|node| is_known(node) && node.addresses().all(|own| own != addr))
 }
 
 /// How long different keys have to last: after a rotation, a node is a moment behind.
@@ -148,16 +198,24 @@ const KEY_ROTATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 fn peers_with_other_keys(log: &Log, now: Timestamp) -> Vec<IpAddr> {
     let lines = since_gossip_start(log);
     let mut ages: BTreeMap<IpAddr, (i64, i64)> = BTreeMap::new();
-    for line in lines.iter().filter(|line| line.age(now) <= MAX_LINE_AGE.as_secs()) {
+    for line in lines
+        .iter()
+        .filter(|line| line.age(now) <= MAX_LINE_AGE.as_secs())
+    {
         if let Some(addr) = undecrypted(&line.message) {
             let age = line.age(now);
             ages.entry(addr).or_insert((age, age)).1 = age;
         }
     }
     let lasts = |addr: &IpAddr| {
-        ages.get(addr).is_some_and(|(first, last)| first - last >= KEY_ROTATION_GRACE.as_secs())
+        ages.get(addr)
+            .is_some_and(|(first, last)| first - last >= KEY_ROTATION_GRACE.as_secs())
     };
-    lines.iter().filter_map(|line| joined_addr(&line.message)).filter(lasts).collect()
+    lines
+        .iter()
+        .filter_map(|line| joined_addr(&line.message))
+        .filter(lasts)
+        .collect()
 }
 
 impl Failure<'_> {
@@ -165,8 +223,10 @@ impl Failure<'_> {
     /// determine whether that node is still a member; managers report it as Down.
     fn is_of_stopped_engine(&self) -> bool {
         const MAX_DETECTION_DELAY: SignedDuration = SignedDuration::from_secs(30);
-        let until_left =
-            self.left.zip(self.first.at).map(|(left, first)| left.duration_since(first).as_secs());
+        let until_left = self
+            .left
+            .zip(self.first.at)
+            .map(|(left, first)| left.duration_since(first).as_secs());
         self.reason == Kind::Refused
             && until_left.is_some_and(|seconds| seconds <= MAX_DETECTION_DELAY.as_secs())
     }
@@ -181,10 +241,17 @@ impl Failure<'_> {
 
     /// The number of failures and their times.
     fn when(&self) -> String {
-        let at = |line: &Line| line.at.map_or_else(|| "an unknown time".to_owned(), |at| format!("{at:.0}"));
+        let at = |line: &Line| {
+            line.at
+                .map_or_else(|| "an unknown time".to_owned(), |at| format!("{at:.0}"))
+        };
         match self.times {
             1 => format!("once, at {}", at(self.last)),
-            times => format!("{} since {}", swarm_model::phrase::times(times), at(self.first)),
+            times => format!(
+                "{} since {}",
+                swarm_model::phrase::times(times),
+                at(self.first)
+            ),
         }
     }
 }
@@ -194,11 +261,13 @@ fn remedy(to: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
     match reason {
         Kind::NotSent => open_port(host.name.clone(), port, Direction::Out, host),
         Kind::TimedOut | Kind::NoRoute => open_port(to, port, Direction::InOnPeer, host),
-        Kind::OtherKeys => remedy!("network/restore-gossip-keys", &to, port)
-            .then([run_on_peer(to.clone()), step!("network/restart-for-keys", to)]),
+        Kind::OtherKeys => remedy!("network/restore-gossip-keys", &to, port).then([
+            run_on_peer(to.clone()),
+            step!("network/restart-for-keys", to),
+        ]),
         _ => {
-            let check =
-                step!("network/check-gossip-peer", &to, addr, port = GOSSIP_PORT).running(allow(port, host));
+            let check = step!("network/check-gossip-peer", &to, addr, port = GOSSIP_PORT)
+                .running(allow(port, host));
             remedy!("network/restore-gossip", &to, port).then([run_on_peer(to), check])
         }
     }
@@ -222,8 +291,9 @@ fn failed(log: &Sourced<Log>, is_peer: impl Fn(IpAddr) -> bool) -> BTreeMap<IpAd
         let texts = std::iter::once(&line.message).chain(line.fields.values());
         // Hosts of another swarm send what no key decrypts, too: `swarm/foreign-gossip` reports them.
         let other_keys = undecrypted(&line.message).filter(|addr| is_peer(*addr));
-        let found =
-            texts.flat_map(|text| failures(text)).chain(other_keys.map(|addr| (addr, Kind::OtherKeys)));
+        let found = texts
+            .flat_map(|text| failures(text))
+            .chain(other_keys.map(|addr| (addr, Kind::OtherKeys)));
         for (addr, reason) in found {
             let failure = failed.entry(addr).or_insert(Failure {
                 reason,
@@ -247,19 +317,31 @@ static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
         (?: (?:dial|read|write)\ (?:tcp|udp)\ (?:\S*->)? \[? (?<addr>[0-9a-fA-F:.]+?) \]? :7946
           | [Ff]ailed\ to\ join\ \[? (?<joined>[0-9a-fA-F:.]+?) \]? (?: :7946)? )
         :\ (?<reason>[^\n]*)";
-    #[expect(clippy::expect_used, reason = "a constant pattern that a test compiles")]
+    #[expect(
+        clippy::expect_used,
+        reason = "a constant pattern that a test compiles"
+    )]
     Regex::new(forms).expect("the pattern compiles")
 });
 
 /// The addresses that a line reports as not reached, with the reason.
 fn failures(text: &str) -> impl Iterator<Item = (IpAddr, Kind)> {
     let may_match = text.contains(":7946: ") || text.contains("ailed to join ");
-    may_match.then(|| FAILURE.captures_iter(text)).into_iter().flatten().filter_map(|found| {
-        let addr = found.name("addr").or_else(|| found.name("joined"))?.as_str().parse().ok()?;
-        // `Failed to join` is followed by the error of the socket, if there is one.
-        let reason = found.name("reason")?.as_str();
-        Some((addr, first_sign(&REASONS, reason)?.0))
-    })
+    may_match
+        .then(|| FAILURE.captures_iter(text))
+        .into_iter()
+        .flatten()
+        .filter_map(|found| {
+            let addr = found
+                .name("addr")
+                .or_else(|| found.name("joined"))?
+                .as_str()
+                .parse()
+                .ok()?;
+            // `Failed to join` is followed by the error of the socket, if there is one.
+            let reason = found.name("reason")?.as_str();
+            Some((addr, first_sign(&REASONS, reason)?.0))
+        })
 }
 
 #[cfg(test)]
@@ -267,7 +349,9 @@ mod tests {
     use super::*;
 
     fn of(text: &str) -> Vec<(String, Kind)> {
-        failures(text).map(|(addr, reason)| (addr.to_string(), reason)).collect()
+        failures(text)
+            .map(|(addr, reason)| (addr.to_string(), reason))
+            .collect()
     }
 
     #[test]
@@ -302,14 +386,26 @@ mod tests {
                 "Failed to join 192.0.2.1: Remote state is encrypted and encryption is not configured",
                 one("192.0.2.1", Kind::OtherKeys),
             ),
-            ("dial tcp 192.0.2.1:2377: connect: connection refused", vec![]),
+            (
+                "dial tcp 192.0.2.1:2377: connect: connection refused",
+                vec![],
+            ),
             ("Failed to join network: i/o timeout", vec![]),
-            ("memberlist: Push/Pull with 5f0c failed: dial tcp 192.0.2.1:7946: something else", vec![]),
+            (
+                "memberlist: Push/Pull with 5f0c failed: dial tcp 192.0.2.1:7946: something else",
+                vec![],
+            ),
         ];
         for (line, expected) in lines {
             assert_eq!(of(line), expected, "{line}");
         }
         let both = "2 errors occurred:\n\t* Failed to join 192.0.2.1: dial tcp 192.0.2.1:7946: i/o timeout\n\t* Failed to join 192.0.2.2: dial tcp 192.0.2.2:7946: connect: connection refused\n\n";
-        assert_eq!(of(both), [("192.0.2.1".into(), Kind::TimedOut), ("192.0.2.2".into(), Kind::Refused)]);
+        assert_eq!(
+            of(both),
+            [
+                ("192.0.2.1".into(), Kind::TimedOut),
+                ("192.0.2.2".into(), Kind::Refused)
+            ]
+        );
     }
 }

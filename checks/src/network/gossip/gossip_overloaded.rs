@@ -33,8 +33,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let in_window = log.within(now, freshness::RECENT.as_secs());
-    let signs: Vec<(&Line, String)> = in_window.filter_map(|line| Some((line, state(line)?))).collect();
-    let (Some((first, _)), Some((last, state))) = (signs.first(), signs.last()) else { return Ok(()) };
+    let signs: Vec<(&Line, String)> = in_window
+        .filter_map(|line| Some((line, state(line)?)))
+        .collect();
+    let (Some((first, _)), Some((last, state))) = (signs.first(), signs.last()) else {
+        return Ok(());
+    };
     if log.shows_less(signs.len(), TIMES) || last.age(now) > freshness::PERIODIC.as_secs() {
         return Ok(());
     }
@@ -55,5 +59,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// What memberlist reports, if the line is about its load.
 fn state(line: &Line) -> Option<String> {
     let of_gossip = line.program == Program::Engine && line.message.starts_with("memberlist: ");
-    of_gossip.then(|| match_signature(Kind::GossipOverloaded, &line.message))?.map(|found| found.cause())
+    of_gossip
+        .then(|| match_signature(Kind::GossipOverloaded, &line.message))?
+        .map(|found| found.cause())
 }

@@ -68,8 +68,15 @@ fn judge(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> CheckR
         }
         let mut tasks: BTreeMap<&str, (&Node, Vec<&Task>)> = BTreeMap::new();
         for task in expected.running_on(network, host) {
-            if let Some(node) = expected.ready_node(task.node.as_ref()).filter(|node| node.id != *own) {
-                tasks.entry(node.id.as_str()).or_insert((node, Vec::new())).1.push(task);
+            if let Some(node) = expected
+                .ready_node(task.node.as_ref())
+                .filter(|node| node.id != *own)
+            {
+                tasks
+                    .entry(node.id.as_str())
+                    .or_insert((node, Vec::new()))
+                    .1
+                    .push(task);
             }
         }
         for (id, (node, tasks)) in tasks {
@@ -99,7 +106,10 @@ fn report(
     out: &mut Findings<'_>,
 ) {
     let names = joined(unknown.iter().map(|(network, _)| network.name.as_str()));
-    let addr = addresses(node).next().map(|addr| format!(" ({addr})")).unwrap_or_default();
+    let addr = addresses(node)
+        .next()
+        .map(|addr| format!(" ({addr})"))
+        .unwrap_or_default();
     let summary = format!(
         "gossip on {} does not know {}{addr} on {names}, although that node is Ready and runs tasks there",
         host.name, node.name
@@ -117,9 +127,19 @@ fn report(
     };
     let shown = unknown.iter().map(evidence);
     let subject = Subject::link(host, node.name.clone());
-    let Some(finding) = out.report_all(subject, summary, shown) else { return };
+    let Some(finding) = out.report_all(subject, summary, shown) else {
+        return;
+    };
     finding.also_affects_all(
-        unknown.iter().flat_map(|(_, tasks)| tasks).filter_map(|task| expected.service_of(task)),
+        unknown
+            .iter()
+            .flat_map(|(_, tasks)| tasks)
+            .filter_map(|task| expected.service_of(task)),
     );
-    finding.remedy(remedy!("network/rejoin-gossip", &node.name, host = host.name, other_site = &host.name));
+    finding.remedy(remedy!(
+        "network/rejoin-gossip",
+        &node.name,
+        host = host.name,
+        other_site = &host.name
+    ));
 }

@@ -48,11 +48,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn tcp(host: &Host, ctx: &CheckContext<'_>, probes: &Sourced<Vec<Probe>>, out: &mut Findings<'_>) {
     note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
     let reaches = by_peer(probes);
-    let waits_for_leader =
-        host.info.get().is_ok_and(|it| it.swarm.state == LocalState::Pending && !it.swarm.error.is_empty());
+    let waits_for_leader = host
+        .info
+        .get()
+        .is_ok_and(|it| it.swarm.state == LocalState::Pending && !it.swarm.error.is_empty());
     let mut blocked = Vec::new();
     for reach in &reaches {
-        let Some(outcome) = reach.gossip() else { continue };
+        let Some(outcome) = reach.gossip() else {
+            continue;
+        };
         // Gossip starts with the first session, which no node gets while the managers have no leader.
         let is_refused = matches!(outcome, Outcome::Refused { .. }) && !waits_for_leader;
         // A host without a running engine refuses as well; that is another finding.
@@ -62,5 +66,13 @@ fn tcp(host: &Host, ctx: &CheckContext<'_>, probes: &Sourced<Vec<Probe>>, out: &
             blocked.push((reach, outcome));
         }
     }
-    report(host, ctx, GOSSIP_PORT, reaches.len(), &blocked, |remedy| remedy, out);
+    report(
+        host,
+        ctx,
+        GOSSIP_PORT,
+        reaches.len(),
+        &blocked,
+        |remedy| remedy,
+        out,
+    );
 }

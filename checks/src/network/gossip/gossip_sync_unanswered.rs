@@ -41,14 +41,16 @@ const MAX_LAST_LINE_AGE: SignedDuration = freshness::PERIODIC;
 /// How many lines about one node count.
 const TIMES: usize = 3;
 /// The versions that wait for more answers than there are: the first with the fault, and the first without it.
-const WAITS_FOR_TOO_MANY: std::ops::Range<EngineVersion> = EngineVersion(29, 0, 0)..EngineVersion(29, 6, 0);
+const WAITS_FOR_TOO_MANY: std::ops::Range<EngineVersion> =
+    EngineVersion(29, 0, 0)..EngineVersion(29, 6, 0);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let mut silent: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
-    for line in
-        since_start(log).iter().filter(|line| (0..=COUNTING_WINDOW.as_secs()).contains(&line.age(now)))
+    for line in since_start(log)
+        .iter()
+        .filter(|line| (0..=COUNTING_WINDOW.as_secs()).contains(&line.age(now)))
     {
         if let Some(member) = unanswered(line) {
             silent.entry(member).or_default().push(line);
@@ -56,7 +58,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     silent.retain(|_, lines| {
         is_persistent(lines, now)
-            && lines.last().is_some_and(|last| last.age(now) <= MAX_LAST_LINE_AGE.as_secs())
+            && lines
+                .last()
+                .is_some_and(|last| last.age(now) <= MAX_LAST_LINE_AGE.as_secs())
     });
     if silent.is_empty() {
         return Ok(());
@@ -75,7 +79,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let known = addresses(host, &log.lines);
     for (member, lines) in silent {
-        let [first, .., last] = lines.as_slice() else { continue };
+        let [first, .., last] = lines.as_slice() else {
+            continue;
+        };
         let addr = known.get(member).copied();
         let tracked = clients.zip(addr);
         if tracked.is_some_and(|(clients, addr)| clients.contains(&addr)) {
@@ -89,18 +95,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             COUNTING_WINDOW.as_secs() / 60,
             host.name
         );
-        let link = Subject::Link { from: name.clone(), to: host.name.clone() };
+        let link = Subject::Link {
+            from: name.clone(),
+            to: host.name.clone(),
+        };
         let finding = out.report(link, summary, Evidence::log(log, last));
-        finding.with(Evidence::log(log, first)).confidence(Confidence::Medium);
+        finding
+            .with(Evidence::log(log, first))
+            .confidence(Confidence::Medium);
         if let Some((clients, addr)) = tracked {
             let none = format!("conntrack has no completed connection from {addr} to 7946/tcp");
             finding.with(Evidence::value(clients, none));
         }
         // A rule of this node would be a finding of its own.
-        let mut remedy =
-            open_port(host.name.clone(), Flow::tcp(swarm_facts::swarm::GOSSIP_PORT), Direction::In, host);
-        remedy.steps =
-            std::iter::once(run_on_peer(name)).chain(remedy.steps.into_iter().map(Step::instead)).collect();
+        let mut remedy = open_port(
+            host.name.clone(),
+            Flow::tcp(swarm_facts::swarm::GOSSIP_PORT),
+            Direction::In,
+            host,
+        );
+        remedy.steps = std::iter::once(run_on_peer(name))
+            .chain(remedy.steps.into_iter().map(Step::instead))
+            .collect();
         finding.remedy(remedy);
     }
     Ok(())
@@ -115,7 +131,9 @@ fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
     let on_timer = |one: &&Line| {
         lines
             .iter()
-            .filter(|other| (other.age(now) - one.age(now)).rem_euclid(SYNC_INTERVAL.as_secs()) <= 1)
+            .filter(|other| {
+                (other.age(now) - one.age(now)).rem_euclid(SYNC_INTERVAL.as_secs()) <= 1
+            })
             .count()
     };
     lines.len() >= 3 * TIMES || lines.iter().any(|line| on_timer(line) >= TIMES)
@@ -124,5 +142,8 @@ fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
 /// The gossip name of the node in `Bulk sync to node 65de0ea72bfb timed out`.
 fn unanswered(line: &Line) -> Option<&str> {
     let message = (line.program == Program::Engine).then_some(line.message.as_str())?;
-    message.strip_prefix(BULK_SYNC)?.strip_prefix(' ')?.strip_suffix(" timed out")
+    message
+        .strip_prefix(BULK_SYNC)?
+        .strip_prefix(' ')?
+        .strip_suffix(" timed out")
 }

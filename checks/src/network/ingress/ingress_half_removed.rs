@@ -29,8 +29,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
     let log = host.log.get()?;
     let remains = networks.iter().filter(|network| network.ingress);
-    let Some((network, line)) =
-        remains.filter_map(|network| Some((network, failed_removal(log, network)?))).next()
+    let Some((network, line)) = remains
+        .filter_map(|network| Some((network, failed_removal(log, network)?)))
+        .next()
     else {
         return Ok(());
     };
@@ -43,16 +44,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         some => format!("endpoints {}", some.join(", ")),
     };
     let finding = out.report(host, summary, Evidence::log(log, line));
-    finding.with(Evidence::value(networks, format!("{} {}: {endpoints}", network.name, network.id)));
+    finding.with(Evidence::value(
+        networks,
+        format!("{} {}: {endpoints}", network.name, network.id),
+    ));
     let manager = Target::manager(ctx.manager());
-    finding.remedy(remedy!("network/restart-and-create-ingress", host, other_site = manager));
+    finding.remedy(remedy!(
+        "network/restart-and-create-ingress",
+        host,
+        other_site = manager
+    ));
     Ok(())
 }
 
 /// The line in which the engine failed to delete this very network, if the network was created before it.
 fn failed_removal<'a>(log: &'a Log, network: &Network) -> Option<&'a Line> {
     let start = format!("Failed to delete ingress network {}", network.id);
-    let line = since_start(log).iter().rev().find(|line| line.message.starts_with(&start))?;
-    let older = line.at.zip(network.created).is_some_and(|(at, created)| at < created);
+    let line = since_start(log)
+        .iter()
+        .rev()
+        .find(|line| line.message.starts_with(&start))?;
+    let older = line
+        .at
+        .zip(network.created)
+        .is_some_and(|(at, created)| at < created);
     (!older).then_some(line)
 }

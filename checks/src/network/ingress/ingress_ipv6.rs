@@ -42,10 +42,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for listener in listeners.iter().filter(|listener| listener.addr.is_ipv6()) {
         if let (Some(queued), Owner::Process { name, .. }) = (listener.queued, &listener.owner)
             && PortHolder::of(listener) == PortHolder::Engine
-            && let Some(port) = published.iter().find(|port| port.published == listener.port)
+            && let Some(port) = published
+                .iter()
+                .find(|port| port.published == listener.port)
         {
             ports.push(format!("{}/tcp of {}", port.published, port.service));
-            queues.push(format!("{name} listens on [{}]:{}, Recv-Q {queued}", listener.addr, listener.port));
+            queues.push(format!(
+                "{name} listens on [{}]:{}, Recv-Q {queued}",
+                listener.addr, listener.port
+            ));
             if has_hanging_request(listener) {
                 hanging.push(Part::tcp_port(port.service, port.published));
             }
@@ -54,7 +59,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if ports.is_empty() {
         return Ok(());
     }
-    let summary = format!("some connections to {} got no answer on {}", ports.join(", "), host.name);
+    let summary = format!(
+        "some connections to {} got no answer on {}",
+        ports.join(", "),
+        host.name
+    );
     let finding = out
         .report(host, summary, Evidence::value(listeners, queues.join("; ")))
         .confidence(Confidence::Medium)

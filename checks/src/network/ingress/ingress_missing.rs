@@ -48,14 +48,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Err(info.not_applicable(reason));
     }
     let names = joined(networks.iter().map(|network| &network.name));
-    let first = Evidence::absent(networks, format!("no network with Ingress: true among {names}"));
-    if info.swarm.control_available { cluster(host, ctx, first, out) } else { worker(host, ctx, first, out) }
+    let first = Evidence::absent(
+        networks,
+        format!("no network with Ingress: true among {names}"),
+    );
+    if info.swarm.control_available {
+        cluster(host, ctx, first, out)
+    } else {
+        worker(host, ctx, first, out)
+    }
 }
 
-fn cluster(host: &Host, ctx: &CheckContext<'_>, first: Evidence, out: &mut Findings<'_>) -> CheckResult {
+fn cluster(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    first: Evidence,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let services = ctx.snapshot.services.get();
     if let Err(gap) = &services
-        && matches!(gap.why, GapReason::Refused { .. } | GapReason::TimedOut { .. })
+        && matches!(
+            gap.why,
+            GapReason::Refused { .. } | GapReason::TimedOut { .. }
+        )
     {
         // A manager without a leader lists only the networks on itself.
         return Err(gap.clone());
@@ -70,15 +85,22 @@ fn cluster(host: &Host, ctx: &CheckContext<'_>, first: Evidence, out: &mut Findi
     if let Ok(services) = &services {
         if publishing.is_empty() {
             finding.severity(Severity::Warning);
-            finding.with(Evidence::absent(services, "no service publishes a port in ingress mode"));
+            finding.with(Evidence::absent(
+                services,
+                "no service publishes a port in ingress mode",
+            ));
         } else {
-            let shown = format!("services that publish a port in ingress mode: {}", publishing.join(", "));
+            let shown = format!(
+                "services that publish a port in ingress mode: {}",
+                publishing.join(", ")
+            );
             finding.with(Evidence::value(services, shown));
         }
     }
     finding.remedy(
-        remedy!("network/create-ingress", host)
-            .then([Step::CreateIngress { node: host.name.clone().into() }]),
+        remedy!("network/create-ingress", host).then([Step::CreateIngress {
+            node: host.name.clone().into(),
+        }]),
     );
     Ok(())
 }
@@ -95,11 +117,16 @@ fn without_endpoint(
     }
     let log = host.log.get()?;
     // Without a failure the network was re-created, and the endpoint comes with the first task that publishes a port.
-    let failed = JoinProgress::of(log).filter(|join| join.missing.is_none()).and_then(|join| join.error);
+    let failed = JoinProgress::of(log)
+        .filter(|join| join.missing.is_none())
+        .and_then(|join| join.error);
     let Some(line) = failed.filter(|line| !is_older_than(line, ingress)) else {
         return Ok(());
     };
-    let summary = format!("this node has no endpoint on the ingress network: {}", message(line));
+    let summary = format!(
+        "this node has no endpoint on the ingress network: {}",
+        message(line)
+    );
     let shown = format!("{}: no endpoint on this node", ingress.name);
     out.report(host, summary, Evidence::absent(networks, shown))
         .predicts(Outage::of_mesh(&host.name))
@@ -110,21 +137,39 @@ fn without_endpoint(
 
 /// Whether the network was created after the line, which then is about a network that was removed.
 fn is_older_than(line: &Line, network: &Network) -> bool {
-    line.at.zip(network.created).is_some_and(|(at, created)| at < created)
+    line.at
+        .zip(network.created)
+        .is_some_and(|(at, created)| at < created)
 }
 
 /// How long a join may take.
 const JOIN_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
-fn worker(host: &Host, ctx: &CheckContext<'_>, first: Evidence, out: &mut Findings<'_>) -> CheckResult {
+fn worker(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    first: Evidence,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
     // If no step of the join is missing and nothing failed, the network was re-created, and it comes with the first task
     // that publishes a port.
-    let Some(join) = JoinProgress::of(log) else { return Ok(()) };
+    let Some(join) = JoinProgress::of(log) else {
+        return Ok(());
+    };
     // Another node that was examined with this one may list a network that is newer than the failure.
-    let elsewhere = ctx.snapshot.hosts.iter().filter_map(|other| other.networks.get().ok());
-    let mut current = elsewhere.flat_map(|networks| networks.iter()).filter(|network| network.ingress);
-    if join.error.is_some_and(|line| current.any(|network| is_older_than(line, network))) {
+    let elsewhere = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|other| other.networks.get().ok());
+    let mut current = elsewhere
+        .flat_map(|networks| networks.iter())
+        .filter(|network| network.ingress);
+    if join
+        .error
+        .is_some_and(|line| current.any(|network| is_older_than(line, network)))
+    {
         return Ok(());
     }
     let summary = "this worker has no ingress network";
@@ -135,12 +180,16 @@ fn worker(host: &Host, ctx: &CheckContext<'_>, first: Evidence, out: &mut Findin
     let finding = match (join.error, join.missing, join.reached) {
         (Some(line), _, _) => {
             let summary = format!("{summary}: {}", message(line));
-            out.report(host, summary, first).with(Evidence::log(log, line))
+            out.report(host, summary, first)
+                .with(Evidence::log(log, line))
         }
         (None, Some((_, words)), Some((_, line))) if older(line, ctx, JOIN_GRACE) => out
             .report(host, format!("{summary}: {}", progress(&join)), first)
             .with(Evidence::log(log, line))
-            .with(Evidence::absent(log, format!("no line \"{words}\" after that")))
+            .with(Evidence::absent(
+                log,
+                format!("no line \"{words}\" after that"),
+            ))
             .confidence(Confidence::Medium),
         _ => return Ok(()),
     };
@@ -159,8 +208,10 @@ fn remedy(host: &Host, error: &str) -> Remedy {
         Kind::VxlanExists,
     ];
     let Some((kind, found)) = first_sign(&causes, error) else {
-        let is_free =
-            host.listeners.peek().is_some_and(|all| all.iter().all(|socket| socket.port != GOSSIP_PORT));
+        let is_free = host
+            .listeners
+            .peek()
+            .is_some_and(|all| all.iter().all(|socket| socket.port != GOSSIP_PORT));
         return if is_free {
             remedy!("shared/restart-engine", host)
         } else {
@@ -169,7 +220,11 @@ fn remedy(host: &Host, error: &str) -> Remedy {
     };
     match kind {
         Kind::BridgeNameTaken => {
-            remedy!("network/remove-gwbridge-user", host, network = found.filled("{network}"))
+            remedy!(
+                "network/remove-gwbridge-user",
+                host,
+                network = found.filled("{network}")
+            )
         }
         Kind::NoBridgeFilter => remedy!("network/load-bridge-module", host),
         Kind::AddressPool => remedy!("network/create-gwbridge-outside-pools", host),

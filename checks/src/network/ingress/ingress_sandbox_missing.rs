@@ -33,13 +33,18 @@ const SANDBOX: &str = "ingress_sbox";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let Some(ingress) = networks.iter().find(|network| network.ingress) else { return Ok(()) };
+    let Some(ingress) = networks.iter().find(|network| network.ingress) else {
+        return Ok(());
+    };
     if ingress.endpoints.is_empty() {
         return Ok(());
     }
     let log = host.log.get();
     let now = ctx.snapshot.taken.as_second();
-    let failed = log.as_ref().ok().and_then(|log| Some((*log, failed_balancer(log, ingress, now)?)));
+    let failed = log
+        .as_ref()
+        .ok()
+        .and_then(|log| Some((*log, failed_balancer(log, ingress, now)?)));
     match host.engine_namespaces.get() {
         Ok(namespaces) => {
             if namespaces.names.is_empty() || namespaces.names.iter().any(|name| name == SANDBOX) {
@@ -55,7 +60,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Err(gap) if !gap.why.is_inconclusive() => {
             host.overlays.get()?;
             if let Some((log, line)) = failed {
-                report(host, ingress, networks, Evidence::log(log, line), out).confidence(Confidence::Medium);
+                report(host, ingress, networks, Evidence::log(log, line), out)
+                    .confidence(Confidence::Medium);
             }
             log?;
         }
@@ -71,7 +77,10 @@ fn failed_balancer<'a>(log: &'a Log, ingress: &Network, now: i64) -> Option<&'a 
         has_part(&line.message, "Unable to find load balancing endpoint")
             && line.message.contains(ingress.id.as_str())
     };
-    let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= freshness::RECENT.as_secs());
+    let fresh = |line: &&Line| {
+        line.at
+            .is_none_or(|at| now - at.as_second() <= freshness::RECENT.as_secs())
+    };
     since_start(log).iter().rev().find(of_ingress).filter(fresh)
 }
 
@@ -89,6 +98,9 @@ fn report<'f>(
     let endpoints = ingress.endpoints.join(", ");
     out.report(host, summary, first)
         .predicts(Outage::of_mesh(&host.name))
-        .with(Evidence::value(networks, format!("{}: endpoints {endpoints}", ingress.name)))
+        .with(Evidence::value(
+            networks,
+            format!("{}: endpoints {endpoints}", ingress.name),
+        ))
         .remedy(remedy!("network/restore-ingress-sandbox", host))
 }

@@ -36,10 +36,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let held = services_with_held_ports(host, ctx)?;
             differences.retain(|difference| !held.contains(&difference.server.service.as_str()));
         }
-        let Some(first) = differences.iter().max_by_key(|it| it.stale.len()) else { continue };
+        let Some(first) = differences.iter().max_by_key(|it| it.stale.len()) else {
+            continue;
+        };
         let service = &first.server.service;
         let flaw = match first.stale.as_slice() {
-            [] => format!("is missing the tasks of {service} at {}", join_names(&first.missing)),
+            [] => format!(
+                "is missing the tasks of {service} at {}",
+                join_names(&first.missing)
+            ),
             stale => {
                 format!(
                     "sends connections for {service} to {}, where {service} has no task",
@@ -47,11 +52,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 )
             }
         };
-        let summary = format!("the load balancer of {} on {} {flaw}", network.name, host.name);
+        let summary = format!(
+            "the load balancer of {} on {} {flaw}",
+            network.name, host.name
+        );
         let (mut table, mut records) = (Vec::new(), Vec::new());
         for Difference { server, .. } in &differences {
             let backends: Vec<_> = sandbox.backends_of(server).map(|it| it.addr).collect();
-            let backends = if backends.is_empty() { "none".to_owned() } else { join_names(&backends) };
+            let backends = if backends.is_empty() {
+                "none".to_owned()
+            } else {
+                join_names(&backends)
+            };
             table.push(format!(
                 "{}: real servers of {} (FWM {}): {backends}",
                 sandbox.name, server.service, server.mark
@@ -64,15 +76,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             ));
         }
         let commands = differences.iter().flat_map(|it| correction(sandbox, it));
-        let finding = out.report(network, summary, Evidence::value(sandboxes, table.join("; ")));
+        let finding = out.report(
+            network,
+            summary,
+            Evidence::value(sandboxes, table.join("; ")),
+        );
         // A stale backend takes only a share of the connections, so one probe that passes says nothing about it.
         if differences.iter().all(|it| it.stale.is_empty()) {
             for Difference { server, .. } in &differences {
-                finding.outages.extend(outages_of(&server.service, network, host, ctx));
+                finding
+                    .outages
+                    .extend(outages_of(&server.service, network, host, ctx));
             }
         }
         finding
-            .also_affects_all(differences.iter().map(|it| Subject::workload(&it.server.service)))
+            .also_affects_all(
+                differences
+                    .iter()
+                    .map(|it| Subject::workload(&it.server.service)),
+            )
             .with(Evidence::value(networks, records.join("; ")))
             .on_nodes([host.name.clone()])
             .remedy(
@@ -85,20 +107,48 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 /// The engine adds no backends for a service whose ports it cannot publish, and `host/ingress-rules-missing` reports that.
-fn services_with_held_ports<'a>(host: &'a Host, ctx: &CheckContext<'_>) -> Result<Vec<&'a str>, Gap> {
+fn services_with_held_ports<'a>(
+    host: &'a Host,
+    ctx: &CheckContext<'_>,
+) -> Result<Vec<&'a str>, Gap> {
     host.listeners.get()?;
     let ports = mesh_ports(host, ctx.known_services())?;
     // docker-proxy may hold a port for the mesh itself.
-    let is_held =
-        |port: &&PortInMesh<'_>| port.held_by(host, &ports).map(PortHolder::of) == Some(PortHolder::Other);
-    Ok(ports.iter().filter(is_held).map(|port| port.service).collect())
+    let is_held = |port: &&PortInMesh<'_>| {
+        port.held_by(host, &ports).map(PortHolder::of) == Some(PortHolder::Other)
+    };
+    Ok(ports
+        .iter()
+        .filter(is_held)
+        .map(|port| port.service)
+        .collect())
 }
 
-fn correction(sandbox: &Sandbox, Difference { server, stale, missing }: &Difference<'_>) -> Vec<String> {
-    let ipvsadm =
-        |verb: &str, rest: String| format!("{} ipvsadm {verb} -f {} {rest}", inside(sandbox), server.mark);
-    let create = sandbox.backends_of(server).next().is_none().then(|| ipvsadm("-A", "-s rr".to_owned()));
-    let add = missing.iter().map(|addr| ipvsadm("-a", format!("-r {addr}:0 -m")));
-    let delete = stale.iter().map(|addr| ipvsadm("-d", format!("-r {addr}:0")));
+fn correction(
+    sandbox: &Sandbox,
+    Difference {
+        server,
+        stale,
+        missing,
+    }: &Difference<'_>,
+) -> Vec<String> {
+    let ipvsadm = |verb: &str, rest: String| {
+        format!(
+            "{} ipvsadm {verb} -f {} {rest}",
+            inside(sandbox),
+            server.mark
+        )
+    };
+    let create = sandbox
+        .backends_of(server)
+        .next()
+        .is_none()
+        .then(|| ipvsadm("-A", "-s rr".to_owned()));
+    let add = missing
+        .iter()
+        .map(|addr| ipvsadm("-a", format!("-r {addr}:0 -m")));
+    let delete = stale
+        .iter()
+        .map(|addr| ipvsadm("-d", format!("-r {addr}:0")));
     create.into_iter().chain(add).chain(delete).collect()
 }

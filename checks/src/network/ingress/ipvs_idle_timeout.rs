@@ -33,12 +33,23 @@ const TIMEOUT: u32 = 900;
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     ctx.snapshot.tasks.get()?;
-    let runs = |service: &Service| ctx.tasks_of(service).any(|task| task.state == TaskState::Running);
-    for service in services.iter().filter(|service| loses_idle_connections(service) && runs(service)) {
+    let runs = |service: &Service| {
+        ctx.tasks_of(service)
+            .any(|task| task.state == TaskState::Running)
+    };
+    for service in services
+        .iter()
+        .filter(|service| loses_idle_connections(service) && runs(service))
+    {
         let clients: Vec<&str> = services
             .iter()
             .filter(|other| other.id != service.id && !other.job && keepalive(other).is_none())
-            .filter(|other| other.networks.iter().any(|network| service.networks.contains(network)))
+            .filter(|other| {
+                other
+                    .networks
+                    .iter()
+                    .any(|network| service.networks.contains(network))
+            })
             .map(|other| other.name.as_str())
             .take(8)
             .collect();
@@ -51,7 +62,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         let shown = format!("{}: endpoint mode vip, no {KEEPALIVE}", service.name);
         out.report(service, summary, Evidence::value(services, shown))
-            .with(Evidence::value(services, format!("on the same network: {}", clients.join(", "))))
+            .with(Evidence::value(
+                services,
+                format!("on the same network: {}", clients.join(", ")),
+            ))
             .confidence(Confidence::Low)
             .remedy(remedy!(
                 "network/send-keepalives",

@@ -38,7 +38,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
         let networks = host.networks.get()?;
-        let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else { continue };
+        let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else {
+            continue;
+        };
         ensure_set_up(network, networks, ctx)?;
         let lost = served(network);
         let summary = format!(
@@ -47,15 +49,36 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         );
         let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
         let inside = inside(sandbox);
-        let mut commands = vec![format!("{inside} ip link set {} up", shell_quote(&interface.name))];
+        let mut commands = vec![format!(
+            "{inside} ip link set {} up",
+            shell_quote(&interface.name)
+        )];
         if let Some((_, gateway)) = working(host)?
-            && interface.addresses.iter().any(|own| gateway.covers(own.addr))
+            && interface
+                .addresses
+                .iter()
+                .any(|own| gateway.covers(own.addr))
         {
-            commands.push(format!("{inside} ip route replace default via {}", gateway.addr));
+            commands.push(format!(
+                "{inside} ip route replace default via {}",
+                gateway.addr
+            ));
         }
-        report(host, network, summary, Evidence::value(sandboxes, shown), out).remedy(
-            remedy!("network/set-interface-up", host, interface = interface.name, sandbox = sandbox.name)
-                .running(commands),
+        report(
+            host,
+            network,
+            summary,
+            Evidence::value(sandboxes, shown),
+            out,
+        )
+        .remedy(
+            remedy!(
+                "network/set-interface-up",
+                host,
+                interface = interface.name,
+                sandbox = sandbox.name
+            )
+            .running(commands),
         );
     }
     Ok(())
@@ -69,11 +92,20 @@ fn lost_address(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let lacks_address = |one: &&Interface| {
-        one.kind == "veth" && one.up && !one.addresses.iter().any(|own| own.addr.is_ipv4() && own.prefix < 32)
+        one.kind == "veth"
+            && one.up
+            && !one
+                .addresses
+                .iter()
+                .any(|own| own.addr.is_ipv4() && own.prefix < 32)
     };
-    let Some(interface) = sandbox.interfaces.iter().find(lacks_address) else { return Ok(()) };
+    let Some(interface) = sandbox.interfaces.iter().find(lacks_address) else {
+        return Ok(());
+    };
     let networks = host.networks.get()?;
-    let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else { return Ok(()) };
+    let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else {
+        return Ok(());
+    };
     ensure_set_up(network, networks, ctx)?;
     let summary = format!(
         "{} do not answer on {} because interface {} of the {} load balancer has lost its address",
@@ -82,7 +114,10 @@ fn lost_address(
         interface.name,
         network.name
     );
-    let state = format!("{}: {} is up and has no address with an IPv4 subnet", sandbox.name, interface.name);
+    let state = format!(
+        "{}: {} is up and has no address with an IPv4 subnet",
+        sandbox.name, interface.name
+    );
     let evidence = Evidence::value(host.sandboxes.get()?, state);
     report(host, network, summary, evidence, out).remedy(remedy!("shared/restart-engine", host));
     Ok(())
@@ -105,7 +140,11 @@ fn report<'f>(
 
 /// What depends on the load balancer of the network.
 fn served(network: &Network) -> &'static str {
-    if network.ingress { "published ports" } else { "its VIPs" }
+    if network.ingress {
+        "published ports"
+    } else {
+        "its VIPs"
+    }
 }
 
 /// Answers to the clients of published ports leave `ingress_sbox` by its default route. Other load balancers have none.
@@ -118,19 +157,33 @@ fn default_route(
     if sandbox.has_default_route != Some(false) {
         return Ok(());
     }
-    let Some((_, gateway)) = working(host)? else { return Ok(()) };
-    if !sandbox.interfaces.iter().flat_map(|one| &one.addresses).any(|own| gateway.covers(own.addr)) {
+    let Some((_, gateway)) = working(host)? else {
+        return Ok(());
+    };
+    if !sandbox
+        .interfaces
+        .iter()
+        .flat_map(|one| &one.addresses)
+        .any(|own| gateway.covers(own.addr))
+    {
         return Ok(());
     }
     let networks = host.networks.get()?;
-    let Some(ingress) = networks.iter().find(|one| one.ingress && sandbox.serves(one)) else {
+    let Some(ingress) = networks
+        .iter()
+        .find(|one| one.ingress && sandbox.serves(one))
+    else {
         return Ok(());
     };
     ensure_set_up(ingress, networks, ctx)?;
     let (name, node) = (&sandbox.name, &host.name);
-    let summary =
-        format!("{name} has no default route on {node}: published ports do not answer other hosts there");
-    let evidence = Evidence::value(host.sandboxes.get()?, format!("{name}: no route to 0.0.0.0/0"));
+    let summary = format!(
+        "{name} has no default route on {node}: published ports do not answer other hosts there"
+    );
+    let evidence = Evidence::value(
+        host.sandboxes.get()?,
+        format!("{name}: no route to 0.0.0.0/0"),
+    );
     report(host, ingress, summary, evidence, out).remedy(remedy!(
         "network/add-default-route",
         node.clone(),

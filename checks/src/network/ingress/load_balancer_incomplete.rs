@@ -37,11 +37,21 @@ struct Lack {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (sandboxes, networks) = (host.sandboxes.get()?, host.networks.get()?);
     for (sandbox, network) in at_rest(sandboxes, networks) {
-        let Some(rules) = &sandbox.rules else { continue };
+        let Some(rules) = &sandbox.rules else {
+            continue;
+        };
         let (mut lacks, mut outages) = (Vec::new(), Vec::new());
         let for_all = of_answers(sandbox, network, rules);
-        let ports = if network.ingress { published(host, ctx)? } else { Vec::new() };
-        for server in network.servers.iter().filter(|server| sandbox.backends_of(server).next().is_some()) {
+        let ports = if network.ingress {
+            published(host, ctx)?
+        } else {
+            Vec::new()
+        };
+        for server in network
+            .servers
+            .iter()
+            .filter(|server| sandbox.backends_of(server).next().is_some())
+        {
             let own = if network.ingress {
                 of_ports(server, &ports, rules)
             } else {
@@ -54,12 +64,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         lacks.extend(for_all);
         let Some(first) = lacks.first() else { continue };
-        let more = if lacks.len() > 1 { format!(", and {} more", lacks.len() - 1) } else { String::new() };
-        let summary =
-            format!("the load balancer of {} on {} is missing {}{more}", network.name, host.name, first.what);
+        let more = if lacks.len() > 1 {
+            format!(", and {} more", lacks.len() - 1)
+        } else {
+            String::new()
+        };
+        let summary = format!(
+            "the load balancer of {} on {} is missing {}{more}",
+            network.name, host.name, first.what
+        );
         let all: Vec<&str> = lacks.iter().map(|it| it.what.as_str()).collect();
-        let evidence = Evidence::absent(sandboxes, format!("in {}: {}", sandbox.name, all.join("; ")));
-        let commands = lacks.iter().map(|it| format!("{} {}", inside(sandbox), it.command));
+        let evidence = Evidence::absent(
+            sandboxes,
+            format!("in {}: {}", sandbox.name, all.join("; ")),
+        );
+        let commands = lacks
+            .iter()
+            .map(|it| format!("{} {}", inside(sandbox), it.command));
         let finding = out.report(host, summary, evidence);
         finding.outages = outages;
         finding.also_affects(network).remedy(
@@ -72,7 +93,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn of_vip(
-    VirtualServer { service, vip, mark, .. }: &VirtualServer,
+    VirtualServer {
+        service, vip, mark, ..
+    }: &VirtualServer,
     sandbox: &Sandbox,
     rules: &Rules,
 ) -> Vec<Lack> {
@@ -80,10 +103,15 @@ fn of_vip(
         .interfaces
         .iter()
         .find(|interface| interface.up && interface.addresses.iter().any(|own| own.covers(*vip)));
-    let address = holder.filter(|it| it.addresses.iter().all(|own| own.addr != *vip)).map(|interface| Lack {
-        what: format!("the VIP {vip} of {service}"),
-        command: format!("ip address add {vip}/32 dev {}", shell_quote(&interface.name)),
-    });
+    let address = holder
+        .filter(|it| it.addresses.iter().all(|own| own.addr != *vip))
+        .map(|interface| Lack {
+            what: format!("the VIP {vip} of {service}"),
+            command: format!(
+                "ip address add {vip}/32 dev {}",
+                shell_quote(&interface.name)
+            ),
+        });
     let rule = (!rules.marked_addrs.contains(vip)).then(|| Lack {
         what: format!("the rule that marks packets for the VIP {vip} of {service}"),
         command: format!("iptables -t mangle -A INPUT -d {vip}/32 -j MARK --set-mark {mark}"),
@@ -101,9 +129,16 @@ fn published<'a>(host: &'a Host, ctx: &CheckContext<'_>) -> Result<Vec<PortInMes
 
 fn of_ports(server: &VirtualServer, ports: &[PortInMesh<'_>], rules: &Rules) -> Vec<Lack> {
     let own = ports.iter().filter(|port| port.service == server.service);
-    let unmarked = own.filter(|port| !rules.marked_ports.contains(&(port.published, port.protocol)));
+    let unmarked = own.filter(|port| {
+        !rules
+            .marked_ports
+            .contains(&(port.published, port.protocol))
+    });
     let lack = |port: &PortInMesh<'_>| Lack {
-        what: format!("the rule that marks packets for port {port} of {}", server.service),
+        what: format!(
+            "the rule that marks packets for port {port} of {}",
+            server.service
+        ),
         command: format!(
             "iptables -t mangle -A PREROUTING -p {} --dport {} -j MARK --set-mark {}",
             port.protocol, port.published, server.mark
@@ -114,8 +149,11 @@ fn of_ports(server: &VirtualServer, ports: &[PortInMesh<'_>], rules: &Rules) -> 
 
 /// What makes the answers of the tasks return through the load balancer.
 fn of_answers(sandbox: &Sandbox, network: &Network, rules: &Rules) -> Vec<Lack> {
-    let mut addresses =
-        sandbox.interfaces.iter().flat_map(|interface| &interface.addresses).filter(|it| it.prefix < 32);
+    let mut addresses = sandbox
+        .interfaces
+        .iter()
+        .flat_map(|interface| &interface.addresses)
+        .filter(|it| it.prefix < 32);
     let own = addresses.find_map(|address| Some((address.addr, network.subnet_of(address.addr)?)));
     let snat = if rules.snat {
         None
@@ -132,5 +170,9 @@ fn of_answers(sandbox: &Sandbox, network: &Network, rules: &Rules) -> Vec<Lack> 
         what: "net.ipv4.vs.conntrack=1, which replies depend on".to_owned(),
         command: "sysctl -w net.ipv4.vs.conntrack=1".to_owned(),
     });
-    if network.dsr { Vec::new() } else { snat.into_iter().chain(conntrack).collect() }
+    if network.dsr {
+        Vec::new()
+    } else {
+        snat.into_iter().chain(conntrack).collect()
+    }
 }

@@ -49,9 +49,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .sandboxes
             .get()
             .and_then(|sandboxes| Ok((sandboxes, mesh_ports(host, ctx.known_services())?)));
-        let Some((sandboxes, mut ports)) = out.known(host, seen) else { continue };
+        let Some((sandboxes, mut ports)) = out.known(host, seen) else {
+            continue;
+        };
         ports.retain(|port| port.protocol == Protocol::Tcp && port.certainty != Certainty::Shared);
-        for (port, Connect { addr, outcome, .. }) in sandboxes.iter().flat_map(|it| refused(it, &ports)) {
+        for (port, Connect { addr, outcome, .. }) in
+            sandboxes.iter().flat_map(|it| refused(it, &ports))
+        {
             let evidence = Evidence::value(
                 sandboxes,
                 format!("from ingress_sbox to {addr}:{}: {outcome}", port.published),
@@ -59,7 +63,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             if reported.contains(&port) {
                 continue;
             }
-            match judge(Refusal { host, port, addr: *addr, evidence }, ctx, out) {
+            match judge(
+                Refusal {
+                    host,
+                    port,
+                    addr: *addr,
+                    evidence,
+                },
+                ctx,
+                out,
+            ) {
                 Ok(is_reported) => reported.extend(is_reported.then_some(port)),
                 Err(gap) => out.inconclusive(Subject::Service(port.service.to_owned()), gap),
             }
@@ -77,7 +90,10 @@ fn refused<'a>(
         matches!(connect.outcome, Outcome::Refused { .. }) && !super::is_unused(sandbox, connect)
     });
     refused.filter_map(move |connect| {
-        Some((*ports.iter().find(|port| port.published == connect.port)?, connect))
+        Some((
+            *ports.iter().find(|port| port.published == connect.port)?,
+            connect,
+        ))
     })
 }
 
@@ -87,7 +103,18 @@ fn judge(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> Result<bool, swarm_facts::Gap> {
-    let Refusal { host, port: PortInMesh { service, published, target, .. }, addr, evidence } = refusal;
+    let Refusal {
+        host,
+        port:
+            PortInMesh {
+                service,
+                published,
+                target,
+                ..
+            },
+        addr,
+        evidence,
+    } = refusal;
     let Some(task) = ctx
         .snapshot
         .tasks
@@ -97,17 +124,31 @@ fn judge(
     else {
         return Ok(false);
     };
-    let Some(node) = task.node.as_ref().map(|id| ctx.node(id)).transpose()?.flatten() else {
+    let Some(node) = task
+        .node
+        .as_ref()
+        .map(|id| ctx.node(id))
+        .transpose()?
+        .flatten()
+    else {
         return Ok(false);
     };
     let age = lasted(task.since, host);
-    let image =
-        ctx.known_services().iter().find(|listed| listed.id == task.service).map_or("", |own| &own.image);
+    let image = ctx
+        .known_services()
+        .iter()
+        .find(|listed| listed.id == task.service)
+        .map_or("", |own| &own.image);
     if task.desired != TaskState::Running || age < start_time(image).as_secs() {
         return Ok(false);
     }
     let subject = Subject::Service(service.to_owned());
-    let Some(examined) = ctx.snapshot.hosts.iter().find(|host| host.name == node.name) else {
+    let Some(examined) = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find(|host| host.name == node.name)
+    else {
         let summary = format!(
             "the task of {service} on {} refuses connections to port {target}, the target of its published port {published}",
             node.name
@@ -120,7 +161,10 @@ fn judge(
         return Ok(true);
     };
     let containers = examined.containers.get()?;
-    let Some(container) = containers.iter().find(|container| container.task == task.id) else {
+    let Some(container) = containers
+        .iter()
+        .find(|container| container.task == task.id)
+    else {
         return Ok(false);
     };
     let netns = container.netns.get()?;
@@ -143,8 +187,15 @@ fn judge(
         node.name
     );
     out.report(subject, summary, evidence)
-        .with(Evidence::value(netns, format!("{} listens on {target}", container.name)))
+        .with(Evidence::value(
+            netns,
+            format!("{} listens on {target}", container.name),
+        ))
         .confidence(Confidence::Medium)
-        .remedy(remedy!("network/restore-redirect", Target::AnyManager, service));
+        .remedy(remedy!(
+            "network/restore-redirect",
+            Target::AnyManager,
+            service
+        ));
     Ok(true)
 }

@@ -22,20 +22,34 @@ use swarm_model::{CheckContext, Flow};
 
 /// The beginning of a command that runs in the namespace.
 fn inside(sandbox: &Sandbox) -> String {
-    format!("nsenter --net=/run/docker/netns/{}", shell_quote(&sandbox.name))
+    format!(
+        "nsenter --net=/run/docker/netns/{}",
+        shell_quote(&sandbox.name)
+    )
 }
 
 /// What fails if the load balancer of a network on this host does not serve a service.
-fn outages_of(service: &str, network: &Network, host: &Host, ctx: &CheckContext<'_>) -> Vec<Outage> {
+fn outages_of(
+    service: &str,
+    network: &Network,
+    host: &Host,
+    ctx: &CheckContext<'_>,
+) -> Vec<Outage> {
     let node = || host.name.clone();
     if !network.ingress {
-        return vec![Outage::Vip { node: node(), service: service.to_owned() }];
+        return vec![Outage::Vip {
+            node: node(),
+            service: service.to_owned(),
+        }];
     }
     let ports = mesh_ports(host, ctx.known_services()).unwrap_or_default();
     let own = ports.iter().filter(|port| port.service == service);
     own.map(|port| Outage::Mesh {
         node: node(),
-        port: Some(Flow { protocol: port.protocol, port: port.published }),
+        port: Some(Flow {
+            protocol: port.protocol,
+            port: port.published,
+        }),
     })
     .collect()
 }

@@ -6,7 +6,9 @@ use swarm_facts::link::Outcome;
 use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target,
+};
 
 check! {
     /// The VIP of a service does not answer, while its tasks answer at their own addresses.
@@ -45,7 +47,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let containers = host.containers.get()?;
     let mut silent = BTreeMap::new();
     for container in &containers.value {
-        let found = out.known(container, container.netns.get()).and_then(|netns| judge(container, netns));
+        let found = out
+            .known(container, container.netns.get())
+            .and_then(|netns| judge(container, netns));
         silent.extend(found.map(|found| (container.service_name.as_str(), found)));
     }
     if silent.is_empty() {
@@ -53,7 +57,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     // A kernel without IPVS has a separate finding, and this is its effect.
     let modules = host.modules.get();
-    let state = |name: &str| modules.as_ref().ok().and_then(|modules| Some(modules.0.get(name)?.state));
+    let state = |name: &str| {
+        modules
+            .as_ref()
+            .ok()
+            .and_then(|modules| Some(modules.0.get(name)?.state))
+    };
     let lacking = state("ip_vs") == Some(ModuleState::Missing);
     let shown = |(name, found): (&&str, &Silent<'_>)| format!("{name} ({})", joined(&found.addrs));
     let names = joined(silent.iter().map(shown));
@@ -67,9 +76,19 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             host.name
         ),
     };
-    let evidence = silent.values().map(|found| Evidence::value(found.netns, found.describe()));
-    let Some(finding) = out.report_all(host, summary, evidence) else { return Ok(()) };
-    finding.confidence(silent.values().map(|found| found.confidence).max().unwrap_or(Confidence::Medium));
+    let evidence = silent
+        .values()
+        .map(|found| Evidence::value(found.netns, found.describe()));
+    let Some(finding) = out.report_all(host, summary, evidence) else {
+        return Ok(());
+    };
+    finding.confidence(
+        silent
+            .values()
+            .map(|found| found.confidence)
+            .max()
+            .unwrap_or(Confidence::Medium),
+    );
     if lacking {
         finding.severity(Severity::Warning);
     }
@@ -80,7 +99,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 fn judge<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<Silent<'a>> {
     let service = &container.service_name;
     let addrs = netns.vips_of(service, service);
-    let (to_vip, to_tasks): (Vec<_>, Vec<_>) = netns.connects.iter().partition(|c| addrs.contains(&c.addr));
+    let (to_vip, to_tasks): (Vec<_>, Vec<_>) =
+        netns.connects.iter().partition(|c| addrs.contains(&c.addr));
     let open = |connect: &&Connect| connect.outcome == Outcome::Open;
     if to_vip.is_empty() || to_vip.iter().any(open) || !to_tasks.iter().any(open) {
         return None;
@@ -90,15 +110,29 @@ fn judge<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<Silent<
     let explained = if to_vip.iter().any(refused) {
         !to_tasks.iter().all(open)
     } else {
-        !to_tasks.iter().all(|connect| open(connect) || refused(connect))
+        !to_tasks
+            .iter()
+            .all(|connect| open(connect) || refused(connect))
     };
     if explained {
         return None;
     }
     let probed: BTreeSet<_> = to_tasks.iter().map(|connect| connect.addr).collect();
-    let all_probed = netns.addresses_of(&format!("tasks.{service}")).iter().all(|addr| probed.contains(addr));
-    let confidence = if all_probed { Confidence::High } else { Confidence::Medium };
-    Some(Silent { netns, addrs, attempts: [to_vip, to_tasks].concat(), confidence })
+    let all_probed = netns
+        .addresses_of(&format!("tasks.{service}"))
+        .iter()
+        .all(|addr| probed.contains(addr));
+    let confidence = if all_probed {
+        Confidence::High
+    } else {
+        Confidence::Medium
+    };
+    Some(Silent {
+        netns,
+        addrs,
+        attempts: [to_vip, to_tasks].concat(),
+        confidence,
+    })
 }
 
 impl Silent<'_> {
@@ -106,8 +140,15 @@ impl Silent<'_> {
     fn describe(&self) -> String {
         let mut shown: Vec<String> = Vec::new();
         for connect in &self.attempts {
-            let kind = if self.addrs.contains(&connect.addr) { "VIP" } else { "task" };
-            let one = format!("{kind} {}:{}/tcp {}", connect.addr, connect.port, connect.outcome);
+            let kind = if self.addrs.contains(&connect.addr) {
+                "VIP"
+            } else {
+                "task"
+            };
+            let one = format!(
+                "{kind} {}:{}/tcp {}",
+                connect.addr, connect.port, connect.outcome
+            );
             if !shown.contains(&one) {
                 shown.push(one);
             }
@@ -118,9 +159,15 @@ impl Silent<'_> {
 
 /// Restarts the engine, unless the kernel has no IPVS.
 fn remedy(host: &Host, services: Vec<&str>, lacking: bool) -> Remedy {
-    let update = |name: &&str| format!("docker service update --endpoint-mode dnsrr {}", shell_quote(name));
+    let update = |name: &&str| {
+        format!(
+            "docker service update --endpoint-mode dnsrr {}",
+            shell_quote(name)
+        )
+    };
     if lacking {
-        return remedy!("network/use-dnsrr", Target::AnyManager).running(services.iter().map(update));
+        return remedy!("network/use-dnsrr", Target::AnyManager)
+            .running(services.iter().map(update));
     }
     remedy!("network/restore-load-balancers", host)
 }

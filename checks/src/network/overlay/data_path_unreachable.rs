@@ -43,15 +43,26 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let is_advertised = |addr: IpAddr| reaches.iter().any(|reach| reach.peer.addr == addr);
     let separate = data_path_addr(host)?.is_some();
-    for node in nodes.iter().filter(unreached).filter(|node| !is_advertised(node.node)) {
+    for node in nodes
+        .iter()
+        .filter(unreached)
+        .filter(|node| !is_advertised(node.node))
+    {
         // On the network of the swarm an unknown address is the former one of some node.
         if !separate && is_on_underlay(host, node.node)? {
             continue;
         }
-        let Some(echo) = node.echoes.first() else { continue };
+        let Some(echo) = node.echoes.first() else {
+            continue;
+        };
         // The nodes that have no entry by their advertised address; as many have one by another address. Where there are fewer, the entry
         // is left from a node that is gone.
-        let apart = without_entry(host.networks.get()?, echo.overlay, echo.plane, is_advertised);
+        let apart = without_entry(
+            host.networks.get()?,
+            echo.overlay,
+            echo.plane,
+            is_advertised,
+        );
         let entered: BTreeSet<IpAddr> = echo.plane.peers.iter().map(|peer| peer.node).collect();
         let unknown = entered.iter().filter(|addr| !is_advertised(**addr)).count();
         if apart.len() < unknown {
@@ -62,7 +73,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             [one] => (ctx.name_of(*one), ctx.name_of(*one).to_string()),
             _ => (ctx.name_of(addr), "another node".to_owned()),
         };
-        let held_here = host.interfaces.get()?.iter().any(|interface| interface.holds(addr));
+        let held_here = host
+            .interfaces
+            .get()?
+            .iter()
+            .any(|interface| interface.holds(addr));
         let summary = if held_here {
             format!(
                 "overlay packets for {owner} never leave {here} because {here} itself has {addr}, that node's data path address"
@@ -73,7 +88,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             )
         };
         out.report(
-            Subject::Link { from: here.clone(), to: to.clone() },
+            Subject::Link {
+                from: here.clone(),
+                to: to.clone(),
+            },
             summary,
             Evidence::value(overlays, echo.describe()),
         )
@@ -81,7 +99,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .remedy(if held_here {
             remedy!("network/change-data-path-address", to.clone(), addr)
         } else {
-            remedy!("network/restore-data-path", here.clone(), addr, other_site = to.clone())
+            remedy!(
+                "network/restore-data-path",
+                here.clone(),
+                addr,
+                other_site = to.clone()
+            )
         });
     }
     Ok(())

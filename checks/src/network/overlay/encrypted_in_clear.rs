@@ -32,14 +32,19 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
-    let encrypted: Vec<&Overlay> =
-        overlays.iter().filter(|overlay| overlay.encrypted && passes_packets(overlay)).collect();
+    let encrypted: Vec<&Overlay> = overlays
+        .iter()
+        .filter(|overlay| overlay.encrypted && passes_packets(overlay))
+        .collect();
     if encrypted.is_empty() {
         return Ok(());
     }
     let firewall = host.firewall.get()?;
     let log = host.log.get();
-    let refused = log.as_ref().ok().and_then(|log| Some((*log, refused_rule(log)?)));
+    let refused = log
+        .as_ref()
+        .ok()
+        .and_then(|log| Some((*log, refused_rule(log)?)));
     if !marks(firewall) {
         report(host, overlays, &encrypted, firewall, refused, out);
     }
@@ -48,20 +53,32 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
 /// Whether another node answers over the overlay.
 fn passes_packets(overlay: &Overlay) -> bool {
-    overlay.data_plane.as_ref().is_ok_and(|plane| plane.peers.iter().any(swarm_facts::overlay::Peer::answers))
+    overlay
+        .data_plane
+        .as_ref()
+        .is_ok_and(|plane| plane.peers.iter().any(swarm_facts::overlay::Peer::answers))
 }
 
 /// Whether a rule for outgoing packets sets a mark. The value of the mark is not in the facts.
 fn marks(firewall: &Ruleset) -> bool {
     let chains = firewall.tables.iter().flat_map(|table| &table.chains);
-    let output = chains.filter(|chain| chain.base.as_ref().is_none_or(|base| base.hook == Hook::Output));
+    let output = chains.filter(|chain| {
+        chain
+            .base
+            .as_ref()
+            .is_none_or(|base| base.hook == Hook::Output)
+    });
     let sets_mark = |expr: &Expr| matches!(expr, Expr::SetMark { .. });
-    output.flat_map(|chain| &chain.rules).any(|rule| rule.exprs.iter().any(sets_mark))
+    output
+        .flat_map(|chain| &chain.rules)
+        .any(|rule| rule.exprs.iter().any(sets_mark))
 }
 
 /// The last line in which the engine logs that it could not add the rule.
 fn refused_rule(log: &Log) -> Option<&Line> {
-    since_start(log).iter().rfind(|line| shows(Kind::MarkRefused, &line.message))
+    since_start(log)
+        .iter()
+        .rfind(|line| shows(Kind::MarkRefused, &line.message))
 }
 
 fn report(
@@ -73,9 +90,13 @@ fn report(
     out: &mut Findings<'_>,
 ) {
     let names = joined(encrypted.iter().map(|overlay| &overlay.name));
-    let Some(first) = encrypted.first() else { return };
+    let Some(first) = encrypted.first() else {
+        return;
+    };
     let vnis = joined(
-        encrypted.iter().filter_map(|overlay| Some(overlay.data_plane.as_ref().ok()?.vni.to_string())),
+        encrypted
+            .iter()
+            .filter_map(|overlay| Some(overlay.data_plane.as_ref().ok()?.vni.to_string())),
     );
     let summary = format!(
         "packets of the encrypted network {names} leave {} without encryption because no firewall rule marks them",
@@ -84,10 +105,17 @@ fn report(
     let shown = format!("{names}: encrypted, VNI {vnis}, echo answered");
     let finding = out.report(host, summary, Evidence::value(overlays, shown));
     finding.also_affects(Subject::Network(first.name.clone()));
-    finding.with(Evidence::absent(firewall, "no rule for outgoing packets sets the mark 0xd0c4e3"));
+    finding.with(Evidence::absent(
+        firewall,
+        "no rule for outgoing packets sets the mark 0xd0c4e3",
+    ));
     match refused {
         Some((log, line)) => {
-            let module = if line.message.contains("bpf") { "xt_bpf" } else { "xt_u32" };
+            let module = if line.message.contains("bpf") {
+                "xt_bpf"
+            } else {
+                "xt_u32"
+            };
             finding.with(Evidence::log(log, line)).remedy(remedy!(
                 "network/install-iptables-match",
                 host,
@@ -95,8 +123,8 @@ fn report(
             ))
         }
         // The rules were deleted, as by a flush of the table.
-        None => {
-            finding.confidence(Confidence::Medium).remedy(remedy!("network/restore-encryption-rules", host))
-        }
+        None => finding
+            .confidence(Confidence::Medium)
+            .remedy(remedy!("network/restore-encryption-rules", host)),
     };
 }

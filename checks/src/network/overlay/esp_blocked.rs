@@ -8,7 +8,9 @@ use swarm_model::links::overlay_echo::{
     JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, is_up, probed_overlays,
 };
 use swarm_model::links::reachability::by_peer;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject,
+};
 
 check! {
     /// Packets of an encrypted overlay do not pass between two nodes, while packets of other overlays do.
@@ -40,32 +42,49 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let overlays = probed_overlays(host, out)?;
     let nodes = by_node(overlays);
     // A node that answers over an overlay without encryption shows that the path is open for UDP.
-    let comparable: Vec<&NodeEchoes<'_>> =
-        nodes.iter().filter(|node| node.answers(false) && node.over(true).next().is_some()).collect();
+    let comparable: Vec<&NodeEchoes<'_>> = nodes
+        .iter()
+        .filter(|node| node.answers(false) && node.over(true).next().is_some())
+        .collect();
     if comparable.iter().all(|node| node.answers(true)) {
         return Ok(());
     }
     let probes = host.probes.get()?;
     let log = host.log.get();
-    let key_error = log.as_ref().ok().and_then(|log| Some(Evidence::log(log, key_error(log)?)));
+    let key_error = log
+        .as_ref()
+        .ok()
+        .and_then(|log| Some(Evidence::log(log, key_error(log)?)));
     let reaches = by_peer(probes);
     let reach = |node: &NodeEchoes<'_>| {
-        reaches.iter().find(|reach| reach.peer.addr == node.node).filter(|reach| is_up(reach))
+        reaches
+            .iter()
+            .find(|reach| reach.peer.addr == node.node)
+            .filter(|reach| is_up(reach))
     };
-    let joins = log.as_ref().ok().map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
+    let joins = log
+        .as_ref()
+        .ok()
+        .map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
     let mut cut = Vec::new();
     for node in comparable.iter().filter(|node| !node.answers(true)) {
         let Some(reach) = reach(node) else { continue };
-        match joins.as_ref().and_then(|joins| joins.too_early(Some(node.node))) {
+        match joins
+            .as_ref()
+            .and_then(|joins| joins.too_early(Some(node.node)))
+        {
             Some(gap) => out.inconclusive(Subject::link(host, ctx.name_of_peer(reach.peer)), gap),
             None => cut.push((node, reach)),
         }
     }
     let all = cut.len() == comparable.len() && (cut.len() > 1 || key_error.is_some());
     for ((node, reach), group) in grouped(&cut, all) {
-        let Some(first) = node.over(true).next() else { continue };
-        let path =
-            node.path(true).filter(|path| group.iter().all(|(node, _)| node.path(true) == Some(*path)));
+        let Some(first) = node.over(true).next() else {
+            continue;
+        };
+        let path = node
+            .path(true)
+            .filter(|path| group.iter().all(|(node, _)| node.path(true) == Some(*path)));
         let (to, no_keys) = (ctx.name_of_peer(reach.peer), key_error.is_some());
         let (subject, peers) = ends(host, &to, all);
         let (here, network) = (&host.name, &first.overlay.name);
@@ -75,20 +94,42 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         );
         let shown = |echo: &OverlayEcho<'_>| Evidence::value(overlays, echo.describe());
         out.report(subject, summary, shown(first))
-            .with_all(node.echoes.iter().filter(|echo| !std::ptr::eq(*echo, first)).map(shown))
+            .with_all(
+                node.echoes
+                    .iter()
+                    .filter(|echo| !std::ptr::eq(*echo, first))
+                    .map(shown),
+            )
             .with_all(key_error.clone())
-            .with_all(group[1..].iter().flat_map(|(node, _)| &node.echoes).map(shown))
+            .with_all(
+                group[1..]
+                    .iter()
+                    .flat_map(|(node, _)| &node.echoes)
+                    .map(shown),
+            )
             .about(Flow::esp())
-            .confidence(if no_keys { Confidence::High } else { Confidence::Medium })
+            .confidence(if no_keys {
+                Confidence::High
+            } else {
+                Confidence::Medium
+            })
             .remedy(remedy(host, (!all).then_some(&to), path, no_keys));
     }
     // Without the log the finding is true but lacks the reason.
-    if cut.is_empty() { Ok(()) } else { log.map(drop) }
+    if cut.is_empty() {
+        Ok(())
+    } else {
+        log.map(drop)
+    }
 }
 
 /// The last line in which the engine logs that the kernel refused its keys (`overlay/encryption.go`).
 fn key_error(log: &Log) -> Option<&Line> {
-    let mut lines = log.lines.iter().rev().take_while(|line| !line.is_engine_start());
+    let mut lines = log
+        .lines
+        .iter()
+        .rev()
+        .take_while(|line| !line.is_engine_start());
     lines.find(|line| shows(Kind::KeysRefused, &line.message))
 }
 
@@ -113,11 +154,17 @@ fn reason(here: &NodeName, path: Option<EchoPath>, no_keys: bool) -> String {
 fn remedy(host: &Host, to: Option<&NodeName>, path: Option<EchoPath>, no_keys: bool) -> Remedy {
     let here = &host.name;
     if no_keys {
-        let steps = std::iter::once(here).chain(to).map(|node| step!("network/load-esp-modules", node));
+        let steps = std::iter::once(here)
+            .chain(to)
+            .map(|node| step!("network/load-esp-modules", node));
         return remedy!("network/load-esp", here).then(steps);
     }
-    let esp = swarm_model::Flow { protocol: swarm_facts::host::Protocol::Esp, port: 0 };
-    let allow = |node: &NodeName| step!("network/allow-esp", node).running(open_port::allow(esp, host));
+    let esp = swarm_model::Flow {
+        protocol: swarm_facts::host::Protocol::Esp,
+        port: 0,
+    };
+    let allow =
+        |node: &NodeName| step!("network/allow-esp", node).running(open_port::allow(esp, host));
     // Packets are captured before the rules for incoming ones: where none arrives, this node drops nothing.
     let own = (path != Some(EchoPath::Lost)).then(|| allow(here));
     match (to, own) {

@@ -49,8 +49,10 @@ const SYNC_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
-    let planes: Vec<_> =
-        overlays.iter().filter_map(|overlay| Some((overlay, overlay.data_plane.as_ref().ok()?))).collect();
+    let planes: Vec<_> = overlays
+        .iter()
+        .filter_map(|overlay| Some((overlay, overlay.data_plane.as_ref().ok()?)))
+        .collect();
     if data_path_addr(host)?.is_some() {
         return Ok(());
     }
@@ -68,19 +70,31 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         // Nodes that gossip lists on this network and that have no entry. If every node has an entry, an unknown
         // address is a second address of some node.
         let lacking = without_entry(networks, overlay, plane, |addr| known.contains(&addr));
-        let Some(intended) = lacking.first() else { continue };
+        let Some(intended) = lacking.first() else {
+            continue;
+        };
         // The data-path addresses that gossip has for the endpoints.
-        let records = network.and_then(|network| network.records.as_ref()).into_iter().flatten();
+        let records = network
+            .and_then(|network| network.records.as_ref())
+            .into_iter()
+            .flatten();
         let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).collect();
         // Every node has an endpoint on the ingress network. On another overlay one that left is listed for a while.
-        let expected: Vec<IpAddr> =
-            lacking.iter().filter(|addr| overlay.ingress || announced.contains(addr)).copied().collect();
+        let expected: Vec<IpAddr> = lacking
+            .iter()
+            .filter(|addr| overlay.ingress || announced.contains(addr))
+            .copied()
+            .collect();
         // The entry of a node with a separate data-path address has an address that the swarm does not list.
         if plane.not_probed == 0 && entered.is_subset(&known) {
             missing(host, ctx, (overlay, plane), &expected, out)?;
         }
         let is_astray = |addr: &IpAddr| !known.contains(addr) && !announced.contains(addr);
-        for peer in plane.peers.iter().filter(|peer| !peer.answers() && is_astray(&peer.node)) {
+        for peer in plane
+            .peers
+            .iter()
+            .filter(|peer| !peer.answers() && is_astray(&peer.node))
+        {
             // `data-path-unreachable` reports an address on another network.
             if !is_on_underlay(host, peer.node)? {
                 continue;
@@ -88,17 +102,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let to = ctx.name_of(*intended);
             let (subject, name) = match lacking.as_slice() {
                 [_] => (Subject::link(host, to.clone()), to),
-                _ => (Subject::Node(host.name.clone()), NodeName("one of the nodes without an entry".into())),
+                _ => (
+                    Subject::Node(host.name.clone()),
+                    NodeName("one of the nodes without an entry".into()),
+                ),
             };
             let summary = format!(
                 "{} sends packets for {} on the network {} to {}, which is no node's address, and has no forwarding entry for {name}",
                 host.name, peer.endpoint, overlay.name, peer.node
             );
-            let echo = OverlayEcho { overlay, plane, peer };
+            let echo = OverlayEcho {
+                overlay,
+                plane,
+                peer,
+            };
             let listed = joined(lacking.iter());
             out.report(subject, summary, Evidence::value(overlays, echo.describe()))
                 .confidence(Confidence::Medium)
-                .with(Evidence::value(networks, format!("Peers without a forwarding entry: {listed}")))
+                .with(Evidence::value(
+                    networks,
+                    format!("Peers without a forwarding entry: {listed}"),
+                ))
                 .remedy(remedy!("shared/restart-engine", host));
         }
     }
@@ -116,7 +140,8 @@ fn lost_entries(
     let (overlays, networks) = (host.overlays.get()?, host.networks.get()?);
     for peer in plane.peers.iter().filter(|peer| peer.answers()) {
         let lost = network.records.iter().flatten().filter(|record| {
-            record.host == Some(peer.node) && plane.unforwarded.iter().any(|addr| *addr == record.addr)
+            record.host == Some(peer.node)
+                && plane.unforwarded.iter().any(|addr| *addr == record.addr)
         });
         let lost = joined(lost.map(|record| format!("{} ({})", record.addr, record.name)));
         if lost.is_empty() {
@@ -127,11 +152,20 @@ fn lost_entries(
             "packets are dropped because {} has no forwarding entry for {lost} on {to}, on the network {name}",
             host.name
         );
-        let entries =
-            format!("{name}: neighbours without a forwarding entry: {}", joined(&plane.unforwarded));
-        out.report(Subject::link(host, to), summary, Evidence::value(overlays, entries))
-            .with(Evidence::value(networks, format!("{name}: {lost} on {}", peer.node)))
-            .remedy(remedy!("shared/restart-engine", host));
+        let entries = format!(
+            "{name}: neighbours without a forwarding entry: {}",
+            joined(&plane.unforwarded)
+        );
+        out.report(
+            Subject::link(host, to),
+            summary,
+            Evidence::value(overlays, entries),
+        )
+        .with(Evidence::value(
+            networks,
+            format!("{name}: {lost} on {}", peer.node),
+        ))
+        .remedy(remedy!("shared/restart-engine", host));
     }
     Ok(())
 }
@@ -139,7 +173,8 @@ fn lost_entries(
 /// The error of an engine that could not add the permanent entry, because the kernel had learned one. That one expires.
 const REFUSED: &str = "could not add fdb entry into the sandbox: neighbor entry already present";
 /// The same in engine 29. It also logs this after a reboot while the learned entry works, so a probe has to confirm it.
-const REFUSED_IN_29: &str = "could not add fdb entry into the sandbox: neighbor entry already exists";
+const REFUSED_IN_29: &str =
+    "could not add fdb entry into the sandbox: neighbor entry already exists";
 
 /// Reports tasks on other nodes for which the engine could not add an entry since its last start.
 fn refused_entries(
@@ -148,7 +183,9 @@ fn refused_entries(
     networks: &Sourced<Vec<Network>>,
     out: &mut Findings<'_>,
 ) {
-    let Some(log) = out.known(host, host.log.get()) else { return };
+    let Some(log) = out.known(host, host.log.get()) else {
+        return;
+    };
     let lines = since_start(log);
     let mut reported = BTreeSet::new();
     for (at, line) in lines.iter().enumerate() {
@@ -157,12 +194,23 @@ fn refused_entries(
             continue;
         }
         // The line before it names the MAC address, which contains the address of the endpoint.
-        let before = lines.get(..at).and_then(<[Line]>::last).and_then(|line| line.fields.get("mac"));
-        let Some(endpoint) = before.and_then(|mac| endpoint_of(mac)) else { continue };
-        let records =
-            networks.iter().flat_map(|network| network.records.iter().flatten().map(move |it| (network, it)));
-        let Some((network, record)) =
-            records.into_iter().find(|(_, record)| record.addr == IpAddr::V4(endpoint))
+        let before = lines
+            .get(..at)
+            .and_then(<[Line]>::last)
+            .and_then(|line| line.fields.get("mac"));
+        let Some(endpoint) = before.and_then(|mac| endpoint_of(mac)) else {
+            continue;
+        };
+        let records = networks.iter().flat_map(|network| {
+            network
+                .records
+                .iter()
+                .flatten()
+                .map(move |it| (network, it))
+        });
+        let Some((network, record)) = records
+            .into_iter()
+            .find(|(_, record)| record.addr == IpAddr::V4(endpoint))
         else {
             continue;
         };
@@ -179,24 +227,43 @@ fn refused_entries(
             host.name, record.name, network.name
         );
         out.report(Subject::link(host, to), summary, Evidence::log(log, line))
-            .with(Evidence::value(networks, format!("{}: {} at {endpoint}", network.name, record.name)))
+            .with(Evidence::value(
+                networks,
+                format!("{}: {} at {endpoint}", network.name, record.name),
+            ))
             .confidence(Confidence::Medium)
-            .remedy(remedy!("network/renew-fdb-entries", Target::AnyManager, service = record.service));
+            .remedy(remedy!(
+                "network/renew-fdb-entries",
+                Target::AnyManager,
+                service = record.service
+            ));
     }
 }
 
 /// Whether a connection from a container on this host to an endpoint got no answer.
 fn was_probed_in_vain(host: &Host, endpoint: Ipv4Addr) -> bool {
-    let dependencies = host.clients.peek().into_iter().flatten().flat_map(|client| &client.dependencies);
-    let mut connects =
-        dependencies.flat_map(|dependency| &dependency.probe).flat_map(|probe| &probe.connects);
+    let dependencies = host
+        .clients
+        .peek()
+        .into_iter()
+        .flatten()
+        .flat_map(|client| &client.dependencies);
+    let mut connects = dependencies
+        .flat_map(|dependency| &dependency.probe)
+        .flat_map(|probe| &probe.connects);
     connects.any(|connect| connect.addr == endpoint && connect.outcome == Outcome::Filtered)
 }
 
 /// Whether some endpoint on a node answers. Otherwise the fault is not in a single entry.
 fn answers_on_overlay(host: &Host, node: IpAddr) -> bool {
-    let planes = host.overlays.items().iter().flat_map(|overlay| &overlay.data_plane);
-    planes.flat_map(|plane| &plane.peers).any(|peer| peer.node == node && peer.answers())
+    let planes = host
+        .overlays
+        .items()
+        .iter()
+        .flat_map(|overlay| &overlay.data_plane);
+    planes
+        .flat_map(|plane| &plane.peers)
+        .any(|peer| peer.node == node && peer.answers())
 }
 
 /// How many times an engine reports an address within [`COUNTING_WINDOW`], if connections to it go on.
@@ -215,11 +282,19 @@ fn unknown_endpoints(
 ) {
     let Ok(log) = host.log.get() else { return };
     let now = log.now(ctx.snapshot.taken);
-    let age = |line: &Line| line.at.map_or(i64::MAX, |at| now.duration_since(at).as_secs());
+    let age = |line: &Line| {
+        line.at
+            .map_or(i64::MAX, |at| now.duration_since(at).as_secs())
+    };
     let mut missed: BTreeMap<Ipv4Addr, (u32, &Line)> = BTreeMap::new();
-    for line in since_start(log).iter().filter(|line| age(line) <= COUNTING_WINDOW.as_secs()) {
+    for line in since_start(log)
+        .iter()
+        .filter(|line| age(line) <= COUNTING_WINDOW.as_secs())
+    {
         let found = match_signature(Kind::EndpointUnknown, &line.message);
-        let Some(addr) = found.and_then(|it| it.value("addr")?.parse().ok()) else { continue };
+        let Some(addr) = found.and_then(|it| it.value("addr")?.parse().ok()) else {
+            continue;
+        };
         let (count, last) = missed.entry(addr).or_insert((0, line));
         *count = count.saturating_add(line.repeated);
         *last = line;
@@ -228,11 +303,15 @@ fn unknown_endpoints(
         .into_iter()
         .filter(|(_, (count, last))| *count >= MISSES && age(last) <= MAX_LAST_MISS_AGE.as_secs());
     for (addr, (_, last)) in lasting {
-        let network = networks
-            .iter()
-            .find(|network| network.driver == "overlay" && network.subnet_of(addr.into()).is_some());
+        let network = networks.iter().find(|network| {
+            network.driver == "overlay" && network.subnet_of(addr.into()).is_some()
+        });
         let Some(network) = network else { continue };
-        let record = network.records.iter().flatten().find(|record| record.addr == IpAddr::V4(addr));
+        let record = network
+            .records
+            .iter()
+            .flatten()
+            .find(|record| record.addr == IpAddr::V4(addr));
         let owner = match record {
             Some(record) => format!("the address of {}", record.name),
             None => "an address that no task has".to_owned(),
@@ -250,7 +329,9 @@ fn unknown_endpoints(
 
 /// The address in a MAC address of the overlay driver: `02:42:` and the four bytes.
 fn endpoint_of(mac: &str) -> Option<Ipv4Addr> {
-    let [2, 0x42, a, b, c, d] = mac_bytes(mac)? else { return None };
+    let [2, 0x42, a, b, c, d] = mac_bytes(mac)? else {
+        return None;
+    };
     Some(Ipv4Addr::new(a, b, c, d))
 }
 
@@ -262,40 +343,69 @@ fn missing(
     lacking: &[IpAddr],
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let (overlays, networks, probes) = (host.overlays.get()?, host.networks.get()?, host.probes.get()?);
-    let up: BTreeSet<IpAddr> =
-        by_peer(probes).iter().filter(|reach| is_up(reach)).map(|reach| reach.peer.addr).collect();
-    let mut lacking: Vec<IpAddr> = lacking.iter().filter(|addr| up.contains(addr)).copied().collect();
+    let (overlays, networks, probes) = (
+        host.overlays.get()?,
+        host.networks.get()?,
+        host.probes.get()?,
+    );
+    let up: BTreeSet<IpAddr> = by_peer(probes)
+        .iter()
+        .filter(|reach| is_up(reach))
+        .map(|reach| reach.peer.addr)
+        .collect();
+    let mut lacking: Vec<IpAddr> = lacking
+        .iter()
+        .filter(|addr| up.contains(addr))
+        .copied()
+        .collect();
     if lacking.is_empty() {
         return Ok(());
     }
-    let Some(log) = out.known(host, host.log.get()) else { return Ok(()) };
+    let Some(log) = out.known(host, host.log.get()) else {
+        return Ok(());
+    };
     let joins = Joins::lately(log, ctx.snapshot.taken, SYNC_GRACE, SYNC_GRACE);
     lacking.retain(|addr| {
         let gap = joins.too_early(Some(*addr));
-        gap.map(|gap| out.inconclusive(Subject::link(host, ctx.name_of(*addr)), gap)).is_none()
+        gap.map(|gap| out.inconclusive(Subject::link(host, ctx.name_of(*addr)), gap))
+            .is_none()
     });
     let names: Vec<NodeName> = lacking.iter().map(|addr| ctx.name_of(*addr)).collect();
     let here = host.name.clone();
     let subject = match names.as_slice() {
         [] => return Ok(()),
-        [one] => Subject::Link { from: here, to: one.clone() },
+        [one] => Subject::Link {
+            from: here,
+            to: one.clone(),
+        },
         _ => Subject::Node(here),
     };
     let name = &overlay.name;
     let listed = joined(names.iter());
     let (effect, entries) = match plane.peers.as_slice() {
-        [] => (" (all the entries for other nodes are missing)", format!("{name}: no forwarding entries")),
+        [] => (
+            " (all the entries for other nodes are missing)",
+            format!("{name}: no forwarding entries"),
+        ),
         some => (
             ", so packets for that node are dropped",
-            format!("{name}: forwarding entries for {}", joined(some.iter().map(|peer| peer.node))),
+            format!(
+                "{name}: forwarding entries for {}",
+                joined(some.iter().map(|peer| peer.node))
+            ),
         ),
     };
-    let summary = format!("{} has no forwarding entry for {listed} on the network {name}{effect}", host.name);
+    let summary = format!(
+        "{} has no forwarding entry for {listed} on the network {name}{effect}",
+        host.name
+    );
     let lacking = joined(lacking.iter());
     out.report(subject, summary, Evidence::value(overlays, entries))
         .confidence(Confidence::Medium)
-        .with(Evidence::value(networks, format!("Peers without a forwarding entry: {lacking}")))
+        .with(Evidence::value(
+            networks,
+            format!("Peers without a forwarding entry: {lacking}"),
+        ))
         .remedy(remedy!("shared/restart-engine", host));
     Ok(())
 }

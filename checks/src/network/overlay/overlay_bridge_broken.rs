@@ -47,21 +47,36 @@ struct Damage<'a> {
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let namespaces = host.engine_namespaces.get()?;
-    for network in
-        networks.iter().filter(|network| network.driver == "overlay" && !network.endpoints.is_empty())
+    for network in networks
+        .iter()
+        .filter(|network| network.driver == "overlay" && !network.endpoints.is_empty())
     {
-        let found = [idle, filtered, narrow].iter().find_map(|damage| damage(network, namespaces));
-        let Some(Damage { namespace, part, state, effect, shown, commands }) = found else { continue };
+        let found = [idle, filtered, narrow]
+            .iter()
+            .find_map(|damage| damage(network, namespaces));
+        let Some(Damage {
+            namespace,
+            part,
+            state,
+            effect,
+            shown,
+            commands,
+        }) = found
+        else {
+            continue;
+        };
         let name = &network.name;
-        let summary =
-            format!("{effect} because {part} of the overlay network {name} {state} on {}", host.name);
+        let summary = format!(
+            "{effect} because {part} of the overlay network {name} {state} on {}",
+            host.name
+        );
         let remedy = if commands.is_empty() {
             remedy!("network/rebuild-overlay-bridge", host, part, name)
         } else {
             remedy!("network/repair-overlay-bridge", host, part, name).running(
-                commands
-                    .iter()
-                    .map(|command| format!("nsenter --net=/run/docker/netns/{namespace} {command}")),
+                commands.iter().map(|command| {
+                    format!("nsenter --net=/run/docker/netns/{namespace} {command}")
+                }),
             )
         };
         out.report(host, summary, Evidence::value(namespaces, shown))
@@ -72,9 +87,16 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 }
 
 fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
-    let idle: Vec<_> = namespaces.idle.iter().filter(|one| network.has_namespace(&one.namespace)).collect();
+    let idle: Vec<_> = namespaces
+        .idle
+        .iter()
+        .filter(|one| network.has_namespace(&one.namespace))
+        .collect();
     // The other interfaces follow from the bridge.
-    let worst = *idle.iter().find(|one| one.name == BRIDGE).or(idle.first())?;
+    let worst = *idle
+        .iter()
+        .find(|one| one.name == BRIDGE)
+        .or(idle.first())?;
     let shown = |one: &&IdleInterface| {
         format!(
             "{}: {} {}",
@@ -124,15 +146,23 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
 }
 
 fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
-    let overlay = namespaces.filtered.iter().find(|one| network.has_namespace(&one.namespace))?;
+    let overlay = namespaces
+        .filtered
+        .iter()
+        .find(|one| network.has_namespace(&one.namespace))?;
     let addr = network.cidrs().next()?.addr;
-    let bridge = Link { name: BRIDGE.to_owned(), index: 0 };
+    let bridge = Link {
+        name: BRIDGE.to_owned(),
+        index: 0,
+    };
     let packet = Packet {
         link: Some(bridge.clone()),
         onward: Some(bridge),
         ..Packet::first(Direction::Forward, Protocol::Tcp, addr, addr, None)
     };
-    let Outcome::Blocked { location, .. } = evaluate(&overlay.firewall, &packet) else { return None };
+    let Outcome::Blocked { location, .. } = evaluate(&overlay.firewall, &packet) else {
+        return None;
+    };
     Some(Damage {
         namespace: &overlay.namespace,
         part: "the firewall",
@@ -144,7 +174,10 @@ fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<D
 }
 
 fn narrow<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
-    let one = namespaces.narrow.iter().find(|one| network.has_namespace(&one.namespace))?;
+    let one = namespaces
+        .narrow
+        .iter()
+        .find(|one| network.has_namespace(&one.namespace))?;
     Some(Damage {
         namespace: &one.namespace,
         part: &one.name,

@@ -50,17 +50,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let interfaces = host.interfaces.get()?;
     let names = joined(probed.iter().map(|node| ctx.name_of(node.node)));
     let device = interface.map_or("the interface", |interface| interface.name.as_str());
-    let driver = interface.map(|interface| interface.driver.as_str()).filter(|driver| !driver.is_empty());
+    let driver = interface
+        .map(|interface| interface.driver.as_str())
+        .filter(|driver| !driver.is_empty());
     let known = driver.is_some_and(|driver| KNOWN_DRIVERS.contains(&driver));
-    let by = driver.map(|driver| format!(" (driver {driver})")).unwrap_or_default();
+    let by = driver
+        .map(|driver| format!(" (driver {driver})"))
+        .unwrap_or_default();
     let reason = if known {
         format!(": {device}{by} computes wrong TCP checksums inside VXLAN packets")
     } else {
         String::new()
     };
-    let summary = format!("overlay TCP from {} does not reach {names}, but ICMP does{reason}", host.name);
-    let evidence = echoes.iter().map(|echo| Evidence::value(overlays, echo.describe()));
-    let Some(finding) = out.report_all(host, summary, evidence) else { return Ok(()) };
+    let summary = format!(
+        "overlay TCP from {} does not reach {names}, but ICMP does{reason}",
+        host.name
+    );
+    let evidence = echoes
+        .iter()
+        .map(|echo| Evidence::value(overlays, echo.describe()));
+    let Some(finding) = out.report_all(host, summary, evidence) else {
+        return Ok(());
+    };
     let mut feature = FEATURE;
     if let Some(interface) = interface {
         let on: Vec<&str> = interface
@@ -73,7 +84,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             feature = "tx";
         }
         let driver = driver.unwrap_or("unknown");
-        let on = if on.is_empty() { "unknown".to_owned() } else { format!("{} on", on.join(", ")) };
+        let on = if on.is_empty() {
+            "unknown".to_owned()
+        } else {
+            format!("{} on", on.join(", "))
+        };
         finding.with(Evidence::value(
             interfaces,
             format!("{device}: driver {driver}, TX checksum offload {on}"),
@@ -85,7 +100,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let guess = format!("TX checksum offload of {device}{by} is the first suspect");
         finding.confidence(Confidence::Medium).suspect(guess);
     }
-    finding.remedy(remedy!("network/disable-checksum-offload", host, device, shell_feature = feature));
+    finding.remedy(remedy!(
+        "network/disable-checksum-offload",
+        host,
+        device,
+        shell_feature = feature
+    ));
     Ok(())
 }
 
@@ -95,6 +115,7 @@ fn with_tcp_probe<'n, 'a>(node: &'n NodeEchoes<'a>) -> impl Iterator<Item = &'n 
 
 /// Whether TCP was probed and no echo was lost. Packet loss would explain a lost SYN as well.
 fn has_clear_result(node: &NodeEchoes<'_>) -> bool {
-    let is_lossless = |echo: &OverlayEcho<'_>| echo.peer.burst.is_some_and(|burst| burst.lost() == 0);
+    let is_lossless =
+        |echo: &OverlayEcho<'_>| echo.peer.burst.is_some_and(|burst| burst.lost() == 0);
     with_tcp_probe(node).next().is_some() && with_tcp_probe(node).all(is_lossless)
 }

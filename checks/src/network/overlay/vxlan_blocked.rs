@@ -4,14 +4,14 @@ use swarm_facts::swarm::DATA_PATH_PORT;
 use swarm_facts::{Host, NodeName};
 use swarm_model::links::open_port::{Direction, open_on_the_way, open_port};
 use swarm_model::links::overlay_echo::{
-    JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, data_path_addr, is_on_underlay, is_up,
-    probed_overlays, underlay,
+    JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, data_path_addr,
+    is_on_underlay, is_up, probed_overlays, underlay,
 };
 use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Effect, Evidence, Finding, Findings, Flow, Remedy, Step, Subject,
-    Target,
+    CheckContext, CheckResult, Confidence, Effect, Evidence, Finding, Findings, Flow, Remedy, Step,
+    Subject, Target,
 };
 
 check! {
@@ -70,13 +70,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         None => apart.contains(&node.node) && (node.answers_on_underlay() || !node.is_silent()),
     };
     let up: Vec<&NodeEchoes<'_>> = nodes.iter().filter(up).collect();
-    let joins =
-        host.log.get().ok().map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
+    let joins = host
+        .log
+        .get()
+        .ok()
+        .map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
     let mut silent = Vec::new();
     for node in up.iter().filter(|node| node.is_silent()) {
         let reach = reach_of(&reaches, node);
-        let to = reach.map_or_else(|| ctx.name_of(node.node), |reach| ctx.name_of_peer(reach.peer));
-        match joins.as_ref().and_then(|joins| joins.too_early(reach.map(|_| node.node))) {
+        let to = reach.map_or_else(
+            || ctx.name_of(node.node),
+            |reach| ctx.name_of_peer(reach.peer),
+        );
+        match joins
+            .as_ref()
+            .and_then(|joins| joins.too_early(reach.map(|_| node.node)))
+        {
             Some(gap) => out.inconclusive(Subject::link(host, to), gap),
             None => silent.push((node, reach, to)),
         }
@@ -90,10 +99,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     // The summary states a path only if it is the same for every silent node.
     let mut paths = silent.iter().map(|(node, ..)| node.path(false));
-    let path = paths.next().flatten().filter(|first| paths.all(|other| other == Some(*first)));
+    let path = paths
+        .next()
+        .flatten()
+        .filter(|first| paths.all(|other| other == Some(*first)));
     let mut reported: Option<&mut Finding> = None;
     for (node, reach, _) in silent {
-        let Some(first) = node.echoes.first() else { continue };
+        let Some(first) = node.echoes.first() else {
+            continue;
+        };
         let evidence = node
             .echoes
             .iter()
@@ -105,12 +119,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 let proof = Evidence::value(overlays, first.describe());
                 let finding = report(host, first, (extent, path), proof, out);
                 // A rule of a node that was examined has its own finding, which comes first. What remains is the network.
-                if path == Some(EchoPath::Lost) && names.iter().all(|name| ctx.knows_firewall_of(name)) {
+                if path == Some(EchoPath::Lost)
+                    && names.iter().all(|name| ctx.knows_firewall_of(name))
+                {
                     finding.remedy(past_the_network(first, &names));
                 }
                 // A single silent endpoint may be at fault itself; two overlays or two nodes are not.
                 let certain = names.len() > 1 || node.echoes.len() > 1;
-                finding.confidence(if certain { Confidence::High } else { Confidence::Medium });
+                finding.confidence(if certain {
+                    Confidence::High
+                } else {
+                    Confidence::Medium
+                });
                 finding.about(Flow::udp(first.plane.port));
                 reported = Some(evidence.skip(1).fold(finding, Finding::with));
             }
@@ -156,16 +176,25 @@ fn report<'f>(
         Extent::All => {
             let why = match path {
                 Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
-                Some(EchoPath::ReplyDropped) => format!(": replies arrive at {here} and are dropped there"),
+                Some(EchoPath::ReplyDropped) => {
+                    format!(": replies arrive at {here} and are dropped there")
+                }
                 Some(EchoPath::OneWay) => {
-                    format!(": their packets arrive at {here}, and packets from {here} do not arrive there")
+                    format!(
+                        ": their packets arrive at {here}, and packets from {here} do not arrive there"
+                    )
                 }
                 Some(EchoPath::Lost) => ": no packet comes back".to_owned(),
                 None => String::new(),
             };
-            let summary = format!("{between} every other node, although the hosts answer other probes{why}");
+            let summary =
+                format!("{between} every other node, although the hosts answer other probes{why}");
             let is_vmware = is_vmware(host);
-            let reserved = if lost_on_the_way { reserved_port(echo, is_vmware) } else { None };
+            let reserved = if lost_on_the_way {
+                reserved_port(echo, is_vmware)
+            } else {
+                None
+            };
             let on_vmware = is_vmware && reserved.is_some();
             if lost_on_the_way {
                 remedy = open_on_the_way(&here, port);
@@ -174,7 +203,9 @@ fn report<'f>(
             if not_sent {
                 remedy = let_out(&here, echo);
             }
-            let finding = out.report(Subject::Node(here.clone()), summary, first).remedy(remedy);
+            let finding = out
+                .report(Subject::Node(here.clone()), summary, first)
+                .remedy(remedy);
             if on_vmware {
                 return finding.suspect(format!("VMware NSX may use {port}"));
             }
@@ -189,16 +220,23 @@ fn report<'f>(
             if let more @ 1.. = nodes.len().saturating_sub(LISTED) {
                 listed.push(format!("{more} more"));
             }
-            let summary = format!("{between} {}, but not to the other nodes", listed.join(", "));
+            let summary = format!(
+                "{between} {}, but not to the other nodes",
+                listed.join(", ")
+            );
             remedy.title = format!("Open {port} between {here} and {}", listed.join(", ")).into();
             let text = "examine the other nodes over ssh, or run swarm-doctor on each. If it finds nothing there, check the network between them";
             let examine = ["sudo swarm-doctor run --all-nodes".to_owned()];
-            remedy.steps.insert(0, Step::manual(host, Effect::Reads, text, examine));
+            remedy
+                .steps
+                .insert(0, Step::manual(host, Effect::Reads, text, examine));
             return out
                 .report(Subject::Node(here), summary, first)
                 .between(nodes.iter().cloned())
                 .remedy(remedy)
-                .suspect("these nodes block it, or the network is split into two halves".to_owned());
+                .suspect(
+                    "these nodes block it, or the network is split into two halves".to_owned(),
+                );
         }
         Extent::One(to) => to.clone(),
     };
@@ -214,7 +252,9 @@ fn report<'f>(
     let summary = format!("{between} {to}, although the host answers other probes{why}");
     if not_sent {
         let remedy = let_out(&here, echo);
-        return out.report(Subject::Link { from: here, to }, summary, first).remedy(remedy);
+        return out
+            .report(Subject::Link { from: here, to }, summary, first)
+            .remedy(remedy);
     }
     let mut steps = open_port(to.clone(), port, Direction::InOnPeer, host).steps;
     if lost_on_the_way {
@@ -226,7 +266,8 @@ fn report<'f>(
     }
     remedy.steps = steps;
     remedy.title = format!("Open {port} between {here} and {to}").into();
-    out.report(Subject::Link { from: here, to }, summary, first).remedy(remedy)
+    out.report(Subject::Link { from: here, to }, summary, first)
+        .remedy(remedy)
 }
 
 /// What to do where packets are lost before they reach the interface: no rule for incoming packets and no other node can be the cause.
@@ -237,15 +278,25 @@ fn let_out(here: &NodeName, echo: &OverlayEcho<'_>) -> Remedy {
 /// What to do where the packets are lost between the hosts.
 fn past_the_network(echo: &OverlayEcho<'_>, others: &[NodeName]) -> Remedy {
     let reason = "an earlier rule or bridge network may have changed the addresses of open flows";
-    let flows = others.iter().take(LISTED).map(|node| forget_flows(node.clone(), [echo.plane.port], reason));
+    let flows = others
+        .iter()
+        .take(LISTED)
+        .map(|node| forget_flows(node.clone(), [echo.plane.port], reason));
     let other_port = step!("network/take-other-data-path-port", Target::AnyManager);
-    remedy!("network/open-port-in-network", Target::EachNode, port = echo.port())
-        .then(flows)
-        .then((echo.plane.port == DATA_PATH_PORT).then_some(other_port))
+    remedy!(
+        "network/open-port-in-network",
+        Target::EachNode,
+        port = echo.port()
+    )
+    .then(flows)
+    .then((echo.plane.port == DATA_PATH_PORT).then_some(other_port))
 }
 
 fn is_vmware(host: &Host) -> bool {
-    underlay(host).ok().flatten().is_some_and(|interface| interface.driver == "vmxnet3")
+    underlay(host)
+        .ok()
+        .flatten()
+        .is_some_and(|interface| interface.driver == "vmxnet3")
 }
 
 /// What to do where the hypervisor uses the port itself. VMware NSX drops the packets of its guests to 4789/udp.

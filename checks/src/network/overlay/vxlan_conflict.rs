@@ -5,7 +5,9 @@ use swarm_facts::overlay::{EngineNamespaces, VxlanDevice};
 use swarm_facts::{Host, SignedDuration, Sourced};
 use swarm_model::freshness;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Severity, Step};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Severity, Step,
+};
 
 check! {
     /// A VXLAN device that does not belong to the overlay has its VNI, so that the engine cannot create the overlay.
@@ -37,17 +39,30 @@ const MAX_FAILURE_AGE: SignedDuration = freshness::RECENT;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let log = host.log.get();
-    let failed = log.as_ref().ok().and_then(|log| Some((*log, last_failure(log, ctx)?)));
+    let failed = log
+        .as_ref()
+        .ok()
+        .and_then(|log| Some((*log, last_failure(log, ctx)?)));
     let overlays = host.overlays.get()?;
     let port = host.data_path_port();
     let namespaces = host.engine_namespaces.get().ok();
-    let found: Vec<&VxlanDevice> =
-        namespaces.iter().flat_map(|seen| &seen.vxlans).filter(|device| device.port == port).collect();
+    let found: Vec<&VxlanDevice> = namespaces
+        .iter()
+        .flat_map(|seen| &seen.vxlans)
+        .filter(|device| device.port == port)
+        .collect();
     let mut explained = false;
-    for network in networks.iter().filter(|network| network.driver == "overlay") {
+    for network in networks
+        .iter()
+        .filter(|network| network.driver == "overlay")
+    {
         for vni in &network.vnis {
-            let foreign = found.iter().find(|device| device.vni == *vni && !device.belongs_to(network));
-            let (Some(device), Some(namespaces)) = (foreign, namespaces) else { continue };
+            let foreign = found
+                .iter()
+                .find(|device| device.vni == *vni && !device.belongs_to(network));
+            let (Some(device), Some(namespaces)) = (foreign, namespaces) else {
+                continue;
+            };
             let line = failed.filter(|(_, line)| names_subnet_of(line, network));
             if line.is_none() && may_be_on_its_way(device, network) {
                 continue;
@@ -61,7 +76,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                     .iter()
                     .any(|overlay| overlay.id == network.id && overlay.data_plane.is_ok()) =>
                 {
-                    finding.severity(Severity::Info).confidence(Confidence::Medium);
+                    finding
+                        .severity(Severity::Info)
+                        .confidence(Confidence::Medium);
                 }
                 None => drop(finding.severity(Severity::Warning)),
             }
@@ -71,7 +88,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         && !explained
     {
         let network = network_of(line, networks).filter(|network| !network.vnis.is_empty());
-        let stray = found.iter().find(|device| !networks.iter().any(|network| device.belongs_to(network)));
+        let stray = found
+            .iter()
+            .find(|device| !networks.iter().any(|network| device.belongs_to(network)));
         match (namespaces, stray) {
             (None, _) => report_failure(host, line, networks, log, out),
             // A worker does not list a network that it failed to create.
@@ -88,31 +107,52 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Whether the device may be one that the engine creates in the host's namespace, names `vx-VNI-ID` and moves to that of the
 /// network (`libnetwork/drivers/overlay/ov_network.go`, `generateVxlanName`).
 fn may_be_on_its_way(device: &VxlanDevice, network: &Network) -> bool {
-    let id = device.name.strip_prefix("vx-").and_then(|rest| rest.split_once('-')).map(|(_, id)| id);
-    device.namespace.is_none() && id.is_some_and(|id| id.len() >= 5 && network.id.as_str().starts_with(id))
+    let id = device
+        .name
+        .strip_prefix("vx-")
+        .and_then(|rest| rest.split_once('-'))
+        .map(|(_, id)| id);
+    device.namespace.is_none()
+        && id.is_some_and(|id| id.len() >= 5 && network.id.as_str().starts_with(id))
 }
 
 /// The last task that failed because a VXLAN device exists, if that is recent.
 fn last_failure<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Option<&'a Line> {
     let now = log.now(ctx.snapshot.taken).as_second();
     let failed = |line: &&Line| error_of(line).contains("error creating vxlan interface: ");
-    let exists = |line: &&Line| error_of(line).contains("error creating vxlan interface: file exists");
-    let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= MAX_FAILURE_AGE.as_secs());
+    let exists =
+        |line: &&Line| error_of(line).contains("error creating vxlan interface: file exists");
+    let fresh = |line: &&Line| {
+        line.at
+            .is_none_or(|at| now - at.as_second() <= MAX_FAILURE_AGE.as_secs())
+    };
     // A later failure for another reason, such as a missing module, is the present one.
-    since_start(log).iter().rev().find(failed).filter(exists).filter(fresh)
+    since_start(log)
+        .iter()
+        .rev()
+        .find(failed)
+        .filter(exists)
+        .filter(fresh)
 }
 
 fn error_of(line: &Line) -> &str {
-    line.fields.get("error").map_or(line.message.as_str(), String::as_str)
+    line.fields
+        .get("error")
+        .map_or(line.message.as_str(), String::as_str)
 }
 
 /// Whether the error names a subnet of the network: `subnet sandbox join failed for "10.0.2.0/24"`.
 fn names_subnet_of(line: &Line, network: &Network) -> bool {
-    network.subnets.iter().any(|subnet| error_of(line).contains(&format!("\"{subnet}\"")))
+    network
+        .subnets
+        .iter()
+        .any(|subnet| error_of(line).contains(&format!("\"{subnet}\"")))
 }
 
 fn network_of<'a>(line: &Line, networks: &'a [Network]) -> Option<&'a Network> {
-    networks.iter().find(|network| network.driver == "overlay" && names_subnet_of(line, network))
+    networks
+        .iter()
+        .find(|network| network.driver == "overlay" && names_subnet_of(line, network))
 }
 
 fn report_device<'f>(
@@ -122,12 +162,20 @@ fn report_device<'f>(
     namespaces: &Sourced<EngineNamespaces>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let VxlanDevice { namespace, name, vni, port, .. } = device;
+    let VxlanDevice {
+        namespace,
+        name,
+        vni,
+        port,
+        ..
+    } = device;
     let place = match namespace {
         Some(namespace) => format!("the namespace {namespace}"),
         None => "the host's namespace".to_owned(),
     };
-    let of = network.map(|network| format!(" of the network {}", network.name)).unwrap_or_default();
+    let of = network
+        .map(|network| format!(" of the network {}", network.name))
+        .unwrap_or_default();
     let summary = format!(
         "{} cannot create the overlay because VNI {vni}{of} is used by the VXLAN device {name} in {place}",
         host.name
@@ -176,9 +224,13 @@ fn report_failure(
     out: &mut Findings<'_>,
 ) {
     let network = network_of(line, networks);
-    let of = network.map(|network| format!(" of the network {}", network.name)).unwrap_or_default();
+    let of = network
+        .map(|network| format!(" of the network {}", network.name))
+        .unwrap_or_default();
     let vni = network.and_then(|network| network.vnis.first());
-    let vni = vni.map(|vni| format!("VNI {vni}")).unwrap_or_else(|| "the VNI".to_owned());
+    let vni = vni
+        .map(|vni| format!("VNI {vni}"))
+        .unwrap_or_else(|| "the VNI".to_owned());
     let summary = format!(
         "tasks are rejected (file exists) because {vni}{of} is used by another VXLAN device on {}",
         host.name
@@ -188,5 +240,9 @@ fn report_failure(
     if let Some(network) = network {
         finding.also_affects(network);
     }
-    finding.remedy(remedy!("network/delete-stale-vxlan", host, shell_directory = directory));
+    finding.remedy(remedy!(
+        "network/delete-stale-vxlan",
+        host,
+        shell_directory = directory
+    ));
 }

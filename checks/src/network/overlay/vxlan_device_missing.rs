@@ -31,11 +31,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let overlays = host.overlays.get()?;
     let namespaces = host.engine_namespaces.get()?;
     let has_namespace = |network: &Network| {
-        namespaces.names.iter().any(|name| name.starts_with("1-") && network.has_namespace(name))
+        namespaces
+            .names
+            .iter()
+            .any(|name| name.starts_with("1-") && network.has_namespace(name))
     };
     // The data plane was read at another moment: a network that is being set up is not without device both times.
     let is_unread = |network: &Network| {
-        overlays.iter().any(|overlay| overlay.id == network.id && overlay.data_plane.is_err())
+        overlays
+            .iter()
+            .any(|overlay| overlay.id == network.id && overlay.data_plane.is_err())
     };
     // A network that is being removed keeps its load balancer longer than its device.
     let serves = |network: &Network| {
@@ -45,10 +50,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .any(|name| network.ingress || name.strip_suffix("-endpoint") != Some(&network.name))
     };
     let is_used = |network: &&Network| {
-        network.driver == "overlay" && serves(network) && has_namespace(network) && is_unread(network)
+        network.driver == "overlay"
+            && serves(network)
+            && has_namespace(network)
+            && is_unread(network)
     };
     for network in networks.iter().filter(is_used) {
-        let mut devices = namespaces.vxlans.iter().filter(|device| device.belongs_to(network));
+        let mut devices = namespaces
+            .vxlans
+            .iter()
+            .filter(|device| device.belongs_to(network));
         if devices.any(|device| device.up) || ctx.age_of(network.created) < MIN_NETWORK_AGE {
             continue;
         }

@@ -51,29 +51,48 @@ fn own(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> Result<bool, Gap> {
-    let Some((advertised, proof)) = accepted_source(host)? else { return Ok(false) };
+    let Some((advertised, proof)) = accepted_source(host)? else {
+        return Ok(false);
+    };
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
     // An address that no interface has is another finding, or NAT.
-    if !interfaces.iter().any(|interface| interface.holds(advertised)) {
+    if !interfaces
+        .iter()
+        .any(|interface| interface.holds(advertised))
+    {
         return Ok(false);
     }
     let wrong = |peer: &NodeEchoes<'_>| {
         let (route, source) = source(peer.node, routes, interfaces)?;
-        (source != advertised && source.is_ipv4() == advertised.is_ipv4()).then_some((route, source))
+        (source != advertised && source.is_ipv4() == advertised.is_ipv4())
+            .then_some((route, source))
     };
     // If another node answers in spite of it, NAT corrects the address on the path.
-    if peers.iter().any(|peer| !peer.is_silent() && wrong(peer).is_some()) {
+    if peers
+        .iter()
+        .any(|peer| !peer.is_silent() && wrong(peer).is_some())
+    {
         return Ok(false);
     }
     let silent = peers.iter().filter(|peer| peer.is_silent());
     let found = silent.filter_map(|peer| Some((peer, wrong(peer)?))).next();
-    let Some((peer, (route, source))) = found else { return Ok(false) };
-    let Some(echo) = peer.echoes.first() else { return Ok(false) };
+    let Some((peer, (route, source))) = found else {
+        return Ok(false);
+    };
+    let Some(echo) = peer.echoes.first() else {
+        return Ok(false);
+    };
     let interface = route.interface.as_deref().unwrap_or_default();
     let network = format!("{}/{}", route.network, route.prefix);
-    let via = route.gateway.map(|gateway| format!(" via {gateway}")).unwrap_or_default();
-    let seen = Evidence::value(routes, format!("{network}{via} dev {interface}, from {source}"));
+    let via = route
+        .gateway
+        .map(|gateway| format!(" via {gateway}"))
+        .unwrap_or_default();
+    let seen = Evidence::value(
+        routes,
+        format!("{network}{via} dev {interface}, from {source}"),
+    );
     let (summary, remedy) = match other_network(advertised, route, interfaces) {
         Some(own) => (
             format!(
@@ -89,7 +108,13 @@ fn own(
                 "VXLAN packets to {} leave from {source}, but the other nodes accept {}'s packets only from {advertised}",
                 peer.node, host.name
             ),
-            remedy!("network/set-route-source", host, advertised, interface, shell_route = network + &via),
+            remedy!(
+                "network/set-route-source",
+                host,
+                advertised,
+                interface,
+                shell_route = network + &via
+            ),
         ),
     };
     out.report(host, summary, proof)
@@ -102,9 +127,12 @@ fn own(
 /// The subnet of the advertised address, if the route leads directly into that of another interface. A route with another
 /// source would be needed on both nodes, and clouds drop such packets.
 fn other_network(advertised: IpAddr, route: &Route, interfaces: &[Interface]) -> Option<Address> {
-    let others =
-        interfaces.iter().filter(|other| other.name != "lo" && Some(&other.name) != route.interface.as_ref());
-    let own = others.flat_map(|other| &other.addresses).find(|own| own.addr == advertised)?;
+    let others = interfaces
+        .iter()
+        .filter(|other| other.name != "lo" && Some(&other.name) != route.interface.as_ref());
+    let own = others
+        .flat_map(|other| &other.addresses)
+        .find(|own| own.addr == advertised)?;
     (route.gateway.is_none() && own.network() != own.addr).then_some(*own)
 }
 
@@ -118,27 +146,50 @@ fn join_one_network(
     if !was_manager(host) {
         return rejoin(&host.name, &source.to_string(), ctx);
     }
-    let examined = ctx.snapshot.hosts.iter().filter(|other| other.name == *peer);
-    let held = examined.flat_map(|other| other.interfaces.items()).flat_map(|interface| &interface.addresses);
-    let listed =
-        ctx.snapshot.nodes.items().iter().filter(|node| node.name == *peer).filter_map(|node| node.addr);
-    if let Some(addr) = held.map(|held| held.addr).chain(listed).find(|addr| own.covers(*addr)) {
+    let examined = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter(|other| other.name == *peer);
+    let held = examined
+        .flat_map(|other| other.interfaces.items())
+        .flat_map(|interface| &interface.addresses);
+    let listed = ctx
+        .snapshot
+        .nodes
+        .items()
+        .iter()
+        .filter(|node| node.name == *peer)
+        .filter_map(|node| node.addr);
+    if let Some(addr) = held
+        .map(|held| held.addr)
+        .chain(listed)
+        .find(|addr| own.covers(*addr))
+    {
         return rejoin(peer, &addr.to_string(), ctx);
     }
     let mut remedy = rejoin(peer, "ADDRESS", ctx);
-    remedy.warn(&format!("ADDRESS is the one that {peer} has in the network of {}.", own.addr));
+    remedy.warn(&format!(
+        "ADDRESS is the one that {peer} has in the network of {}.",
+        own.addr
+    ));
     remedy
 }
 
 /// The route to an address, and the source address that the kernel prefers for it. Packets to an own address do not leave.
-fn source<'r>(to: IpAddr, routes: &'r [Route], interfaces: &[Interface]) -> Option<(&'r Route, IpAddr)> {
+fn source<'r>(
+    to: IpAddr,
+    routes: &'r [Route],
+    interfaces: &[Interface],
+) -> Option<(&'r Route, IpAddr)> {
     if interfaces.iter().any(|interface| interface.holds(to)) {
         return None;
     }
     let route = Route::to(to, routes)?;
     let first = || {
-        let interface =
-            interfaces.iter().find(|interface| Some(&interface.name) == route.interface.as_ref())?;
+        let interface = interfaces
+            .iter()
+            .find(|interface| Some(&interface.name) == route.interface.as_ref())?;
         let same = |own: &&Address| own.addr.is_ipv4() == to.is_ipv4();
         Some(interface.addresses.iter().find(same)?.addr)
     };
@@ -163,37 +214,63 @@ fn other(
         return Ok(());
     }
     let own = ctx.node_of(host)?.map(|node| &node.id);
-    let of =
-        |node: &Node| node.addr.into_iter().chain(node.manager.as_ref().and_then(|m| Some(m.addr?.ip())));
+    let of = |node: &Node| {
+        node.addr
+            .into_iter()
+            .chain(node.manager.as_ref().and_then(|m| Some(m.addr?.ip())))
+    };
     let known = |addr: IpAddr| nodes.iter().any(|node| of(node).any(|other| other == addr));
     let entered = |node: &Node| of(node).any(|addr| peers.iter().any(|peer| peer.node == addr));
     let mut unlisted = Vec::new();
-    for peer in peers.iter().filter(|peer| peer.is_silent() && !known(peer.node)) {
+    for peer in peers
+        .iter()
+        .filter(|peer| peer.is_silent() && !known(peer.node))
+    {
         if gossips(host, peer.node)? {
             unlisted.push(peer);
         }
     }
-    let missing = |node: &&Node| node.state == NodeState::Ready && Some(&node.id) != own && !entered(node);
+    let missing =
+        |node: &&Node| node.state == NodeState::Ready && Some(&node.id) != own && !entered(node);
     let missing: Vec<&Node> = nodes.iter().filter(missing).collect();
     // With one of each the assignment is certain.
-    let ([peer], [node]) = (unlisted.as_slice(), missing.as_slice()) else { return Ok(()) };
-    let (Some(echo), Some(seen)) = (peer.echoes.first(), node.addr) else { return Ok(()) };
+    let ([peer], [node]) = (unlisted.as_slice(), missing.as_slice()) else {
+        return Ok(());
+    };
+    let (Some(echo), Some(seen)) = (peer.echoes.first(), node.addr) else {
+        return Ok(());
+    };
     let summary = format!(
         "{} connects to the managers from {seen}, but its VXLAN packets are accepted from {} only",
         node.name, peer.node
     );
     // A source address that the kernel prefers leaves the advertised one reachable.
     let behind_nat = node.manager.is_none() && matches!(echo.peer.underlay, Some(Echo::Lost));
-    let nat = if behind_nat { ", which does not answer this node: it is probably behind NAT" } else { "" };
+    let nat = if behind_nat {
+        ", which does not answer this node: it is probably behind NAT"
+    } else {
+        ""
+    };
     let finding = out
-        .report(*node, summary + nat, Evidence::value(overlays, echo.describe()))
-        .with(Evidence::value(nodes, format!("{} {}: Status.Addr: {seen}", node.name, node.id)))
+        .report(
+            *node,
+            summary + nat,
+            Evidence::value(overlays, echo.describe()),
+        )
+        .with(Evidence::value(
+            nodes,
+            format!("{} {}: Status.Addr: {seen}", node.name, node.id),
+        ))
         .confidence(Confidence::Medium)
         .also_affects(Subject::link(host, ctx.name_of(peer.node)));
     if behind_nat {
         let mut remedy = rejoin(&node.name, &seen.to_string(), ctx);
-        remedy.impact =
-            format!("{} NAT has to forward 7946 and {} to it.", remedy.impact, echo.port()).into();
+        remedy.impact = format!(
+            "{} NAT has to forward 7946 and {} to it.",
+            remedy.impact,
+            echo.port()
+        )
+        .into();
         finding.remedy(remedy);
         return Ok(());
     }
@@ -204,5 +281,9 @@ fn other(
 /// Whether gossip lists the address on any network.
 fn gossips(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     let networks = host.networks.get()?;
-    Ok(networks.iter().filter_map(|network| network.peers.as_ref()).flatten().any(|peer| peer.addr == addr))
+    Ok(networks
+        .iter()
+        .filter_map(|network| network.peers.as_ref())
+        .flatten()
+        .any(|peer| peer.addr == addr))
 }

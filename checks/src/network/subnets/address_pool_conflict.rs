@@ -9,7 +9,9 @@ use swarm_model::networks::free_subnet::free_subnet;
 use swarm_model::remedies::larger_subnet::with_subnet;
 use swarm_model::remedies::remove_network::{create_again_in_use, save_and_remove};
 use swarm_model::tasks::present::{got_to_its_image, starts_tasks_again};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Target,
+};
 
 check! {
     /// The engine of this node cannot create a network for a task, because its subnet is in use on the node.
@@ -38,7 +40,10 @@ check! {
 /// How many times the error has to be logged, within how many seconds before the end of the log.
 const TIMES: usize = 2;
 /// The private ranges from which the engine takes its bridge networks.
-const POOLS: [(Ipv4Addr, u8); 2] = [(Ipv4Addr::new(172, 16, 0, 0), 12), (Ipv4Addr::new(192, 168, 0, 0), 16)];
+const POOLS: [(Ipv4Addr, u8); 2] = [
+    (Ipv4Addr::new(172, 16, 0, 0), 12),
+    (Ipv4Addr::new(192, 168, 0, 0), 16),
+];
 /// The range from which the swarm takes its overlays, unless `--default-addr-pool` names another.
 const SWARM_POOL: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 0, 0, 0), 8);
 
@@ -46,12 +51,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let networks = host.networks.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let lines: Vec<&Line> =
-        log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine).collect();
+    let lines: Vec<&Line> = log
+        .within(now, freshness::RECENT.as_secs())
+        .filter(|line| line.program == Program::Engine)
+        .collect();
     let no_pool = |line: &Line| shows(Kind::NoPool, line.error());
     let conflicts = |line: &&&Line| no_pool(line) || shows(Kind::PoolOverlaps, line.error());
-    let Some(last) = lines.iter().rev().find(conflicts) else { return Ok(()) };
-    if lines.iter().filter(|line| line.error() == last.error()).count() < TIMES {
+    let Some(last) = lines.iter().rev().find(conflicts) else {
+        return Ok(());
+    };
+    if lines
+        .iter()
+        .filter(|line| line.error() == last.error())
+        .count()
+        < TIMES
+    {
         return Ok(());
     }
     let proof = Evidence::log(log, last);
@@ -68,8 +82,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         overlap(host, networks, proof, ctx, out)
     };
     let services = ctx.snapshot.services.get();
-    let service = if services.is_ok() { last.fields.get("service.id") } else { None };
-    let rejected = services.iter().flat_map(|all| all.iter()).find(|it| Some(&it.id.0) == service);
+    let service = if services.is_ok() {
+        last.fields.get("service.id")
+    } else {
+        None
+    };
+    let rejected = services
+        .iter()
+        .flat_map(|all| all.iter())
+        .find(|it| Some(&it.id.0) == service);
     if let Some(service) = rejected {
         finding.also_affects(service);
     }
@@ -78,10 +99,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Whether a task of the service started on the node after the error.
 fn has_started_since(error: &Line, host: &Host) -> bool {
-    let Some(service) = error.fields.get("service.id") else { return false };
+    let Some(service) = error.fields.get("service.id") else {
+        return false;
+    };
     let containers = host.containers.get();
     containers.is_ok_and(|all| {
-        all.iter().any(|it| it.service.as_str() == service && it.created > error.at && it.pid != 0)
+        all.iter()
+            .any(|it| it.service.as_str() == service && it.created > error.at && it.pid != 0)
     })
 }
 
@@ -95,17 +119,30 @@ fn without_pool<'f>(
     let routes = host.routes.get()?;
     let interfaces = host.interfaces.get()?;
     let file = host.daemon_json.get()?;
-    let taken: Vec<Address> = interfaces.iter().flat_map(|one| one.addresses.iter().copied()).collect();
+    let taken: Vec<Address> = interfaces
+        .iter()
+        .flat_map(|one| one.addresses.iter().copied())
+        .collect();
     let free = free_subnet(networks, &taken, 24);
-    let pools = file.value.as_ref().and_then(|file| file.key("default-address-pools"));
-    let wide: Vec<String> = routes.iter().filter(|route| covers_a_pool(route)).map(describe).collect();
+    let pools = file
+        .value
+        .as_ref()
+        .and_then(|file| file.key("default-address-pools"));
+    let wide: Vec<String> = routes
+        .iter()
+        .filter(|route| covers_a_pool(route))
+        .map(describe)
+        .collect();
     let reason = match (wide.as_slice(), pools) {
         ([], Some(_)) => {
             "default-address-pools in daemon.json has no free subnet for docker_gwbridge".to_owned()
         }
         ([], None) => "no address pool is free for docker_gwbridge".to_owned(),
         (routes, _) => {
-            format!("the routes {} cover the address pools for docker_gwbridge", routes.join(", "))
+            format!(
+                "the routes {} cover the address pools for docker_gwbridge",
+                routes.join(", ")
+            )
         }
     };
     let summary = format!("{} cannot start tasks because {reason}", host.name);
@@ -114,7 +151,10 @@ fn without_pool<'f>(
         finding.with(Evidence::value(routes, wide.join(", ")));
     }
     if let Some(pools) = pools {
-        finding.with(Evidence::value(file, format!("\"default-address-pools\": {pools}")));
+        finding.with(Evidence::value(
+            file,
+            format!("\"default-address-pools\": {pools}"),
+        ));
     }
     Ok(finding.remedy(remedy!("network/create-gwbridge", host, shell_free = free)))
 }
@@ -127,7 +167,10 @@ fn overlap<'f>(
     ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let in_swarm_pool: Vec<&Network> = networks.iter().filter(|network| is_in_swarm_pool(network)).collect();
+    let in_swarm_pool: Vec<&Network> = networks
+        .iter()
+        .filter(|network| is_in_swarm_pool(network))
+        .collect();
     let listed: Vec<String> = in_swarm_pool.iter().copied().map(named).collect();
     if listed.is_empty()
         && let Some(pair) = overlapping_overlays(networks)
@@ -138,16 +181,19 @@ fn overlap<'f>(
         return left_behind(host, networks, proof, out);
     }
     if let Some(remedy) = move_overlays(networks, ctx) {
-        let (overlays, bridges): (Vec<_>, Vec<_>) =
-            clashes(networks).map(|(it, bridge)| (named(it), named(bridge))).unzip();
+        let (overlays, bridges): (Vec<_>, Vec<_>) = clashes(networks)
+            .map(|(it, bridge)| (named(it), named(bridge)))
+            .unzip();
         let summary = format!(
             "{} cannot start tasks: the overlay {} overlaps its bridge network {}",
             host.name,
             overlays.join(", "),
             bridges.join(", ")
         );
-        let shown =
-            Evidence::value(networks, format!("bridge networks in 10.0.0.0/8: {}", listed.join(", ")));
+        let shown = Evidence::value(
+            networks,
+            format!("bridge networks in 10.0.0.0/8: {}", listed.join(", ")),
+        );
         return out.report(host, summary, proof).with(shown).remedy(remedy);
     }
     let summary = format!(
@@ -156,21 +202,31 @@ fn overlap<'f>(
         listed.join(", ")
     );
     let node = || host.name.clone();
-    let (predefined, own): (Vec<&Network>, Vec<_>) =
-        in_swarm_pool.iter().copied().partition(|network| network.name == "bridge");
+    let (predefined, own): (Vec<&Network>, Vec<_>) = in_swarm_pool
+        .iter()
+        .copied()
+        .partition(|network| network.name == "bridge");
     let mut steps = Vec::new();
     if !own.is_empty() {
         steps.push(
-            step!("network/move-bridge-subnet", host).running(own.iter().map(|it| save_and_remove(&it.name))),
+            step!("network/move-bridge-subnet", host)
+                .running(own.iter().map(|it| save_and_remove(&it.name))),
         );
     }
     // The engine refuses to remove its network `bridge`.
     if !predefined.is_empty() {
-        steps.push(step!("network/move-docker0", node(), daemon_json_path = host.daemon_json_path()));
+        steps.push(step!(
+            "network/move-docker0",
+            node(),
+            daemon_json_path = host.daemon_json_path()
+        ));
         steps.push(Step::restart_engine(node()));
     }
     let finding = out.report(host, summary, proof);
-    finding.with(Evidence::value(networks, format!("bridge networks in 10.0.0.0/8: {}", listed.join(", "))));
+    finding.with(Evidence::value(
+        networks,
+        format!("bridge networks in 10.0.0.0/8: {}", listed.join(", ")),
+    ));
     let remedy = if predefined.is_empty() {
         remedy!("network/move-own-bridge", host)
     } else {
@@ -185,11 +241,18 @@ fn named(network: &Network) -> String {
 
 /// Each overlay that overlaps a bridge network, with the first such bridge.
 fn clashes(networks: &[Network]) -> impl Iterator<Item = (&Network, &Network)> {
-    let of = |driver: &'static str| networks.iter().filter(move |network| network.driver == driver);
-    let overlap = |one: &Network, other: &Network| {
-        one.cidrs().into_iter().any(|subnet| other.cidrs().into_iter().any(|it| it.overlaps(&subnet)))
+    let of = |driver: &'static str| {
+        networks
+            .iter()
+            .filter(move |network| network.driver == driver)
     };
-    of("overlay").filter_map(move |overlay| Some((overlay, of("bridge").find(|it| overlap(overlay, it))?)))
+    let overlap = |one: &Network, other: &Network| {
+        one.cidrs()
+            .into_iter()
+            .any(|subnet| other.cidrs().into_iter().any(|it| it.overlaps(&subnet)))
+    };
+    of("overlay")
+        .filter_map(move |overlay| Some((overlay, of("bridge").find(|it| overlap(overlay, it))?)))
 }
 
 /// A manager knows the overlays and their services. Moving these leaves the containers on the bridges alone.
@@ -198,23 +261,46 @@ fn move_overlays(networks: &[Network], ctx: &CheckContext<'_>) -> Option<Remedy>
     let mut moved: Vec<Network> = Vec::new();
     for (overlay, _) in clashes(networks) {
         let taken: Vec<Address> = moved.iter().flat_map(Network::cidrs).collect();
-        moved.push(Network { subnets: vec![free_subnet(networks, &taken, 24)], ..overlay.clone() });
+        moved.push(Network {
+            subnets: vec![free_subnet(networks, &taken, 24)],
+            ..overlay.clone()
+        });
     }
-    let names = moved.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(" and ");
+    let names = moved
+        .iter()
+        .map(|it| it.name.as_str())
+        .collect::<Vec<_>>()
+        .join(" and ");
     (!moved.is_empty()).then(|| {
-        remedy!("network/move-overlay-subnets", Target::manager(ctx.manager()), names)
-            .running(create_again_in_use(&moved, ctx))
+        remedy!(
+            "network/move-overlay-subnets",
+            Target::manager(ctx.manager()),
+            names
+        )
+        .running(create_again_in_use(&moved, ctx))
     })
 }
 
 /// Two overlays with addresses in common. Engines 27.0.0 to 27.0.2 give a subnet out twice (moby#48069).
 fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
-    let overlays = networks.iter().filter(|network| network.driver == "overlay");
+    let overlays = networks
+        .iter()
+        .filter(|network| network.driver == "overlay");
     let subnets = overlays.flat_map(|overlay| {
-        overlay.subnets.iter().filter_map(move |subnet| Some((overlay, subnet.parse().ok()?)))
+        overlay
+            .subnets
+            .iter()
+            .filter_map(move |subnet| Some((overlay, subnet.parse().ok()?)))
     });
     let mut subnets: Vec<(&Network, Address)> = subnets.collect();
-    subnets.sort_by_key(|(network, subnet)| (subnet.addr, subnet.prefix, !network.ingress, network.created));
+    subnets.sort_by_key(|(network, subnet)| {
+        (
+            subnet.addr,
+            subnet.prefix,
+            !network.ingress,
+            network.created,
+        )
+    });
     subnets.windows(2).find_map(|pair| match pair {
         [(one, first), (other, second)] if one.id != other.id && first.overlaps(second) => {
             Some([*one, *other])
@@ -242,7 +328,9 @@ fn shared<'f>(
     let title = format!("Re-create {} with another subnet", moved.name);
     let text = "re-create it, and upgrade managers with engine 27.0.0 to 27.0.2: they assign subnets twice";
     let remedy = with_subnet(title, moved, free_subnet(networks, &[], 24), text, ctx);
-    out.report(host, summary, proof).with(Evidence::value(networks, both)).remedy(remedy)
+    out.report(host, summary, proof)
+        .with(Evidence::value(networks, both))
+        .remedy(remedy)
 }
 
 /// No bridge network is in the range of the swarm. An engine can keep the subnet of a removed overlay, which the managers give out again.
@@ -252,8 +340,10 @@ fn left_behind<'f>(
     proof: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let summary =
-        format!("{} cannot start tasks: the subnet of their network is in use on the node", host.name);
+    let summary = format!(
+        "{} cannot start tasks: the subnet of their network is in use on the node",
+        host.name
+    );
     out.report(host, summary, proof)
         .with(Evidence::absent(networks, "a bridge network in 10.0.0.0/8"))
         .confidence(Confidence::Medium)
@@ -262,18 +352,30 @@ fn left_behind<'f>(
 
 /// Whether a route other than the default route covers a pool of the engine: VPN clients set `0.0.0.0/1` and `128.0.0.0/1`.
 fn covers_a_pool(route: &Route) -> bool {
-    let leads = Address { addr: route.network, prefix: route.prefix };
+    let leads = Address {
+        addr: route.network,
+        prefix: route.prefix,
+    };
     route.prefix > 0
-        && POOLS.iter().any(|(pool, prefix)| route.prefix <= *prefix && leads.covers((*pool).into()))
+        && POOLS
+            .iter()
+            .any(|(pool, prefix)| route.prefix <= *prefix && leads.covers((*pool).into()))
 }
 
 fn describe(route: &Route) -> String {
-    let interface = route.interface.as_deref().map(|name| format!(" of {name}")).unwrap_or_default();
+    let interface = route
+        .interface
+        .as_deref()
+        .map(|name| format!(" of {name}"))
+        .unwrap_or_default();
     format!("{}/{}{interface}", route.network, route.prefix)
 }
 
 fn is_in_swarm_pool(network: &Network) -> bool {
-    let pool = Address { addr: SWARM_POOL.0.into(), prefix: SWARM_POOL.1 };
+    let pool = Address {
+        addr: SWARM_POOL.0.into(),
+        prefix: SWARM_POOL.1,
+    };
     let subnets = network.cidrs();
     network.driver == "bridge" && subnets.into_iter().any(|subnet| pool.overlaps(&subnet))
 }

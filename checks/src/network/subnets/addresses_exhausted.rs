@@ -43,26 +43,42 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let nodes = ctx.snapshot.nodes.get()?.len() as u64;
     let now = ctx.snapshot.taken.as_second();
     let age = |task: &Task| task.since.map_or(i64::MAX, |at| now - at.as_second());
-    let failed = |task: &&Task| age(task) <= MAX_FAILURE_AGE.as_secs() && shows(Kind::NoAddress, &task.error);
+    let failed = |task: &&Task| {
+        age(task) <= MAX_FAILURE_AGE.as_secs() && shows(Kind::NoAddress, &task.error)
+    };
     let waits = |task: &&Task| {
         task.state == TaskState::New
             && task.desired == TaskState::Running
             && age(task) >= ALLOCATION_GRACE.as_secs()
     };
     let running = |service: &Service| {
-        ctx.tasks_of(service).filter(|task| task.state == TaskState::Running).count() as u64
+        ctx.tasks_of(service)
+            .filter(|task| task.state == TaskState::Running)
+            .count() as u64
     };
-    let overlays = networks.iter().filter(|network| network.driver == "overlay");
-    let demands: Vec<_> = overlays.filter_map(|network| Demand::of(network, services, nodes)).collect();
+    let overlays = networks
+        .iter()
+        .filter(|network| network.driver == "overlay");
+    let demands: Vec<_> = overlays
+        .filter_map(|network| Demand::of(network, services, nodes))
+        .collect();
     for demand in demands.iter().filter(|demand| demand.is_full()) {
         let network = demand.network;
         let lacks = |service: &&&Service| running(service) < service.replicas.unwrap_or(nodes);
         let short: Vec<_> = demand.services.iter().filter(lacks).collect();
         let of_short = |task: &&Task| short.iter().any(|service| service.id == task.service);
         let shares = |other: &Demand<'_>| short.iter().any(|service| uses(service, other.network));
-        let is_tightest = !demands.iter().any(|other| other.free() < demand.free() && shares(other));
-        let rejected = if is_tightest { tasks.iter().filter(of_short).find(failed) } else { None };
-        let Some(task) = rejected.or(tasks.iter().filter(of_short).find(waits)) else { continue };
+        let is_tightest = !demands
+            .iter()
+            .any(|other| other.free() < demand.free() && shares(other));
+        let rejected = if is_tightest {
+            tasks.iter().filter(of_short).find(failed)
+        } else {
+            None
+        };
+        let Some(task) = rejected.or(tasks.iter().filter(of_short).find(waits)) else {
+            continue;
+        };
         let names = joined(short.iter().map(|service| &service.name));
         let summary = format!(
             "network {} ({}) has no free address for tasks of {names} because {}",
@@ -70,10 +86,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             network.subnets.join(", "),
             demand.describe()
         );
-        let error = if task.error.is_empty() { "no error" } else { task.error.as_str() };
+        let error = if task.error.is_empty() {
+            "no error"
+        } else {
+            task.error.as_str()
+        };
         let shown = format!("task {} is {}: {error}", task.id, task.state);
         let finding = out.report(network, summary, Evidence::value(tasks, shown));
-        let config = format!("{}: IPAM.Config has Subnet {}", network.name, network.subnets.join(", "));
+        let config = format!(
+            "{}: IPAM.Config has Subnet {}",
+            network.name,
+            network.subnets.join(", ")
+        );
         finding.with(Evidence::value(networks, config));
         finding.also_affects_all(short.iter().map(|service| **service));
         finding.remedy(larger_subnet(network, networks, ctx));

@@ -32,8 +32,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
     let services = ctx.snapshot.services.get()?;
     let nodes = ctx.snapshot.nodes.get()?.len() as u64;
-    let threshold = u64::from(ctx.thresholds.addresses_used_percent.unwrap_or(DEFAULT_PERCENT));
-    let overlays = networks.iter().filter(|network| network.driver == "overlay");
+    let threshold = u64::from(
+        ctx.thresholds
+            .addresses_used_percent
+            .unwrap_or(DEFAULT_PERCENT),
+    );
+    let overlays = networks
+        .iter()
+        .filter(|network| network.driver == "overlay");
     for demand in overlays.filter_map(|network| Demand::of(network, services, nodes)) {
         // A network whose addresses are exhausted has a separate finding once a task is rejected.
         if demand.tasks == 0
@@ -49,10 +55,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             demand.free().max(0),
             demand.describe()
         );
-        let config = format!("{}: IPAM.Config has Subnet {}", network.name, network.subnets.join(", "));
+        let config = format!(
+            "{}: IPAM.Config has Subnet {}",
+            network.name,
+            network.subnets.join(", ")
+        );
         let names = joined(demand.services.iter().map(|service| &service.name));
         out.report(network, summary, Evidence::value(networks, config))
-            .with(Evidence::value(services, format!("services on {}: {names}", network.name)))
+            .with(Evidence::value(
+                services,
+                format!("services on {}: {names}", network.name),
+            ))
             .remedy(larger_subnet(network, networks, ctx));
     }
     Ok(())

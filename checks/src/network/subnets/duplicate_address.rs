@@ -67,8 +67,13 @@ impl Holder<'_> {
     fn text(&self, ctx: &CheckContext<'_>) -> String {
         match self {
             Self::Task(task, service) => {
-                let node = task.node.as_ref().and_then(|id| ctx.node(id).ok().flatten());
-                let node = node.map(|node| format!(" on {}", node.name)).unwrap_or_default();
+                let node = task
+                    .node
+                    .as_ref()
+                    .and_then(|id| ctx.node(id).ok().flatten());
+                let node = node
+                    .map(|node| format!(" on {}", node.name))
+                    .unwrap_or_default();
                 let service = service.map_or("an unknown service", |service| service.name.as_str());
                 format!("task {} of {service}{node}", task.id)
             }
@@ -95,7 +100,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 type Holders<'a> = BTreeMap<(NetworkId, IpAddr), Vec<Holder<'a>>>;
 
 /// Addresses on overlays, of live tasks and VIPs.
-fn assigned_by_managers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &mut Findings<'_>) {
+fn assigned_by_managers<'a>(
+    ctx: &CheckContext<'a>,
+    holders: &mut Holders<'a>,
+    out: &mut Findings<'_>,
+) {
     let (tasks, services) = match (ctx.snapshot.tasks.get(), ctx.snapshot.services.get()) {
         (Ok(tasks), Ok(services)) => (tasks, services),
         (Err(gap), _) | (_, Err(gap)) => return out.inconclusive(Subject::Cluster, gap),
@@ -105,30 +114,50 @@ fn assigned_by_managers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, o
         for attachment in &task.attachments {
             for addr in &attachment.addresses {
                 let key = (attachment.network.clone(), *addr);
-                holders.entry(key).or_default().push(Holder::Task(task, service));
+                holders
+                    .entry(key)
+                    .or_default()
+                    .push(Holder::Task(task, service));
             }
         }
     }
     for service in &services.value {
         for (network, vip) in &service.vips {
-            holders.entry((network.clone(), *vip)).or_default().push(Holder::Vip(service));
+            holders
+                .entry((network.clone(), *vip))
+                .or_default()
+                .push(Holder::Vip(service));
         }
     }
 }
 
 /// Addresses on swarm-scoped networks of other drivers, of the containers on the examined nodes.
-fn assigned_by_nodes<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &mut Findings<'_>) {
+fn assigned_by_nodes<'a>(
+    ctx: &CheckContext<'a>,
+    holders: &mut Holders<'a>,
+    out: &mut Findings<'_>,
+) {
     for host in &ctx.snapshot.hosts {
-        let seen = host.containers.get().and_then(|containers| Ok((containers, host.networks.get()?)));
-        let Some((containers, networks)) = out.known(host, seen) else { continue };
-        for container in containers.value.iter().filter(|container| container.pid != 0) {
+        let seen = host
+            .containers
+            .get()
+            .and_then(|containers| Ok((containers, host.networks.get()?)));
+        let Some((containers, networks)) = out.known(host, seen) else {
+            continue;
+        };
+        for container in containers
+            .value
+            .iter()
+            .filter(|container| container.pid != 0)
+        {
             for attachment in &container.attachments {
                 let by_node = |network: &&Network| {
                     network.id == attachment.network
                         && network.scope == "swarm"
                         && !matches!(network.driver.as_str(), "" | "overlay")
                 };
-                let (Some(network), Some(addr)) = (networks.value.iter().find(by_node), attachment.addr)
+                let (Some(network), Some(addr)) =
+                    (networks.value.iter().find(by_node), attachment.addr)
                 else {
                     continue;
                 };
@@ -154,18 +183,39 @@ fn of_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
     let known = ctx.snapshot.hosts.iter().find_map(|host| {
         let seen = host.networks.get().ok()?;
         let network = seen.value.iter().find(|network| network.ingress)?;
-        Some((seen, network, network.records.as_deref()?, network.peers.as_deref()?))
+        Some((
+            seen,
+            network,
+            network.records.as_deref()?,
+            network.peers.as_deref()?,
+        ))
     });
-    let Some((seen, network, records, peers)) = known else { return };
-    let balancers = || records.iter().filter(|record| record.name == "ingress-endpoint");
+    let Some((seen, network, records, peers)) = known else {
+        return;
+    };
+    let balancers = || {
+        records
+            .iter()
+            .filter(|record| record.name == "ingress-endpoint")
+    };
     for record in balancers() {
         // The records of a node that left or restarted stay for a while.
-        let Some(addr) = record.host.filter(|addr| peers.iter().any(|peer| peer.addr == *addr)) else {
+        let Some(addr) = record
+            .host
+            .filter(|addr| peers.iter().any(|peer| peer.addr == *addr))
+        else {
             continue;
         };
         if balancers().filter(|other| other.host == Some(addr)).count() == 1 {
-            let holder = Holder::Balancer { node: ctx.name_of(addr), addr, seen };
-            holders.entry((network.id.clone(), record.addr)).or_default().push(holder);
+            let holder = Holder::Balancer {
+                node: ctx.name_of(addr),
+                addr,
+                seen,
+            };
+            holders
+                .entry((network.id.clone(), record.addr))
+                .or_default()
+                .push(holder);
         }
     }
 }
@@ -187,11 +237,26 @@ fn report(
     );
     let assigned = |holder: &Holder<'_>| format!("{}: {addr} on {network}", holder.text(ctx));
     let evidence = |holder: &Holder<'_>| match holder {
-        Holder::Task(..) => Some(Evidence::value(ctx.snapshot.tasks.get().ok()?, assigned(holder))),
-        Holder::Vip(_) => Some(Evidence::value(ctx.snapshot.services.get().ok()?, assigned(holder))),
-        Holder::Container { network, node, seen, .. } => {
+        Holder::Task(..) => Some(Evidence::value(
+            ctx.snapshot.tasks.get().ok()?,
+            assigned(holder),
+        )),
+        Holder::Vip(_) => Some(Evidence::value(
+            ctx.snapshot.services.get().ok()?,
+            assigned(holder),
+        )),
+        Holder::Container {
+            network,
+            node,
+            seen,
+            ..
+        } => {
             let (subnets, ranges) = assigned_from(network, seen);
-            let range = if ranges.is_empty() { "none".into() } else { ranges.join(", ") };
+            let range = if ranges.is_empty() {
+                "none".into()
+            } else {
+                ranges.join(", ")
+            };
             let text = format!(
                 "{}: {addr}; {} on {node}: driver {}, subnet {}, IP range {range}",
                 holder.text(ctx),
@@ -201,14 +266,23 @@ fn report(
             );
             Some(Evidence::value(seen, text))
         }
-        Holder::Balancer { addr: host, seen, .. } => {
-            Some(Evidence::value(seen, format!("{network}: ingress-endpoint of {host} has {addr}")))
-        }
+        Holder::Balancer {
+            addr: host, seen, ..
+        } => Some(Evidence::value(
+            seen,
+            format!("{network}: ingress-endpoint of {host} has {addr}"),
+        )),
     };
     let shown = holders.iter().filter_map(evidence);
-    let Some(finding) = out.report_all(Subject::Network(network.clone()), summary, shown) else { return };
+    let Some(finding) = out.report_all(Subject::Network(network.clone()), summary, shown) else {
+        return;
+    };
     let services: BTreeSet<&str> = holders.iter().filter_map(Holder::service).collect();
-    finding.also_affects_all(services.into_iter().map(|service| Subject::Service(service.to_owned())));
+    finding.also_affects_all(
+        services
+            .into_iter()
+            .map(|service| Subject::Service(service.to_owned())),
+    );
     finding.remedy(match (first, second) {
         (Holder::Container { network, seen, .. }, _) => separate_ranges(network, seen),
         (Holder::Vip(service), Holder::Vip(_)) => new_vip(service),
@@ -221,8 +295,16 @@ fn report(
         }
         (Holder::Vip(service), _) | (_, Holder::Vip(service)) => new_vip(service),
         (
-            Holder::Balancer { node: first, addr: one, .. },
-            Holder::Balancer { node: second, addr: other, .. },
+            Holder::Balancer {
+                node: first,
+                addr: one,
+                ..
+            },
+            Holder::Balancer {
+                node: second,
+                addr: other,
+                ..
+            },
         ) => rejoin([(first, one), (second, other)], ctx),
         (_, Holder::Container { network, seen, .. }) => separate_ranges(network, seen),
     });
@@ -231,29 +313,59 @@ fn report(
 /// Lets one of two nodes join again, a worker if one is: the managers then assign it new addresses.
 fn rejoin(nodes: [(&NodeName, &IpAddr); 2], ctx: &CheckContext<'_>) -> Remedy {
     let listed = ctx.snapshot.nodes.items();
-    let is_manager = |name: &NodeName| listed.iter().any(|node| node.name == *name && node.manager.is_some());
+    let is_manager = |name: &NodeName| {
+        listed
+            .iter()
+            .any(|node| node.name == *name && node.manager.is_some())
+    };
     let [first, second] = nodes;
-    let (node, addr) = if is_manager(second.0) && !is_manager(first.0) { first } else { second };
-    let again = if is_manager(node) { rejoin_manager } else { rejoin_worker };
+    let (node, addr) = if is_manager(second.0) && !is_manager(first.0) {
+        first
+    } else {
+        second
+    };
+    let again = if is_manager(node) {
+        rejoin_manager
+    } else {
+        rejoin_worker
+    };
     let title = format!("Rejoin {node}, so that its load balancer gets another address").into();
-    Remedy { title, ..again(node, &addr.to_string(), ctx) }
+    Remedy {
+        title,
+        ..again(node, &addr.to_string(), ctx)
+    }
 }
 
 fn new_vip(service: &Service) -> Remedy {
-    remedy!("network/renew-vip", Target::AnyManager, service = service.name)
+    remedy!(
+        "network/renew-vip",
+        Target::AnyManager,
+        service = service.name
+    )
 }
 
 /// The subnets and IP ranges from which a node assigns addresses: those of its config-only network, if it has one.
-fn assigned_from<'a>(network: &'a Network, networks: &'a [Network]) -> (&'a [String], &'a [String]) {
-    let config =
-        network.config_from.as_ref().and_then(|name| networks.iter().find(|network| network.name == *name));
+fn assigned_from<'a>(
+    network: &'a Network,
+    networks: &'a [Network],
+) -> (&'a [String], &'a [String]) {
+    let config = network
+        .config_from
+        .as_ref()
+        .and_then(|name| networks.iter().find(|network| network.name == *name));
     let source = config.unwrap_or(network);
     (&source.subnets, &source.ip_ranges)
 }
 
 fn separate_ranges(network: &Network, networks: &[Network]) -> Remedy {
-    let config = network.config_from.clone().unwrap_or_else(|| "CONFIG_NETWORK".into());
-    let subnet = assigned_from(network, networks).0.first().map_or("SUBNET", String::as_str);
+    let config = network
+        .config_from
+        .clone()
+        .unwrap_or_else(|| "CONFIG_NETWORK".into());
+    let subnet = assigned_from(network, networks)
+        .0
+        .first()
+        .map_or("SUBNET", String::as_str);
     remedy!(
         "network/split-ip-range",
         Target::AnyManager,

@@ -31,7 +31,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let services = ctx.snapshot.services.get();
     let mut by_name: BTreeMap<&str, Vec<&Network>> = BTreeMap::new();
     for network in networks.iter().filter(|network| !network.name.is_empty()) {
-        let name = if network.ingress { "ingress" } else { network.name.as_str() };
+        let name = if network.ingress {
+            "ingress"
+        } else {
+            network.name.as_str()
+        };
         by_name.entry(name).or_default().push(network);
     }
     for (name, same) in by_name.into_iter().filter(|(_, same)| same.len() > 1) {
@@ -40,10 +44,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
         let ingress = same.iter().all(|network| network.ingress);
-        let ids: Vec<_> =
-            same.iter().map(|network| network.id.as_str().get(..12).unwrap_or("").to_owned()).collect();
-        let kind = if ingress { "ingress networks" } else { "networks" };
-        let summary = format!("{} {kind} have the name {name} ({})", same.len(), ids.join(", "));
+        let ids: Vec<_> = same
+            .iter()
+            .map(|network| network.id.as_str().get(..12).unwrap_or("").to_owned())
+            .collect();
+        let kind = if ingress {
+            "ingress networks"
+        } else {
+            "networks"
+        };
+        let summary = format!(
+            "{} {kind} have the name {name} ({})",
+            same.len(),
+            ids.join(", ")
+        );
         let shown = |network: &&Network| {
             format!(
                 "{} {} driver {} scope {}{}",
@@ -51,11 +65,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 network.name,
                 network.driver,
                 network.scope,
-                if network.endpoints.is_empty() { ", no endpoint here" } else { ", in use here" }
+                if network.endpoints.is_empty() {
+                    ", no endpoint here"
+                } else {
+                    ", in use here"
+                }
             )
         };
-        let evidence = same.iter().map(|network| Evidence::value(networks, shown(network)));
-        let Some(finding) = out.report_all(Subject::Network(name.to_owned()), summary, evidence) else {
+        let evidence = same
+            .iter()
+            .map(|network| Evidence::value(networks, shown(network)));
+        let Some(finding) = out.report_all(Subject::Network(name.to_owned()), summary, evidence)
+        else {
             continue;
         };
         finding.also_affects(host);
@@ -68,12 +89,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             }
         }
         // The engine refuses to remove a network that a container or a service uses.
-        let mut unused = same.iter().filter(|network| network.endpoints.is_empty() && !network.ingress);
+        let mut unused = same
+            .iter()
+            .filter(|network| network.endpoints.is_empty() && !network.ingress);
         let commands = match (unused.next(), unused.next()) {
             (Some(only), None) if only.scope != "swarm" => vec![save_and_remove(only.id.as_str())],
             _ => {
-                let inspect =
-                    ids.iter().map(|id| format!("docker network inspect --verbose {}", shell_quote(id)));
+                let inspect = ids
+                    .iter()
+                    .map(|id| format!("docker network inspect --verbose {}", shell_quote(id)));
                 inspect.chain(["docker network rm ID".to_owned()]).collect()
             }
         };

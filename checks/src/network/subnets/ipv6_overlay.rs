@@ -54,11 +54,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 fn ipv6_subnet(network: &Network) -> Option<&str> {
-    let is_ipv6 = |subnet: &&String| subnet.parse::<Address>().is_ok_and(|subnet| subnet.addr.is_ipv6());
+    let is_ipv6 = |subnet: &&String| {
+        subnet
+            .parse::<Address>()
+            .is_ok_and(|subnet| subnet.addr.is_ipv6())
+    };
     network.subnets.iter().find(is_ipv6).map(String::as_str)
 }
 
 fn remedy(network: &Network, ctx: &CheckContext<'_>) -> Remedy {
-    remedy!("network/remove-ipv6", Target::AnyManager, network = network.name, services = about_services(ctx))
-        .running(create_again_in_use(std::slice::from_ref(network), ctx))
+    remedy!(
+        "network/remove-ipv6",
+        Target::AnyManager,
+        network = network.name,
+        services = about_services(ctx)
+    )
+    .running(create_again_in_use(std::slice::from_ref(network), ctx))
 }

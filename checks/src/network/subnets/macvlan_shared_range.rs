@@ -35,30 +35,49 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let mut judged = BTreeSet::new();
     for host in &ctx.snapshot.hosts {
-        let Some(networks) = out.known(host, host.networks.get()) else { continue };
+        let Some(networks) = out.known(host, host.networks.get()) else {
+            continue;
+        };
         let swarm_wide = |network: &&Network| {
             network.scope == "swarm" && matches!(network.driver.as_str(), "macvlan" | "ipvlan")
         };
-        for network in
-            networks.iter().filter(swarm_wide).filter(|network| judged.insert(network.name.clone()))
+        for network in networks
+            .iter()
+            .filter(swarm_wide)
+            .filter(|network| judged.insert(network.name.clone()))
         {
             let uses = |service: &&Service| {
-                service.networks.iter().any(|name| *name == network.name || *name == network.id.0)
+                service
+                    .networks
+                    .iter()
+                    .any(|name| *name == network.name || *name == network.id.0)
             };
             let users: Vec<&Service> = services.iter().filter(uses).collect();
             let runs = |task: &&Task| {
-                task.state == TaskState::Running && users.iter().any(|service| service.id == task.service)
+                task.state == TaskState::Running
+                    && users.iter().any(|service| service.id == task.service)
             };
-            let on: BTreeSet<_> = tasks.iter().filter(runs).filter_map(|task| task.node.clone()).collect();
+            let on: BTreeSet<_> = tasks
+                .iter()
+                .filter(runs)
+                .filter_map(|task| task.node.clone())
+                .collect();
             let ranges = ranges(ctx, network);
             // Without a config-only network not even a single task is on the LAN.
             let has_settings = network.config_from.is_some();
             if on.is_empty() || has_settings && (on.len() < 2 || is_separate(&ranges)) {
                 continue;
             }
-            let names: Vec<_> =
-                nodes.iter().filter(|node| on.contains(&node.id)).map(|node| node.name.to_string()).collect();
-            let each = if names.len() > 1 { "every node" } else { "the node" };
+            let names: Vec<_> = nodes
+                .iter()
+                .filter(|node| on.contains(&node.id))
+                .map(|node| node.name.to_string())
+                .collect();
+            let each = if names.len() > 1 {
+                "every node"
+            } else {
+                "the node"
+            };
             let what = match ranges.first() {
                 Some((_, range)) => format!("{each} assigns addresses from {range} by itself"),
                 None => format!("{each} assigns its addresses by itself"),
@@ -69,8 +88,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 network.name,
                 names.join(", ")
             );
-            let summary = if has_settings { summary } else { format!("{summary}; it lacks --config-from") };
-            let shown = format!("{}: driver {}, scope {}", network.name, network.driver, network.scope);
+            let summary = if has_settings {
+                summary
+            } else {
+                format!("{summary}; it lacks --config-from")
+            };
+            let shown = format!(
+                "{}: driver {}, scope {}",
+                network.name, network.driver, network.scope
+            );
             let finding = out.report(network, summary, Evidence::value(networks, shown));
             for (name, range) in &ranges {
                 finding.with(Evidence::value(networks, format!("{name}: {range}")));
@@ -92,12 +118,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn ranges(ctx: &CheckContext<'_>, network: &Network) -> Vec<(String, String)> {
     let mut ranges = Vec::new();
     for host in &ctx.snapshot.hosts {
-        let Ok(networks) = host.networks.get() else { continue };
-        let own = networks.iter().find(|other| other.name == network.name).unwrap_or(network);
-        let config =
-            own.config_from.as_ref().and_then(|name| networks.iter().find(|other| other.name == *name));
+        let Ok(networks) = host.networks.get() else {
+            continue;
+        };
+        let own = networks
+            .iter()
+            .find(|other| other.name == network.name)
+            .unwrap_or(network);
+        let config = own
+            .config_from
+            .as_ref()
+            .and_then(|name| networks.iter().find(|other| other.name == *name));
         // Engine 29 shows no subnet of a config-only network.
-        let source = config.filter(|config| !config.subnets.is_empty()).unwrap_or(own);
+        let source = config
+            .filter(|config| !config.subnets.is_empty())
+            .unwrap_or(own);
         if let Some(range) = source.ip_ranges.first().or(source.subnets.first()) {
             ranges.push((host.name.to_string(), range.clone()));
         }

@@ -3,7 +3,9 @@ use swarm_facts::network::Network;
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::networks::free_subnet::free_subnet;
 use swarm_model::remedies::remove_network::create_again_in_use;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject, Target,
+};
 
 check! {
     /// The swarm assigned no subnet to a network, so that no task on the network ever starts.
@@ -36,7 +38,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
     let young = |network: &Network| {
         let now = ctx.snapshot.taken.as_second();
-        network.created.is_some_and(|created| now - created.as_second() < ALLOCATION_GRACE.as_secs())
+        network
+            .created
+            .is_some_and(|created| now - created.as_second() < ALLOCATION_GRACE.as_secs())
     };
     // A network that was not allocated has neither a subnet nor a driver.
     let lacks = |network: &&Network| {
@@ -44,7 +48,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             && matches!(network.driver.as_str(), "overlay" | "")
             && network.subnets.is_empty()
     };
-    for network in networks.iter().filter(lacks).filter(|network| !young(network)) {
+    for network in networks
+        .iter()
+        .filter(lacks)
+        .filter(|network| !young(network))
+    {
         let services = ctx.snapshot.services.get();
         let asks = |name: &String| *name == network.name || *name == network.id.0;
         let waiting: Vec<_> = services
@@ -56,51 +64,79 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let log = host.log.get();
         let logged = log.iter().find_map(|log| {
             let of_network = |line: &&swarm_facts::log::Line| {
-                line.message.contains(&format!("for network {}", network.id))
+                line.message
+                    .contains(&format!("for network {}", network.id))
             };
             Some((log, log.lines.iter().rev().find(of_network)?))
         });
         let error = logged.and_then(|(_, line)| line.fields.get("error"));
         // The managers allocate IPv4 subnets only, and engines from 29 fail at an IPv6 one: `poolID:fd00::/64/invalid Prefix`.
-        let is_ipv6 = error.is_some_and(|error| error.contains("/invalid Prefix") && error.contains("::"));
+        let is_ipv6 =
+            error.is_some_and(|error| error.contains("/invalid Prefix") && error.contains("::"));
         let reason = match error {
             Some(_) if is_ipv6 => {
-                " because it has an IPv6 subnet, and the managers assign only IPv4 subnets".to_owned()
+                " because it has an IPv6 subnet, and the managers assign only IPv4 subnets"
+                    .to_owned()
             }
             Some(error) => format!(": {error}"),
-            None => " because it overlaps another network or the address pool is exhausted".to_owned(),
+            None => {
+                " because it overlaps another network or the address pool is exhausted".to_owned()
+            }
         };
         let stay = if waiting.is_empty() {
             String::new()
         } else {
             format!(", so tasks of {} stay New", waiting.join(", "))
         };
-        let summary = format!("the swarm assigned no subnet to the network {}{reason}{stay}", network.name);
+        let summary = format!(
+            "the swarm assigned no subnet to the network {}{reason}{stay}",
+            network.name
+        );
         let first = Evidence::absent(networks, format!("{}: IPAM.Config is empty", network.name));
         let finding = out.report(network, summary, first);
         match logged {
             Some((log, line)) => drop(finding.with(Evidence::log(log, line))),
             None => drop(finding.confidence(Confidence::Medium)),
         }
-        finding.also_affects_all(waiting.into_iter().map(|service| Subject::Service(service.to_owned())));
+        finding.also_affects_all(
+            waiting
+                .into_iter()
+                .map(|service| Subject::Service(service.to_owned())),
+        );
         finding.remedy(remedy(host, network, networks, is_ipv6, ctx));
     }
     Ok(())
 }
 
-fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool, ctx: &CheckContext<'_>) -> Remedy {
+fn remedy(
+    host: &Host,
+    network: &Network,
+    all: &[Network],
+    is_ipv6: bool,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
     let text = if is_ipv6 {
         "re-create the network without --ipv6 and its IPv6 subnet, and update the stack file too"
     } else {
         "re-create the network with a free subnet, and update the stack file too"
     };
-    let mut commands =
-        create_again_in_use(&[Network { subnets: vec![free_subnet(all, &[], 24)], ..network.clone() }], ctx);
+    let mut commands = create_again_in_use(
+        &[Network {
+            subnets: vec![free_subnet(all, &[], 24)],
+            ..network.clone()
+        }],
+        ctx,
+    );
     // From API 1.52 on, inspecting a network without a subnet fails with "not found", and the client inspects what it detaches.
     if EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29) {
         commands.insert(0, "export DOCKER_API_VERSION=1.51".into());
         commands.push("unset DOCKER_API_VERSION".into());
     }
-    remedy!("network/assign-subnet", Target::manager(ctx.manager()), network = network.name, text)
-        .running(commands)
+    remedy!(
+        "network/assign-subnet",
+        Target::manager(ctx.manager()),
+        network = network.name,
+        text
+    )
+    .running(commands)
 }

@@ -7,7 +7,9 @@ use swarm_facts::{Host, Sourced};
 use swarm_model::links::reachability::by_peer;
 use swarm_model::networks::free_subnet::free_subnet;
 use swarm_model::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step,
+};
 
 check! {
     /// The subnet of a Docker network overlaps a network of this host.
@@ -49,11 +51,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let routes = host.routes.get()?;
     let resolv_conf = host.resolv_conf.get()?;
     let info = host.info.get()?;
-    let around: Vec<_> =
-        interfaces.iter().filter(|interface| !is_docker_bridge(interface, networks)).collect();
+    let around: Vec<_> = interfaces
+        .iter()
+        .filter(|interface| !is_docker_bridge(interface, networks))
+        .collect();
     let mut known: Vec<(IpAddr, String)> = Vec::new();
     for node in ctx.snapshot.nodes.items() {
-        known.extend(node.addr.map(|addr| (addr, format!("{} has {addr}", node.name))));
+        known.extend(
+            node.addr
+                .map(|addr| (addr, format!("{} has {addr}", node.name))),
+        );
     }
     for addr in info.swarm.managers.iter().map(|manager| manager.addr.ip()) {
         if !known.iter().any(|(other, _)| *other == addr) {
@@ -61,9 +68,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     // Since 28.0 the engine asks these from the node, where no overlay hides them.
-    let is_asked_inside = EngineVersion::of_host(host).is_none_or(|it| it < EngineVersion(28, 0, 0));
-    let servers = resolv_conf.servers.iter().filter_map(|server| server.parse().ok());
-    let mut servers: Vec<_> = servers.map(|addr: IpAddr| (addr, format!("name server {addr}"))).collect();
+    let is_asked_inside =
+        EngineVersion::of_host(host).is_none_or(|it| it < EngineVersion(28, 0, 0));
+    let servers = resolv_conf
+        .servers
+        .iter()
+        .filter_map(|server| server.parse().ok());
+    let mut servers: Vec<_> = servers
+        .map(|addr: IpAddr| (addr, format!("name server {addr}")))
+        .collect();
     // Addresses of this host are judged by their interface.
     for list in [&mut known, &mut servers] {
         list.retain(|(addr, _)| !interfaces.iter().any(|interface| interface.holds(*addr)));
@@ -73,13 +86,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let mut hits = Vec::new();
             for interface in &around {
                 hits.extend(
-                    interface.addresses.iter().filter_map(|addr| on_interface(interface, addr, &subnet)),
+                    interface
+                        .addresses
+                        .iter()
+                        .filter_map(|addr| on_interface(interface, addr, &subnet)),
                 );
             }
-            let link = |name: &Option<String>| around.iter().any(|i| Some(&i.name) == name.as_ref());
-            for route in routes.iter().filter(|route| route.gateway.is_some() && link(&route.interface)) {
-                let leads = Address { addr: route.network, prefix: route.prefix };
-                if leads.overlaps(&subnet) && leads.prefix.saturating_add(WIDER_BITS) >= subnet.prefix {
+            let link =
+                |name: &Option<String>| around.iter().any(|i| Some(&i.name) == name.as_ref());
+            for route in routes
+                .iter()
+                .filter(|route| route.gateway.is_some() && link(&route.interface))
+            {
+                let leads = Address {
+                    addr: route.network,
+                    prefix: route.prefix,
+                };
+                if leads.overlaps(&subnet)
+                    && leads.prefix.saturating_add(WIDER_BITS) >= subnet.prefix
+                {
                     hits.push(Hit {
                         what: format!("route to {}/{}", leads.addr, leads.prefix),
                         in_use: false,
@@ -90,7 +115,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let hidden_servers = if is_hidden { &servers[..] } else { &[] };
             let covered = known.iter().chain(hidden_servers);
             let covered = covered.filter(|(addr, _)| subnet.covers(*addr) && !addr.is_loopback());
-            hits.extend(covered.map(|(_, what)| Hit { what: what.clone(), in_use: true }));
+            hits.extend(covered.map(|(_, what)| Hit {
+                what: what.clone(),
+                in_use: true,
+            }));
             hits.extend(gateway_bridge(networks, network, &subnet));
             if !hits.is_empty() {
                 report(host, ctx, networks, network, &hits, out);
@@ -102,8 +130,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// The bridge by which every task on an overlay reaches the outside, if its subnet overlaps that of the overlay.
 fn gateway_bridge(networks: &[Network], overlay: &Network, subnet: &Address) -> Option<Hit> {
-    let bridge = networks.iter().find(|network| network.name == "docker_gwbridge")?;
-    let own = bridge.subnets.iter().find(|own| own.parse().is_ok_and(|own: Address| own.overlaps(subnet)))?;
+    let bridge = networks
+        .iter()
+        .find(|network| network.name == "docker_gwbridge")?;
+    let own = bridge
+        .subnets
+        .iter()
+        .find(|own| own.parse().is_ok_and(|own: Address| own.overlaps(subnet)))?;
     let what = format!("docker_gwbridge has {own}");
     (overlay.driver == "overlay").then_some(Hit { what, in_use: true })
 }
@@ -113,12 +146,18 @@ fn on_interface(interface: &Interface, addr: &Address, subnet: &Address) -> Opti
     let in_use = subnet.covers(addr.addr);
     let narrow = addr.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
     let counts = !addr.addr.is_loopback() && addr.overlaps(subnet) && (in_use || narrow);
-    counts.then(|| Hit { what: format!("{} has {}/{}", interface.name, addr.addr, addr.prefix), in_use })
+    counts.then(|| Hit {
+        what: format!("{} has {}/{}", interface.name, addr.addr, addr.prefix),
+        in_use,
+    })
 }
 
 /// Whether the interface is the bridge of a Docker network.
 fn is_docker_bridge(interface: &Interface, networks: &[Network]) -> bool {
-    let subnets = networks.iter().filter(|network| network.driver == "bridge").flat_map(|n| &n.subnets);
+    let subnets = networks
+        .iter()
+        .filter(|network| network.driver == "bridge")
+        .flat_map(|n| &n.subnets);
     let mut subnets = subnets.filter_map(|subnet| subnet.parse::<Address>().ok());
     interface.kind == "bridge"
         && (is_overlay_bridge(&interface.name, networks)
@@ -128,8 +167,15 @@ fn is_docker_bridge(interface: &Interface, networks: &[Network]) -> bool {
 /// Whether the interface is the bridge of an overlay, `ov-VNI-ID`: on kernels without namespaces for VXLAN (before 3.16) the
 /// engine keeps it in the namespace of the host.
 fn is_overlay_bridge(name: &str, networks: &[Network]) -> bool {
-    let id = name.strip_prefix("ov-").and_then(|rest| rest.split_once('-')).map(|(_, id)| id);
-    let overlays = || networks.iter().filter(|network| network.driver == "overlay");
+    let id = name
+        .strip_prefix("ov-")
+        .and_then(|rest| rest.split_once('-'))
+        .map(|(_, id)| id);
+    let overlays = || {
+        networks
+            .iter()
+            .filter(|network| network.driver == "overlay")
+    };
     id.is_some_and(|id| !id.is_empty() && overlays().any(|network| network.id.0.starts_with(id)))
 }
 
@@ -144,8 +190,11 @@ fn report(
     let what: Vec<_> = hits.iter().map(|hit| hit.what.as_str()).collect();
     let subnets = network.subnets.join(", ");
     let is_overlay = network.driver == "overlay";
-    let (kind, affected) =
-        if is_overlay { ("overlay", "attached containers") } else { ("bridge", host.name.as_str()) };
+    let (kind, affected) = if is_overlay {
+        ("overlay", "attached containers")
+    } else {
+        ("bridge", host.name.as_str())
+    };
     let summary = format!(
         "{affected} cannot reach the host's network ({}) because the {kind} network {} uses {subnets}",
         what[..what.len().min(2)].join(", "),
@@ -154,7 +203,9 @@ fn report(
     let shown = format!("{}: IPAM.Config has Subnet {subnets}", network.name);
     let finding = out.report(network, summary, Evidence::value(networks, shown));
     if !hits.iter().any(|hit| hit.in_use) {
-        finding.severity(Severity::Warning).confidence(Confidence::Medium);
+        finding
+            .severity(Severity::Warning)
+            .confidence(Confidence::Medium);
     }
     if !is_overlay && is_bypassed(network, host) {
         finding.severity(Severity::Warning).summary = format!(
@@ -181,14 +232,25 @@ fn is_bypassed(bridge: &Network, host: &Host) -> bool {
     peers.retain(|reach| bridge.subnet_of(reach.peer.addr).is_some());
     !peers.is_empty()
         && peers.iter().all(|reach| {
-            reach.engine_answers() && host.interfaces.items().iter().all(|own| !own.holds(reach.peer.addr))
+            reach.engine_answers()
+                && host
+                    .interfaces
+                    .items()
+                    .iter()
+                    .all(|own| !own.holds(reach.peer.addr))
         })
 }
 
 fn holds_name_server(host: &Host, network: &Network) -> bool {
-    let servers = host.resolv_conf.get().map(|conf| conf.servers.as_slice()).unwrap_or_default();
+    let servers = host
+        .resolv_conf
+        .get()
+        .map(|conf| conf.servers.as_slice())
+        .unwrap_or_default();
     let subnets: Vec<Address> = network.cidrs().collect();
-    let mut servers = servers.iter().filter_map(|server| server.parse::<IpAddr>().ok());
+    let mut servers = servers
+        .iter()
+        .filter_map(|server| server.parse::<IpAddr>().ok());
     servers.any(|server| subnets.iter().any(|subnet| subnet.covers(server)))
 }
 
@@ -203,12 +265,17 @@ fn re_create_ingress(
     if !network.ingress {
         return None;
     }
-    let here = host.info.get().is_ok_and(|info| info.swarm.control_available);
+    let here = host
+        .info
+        .get()
+        .is_ok_and(|info| info.swarm.control_available);
     let through = |service: &Service| {
         let ports = service.ports.iter().filter(|port| port.ingress);
         ports.cloned().collect::<Vec<_>>()
     };
-    let published = services.iter().map(|service| (service.name.clone(), through(service)));
+    let published = services
+        .iter()
+        .map(|service| (service.name.clone(), through(service)));
     let published: Vec<_> = published.filter(|(_, ports)| !ports.is_empty()).collect();
     let names: Vec<_> = published.iter().map(|(name, _)| name.as_str()).collect();
     let impact = if names.is_empty() {
@@ -220,14 +287,18 @@ fn re_create_ingress(
         )
     };
     here.then(|| {
-        remedy!("network/move-ingress-subnet", host, network = network.name, impact).then([
-            Step::RecreateIngress {
-                node: host.name.clone().into(),
-                network: network.name.clone(),
-                subnet: free(host, networks),
-                published,
-            },
-        ])
+        remedy!(
+            "network/move-ingress-subnet",
+            host,
+            network = network.name,
+            impact
+        )
+        .then([Step::RecreateIngress {
+            node: host.name.clone().into(),
+            network: network.name.clone(),
+            subnet: free(host, networks),
+            published,
+        }])
     })
 }
 
@@ -239,14 +310,36 @@ fn remedy(
 ) -> Remedy {
     let (name, free) = (&network.name, free(host, networks));
     if network.driver == "overlay" {
-        remedy!("network/move-overlay-subnet", host, network = name, services = about_services(ctx))
-            .running(create_again_in_use(&[Network { subnets: vec![free], ..network.clone() }], ctx))
+        remedy!(
+            "network/move-overlay-subnet",
+            host,
+            network = name,
+            services = about_services(ctx)
+        )
+        .running(create_again_in_use(
+            &[Network {
+                subnets: vec![free],
+                ..network.clone()
+            }],
+            ctx,
+        ))
     } else if name == "docker_gwbridge" {
-        remedy!("network/move-gwbridge-subnet", host, shell_remove = save_and_remove(name), free)
+        remedy!(
+            "network/move-gwbridge-subnet",
+            host,
+            shell_remove = save_and_remove(name),
+            free
+        )
     } else if name == "bridge" {
         remedy!("network/move-docker0-subnet", host, network = name)
     } else {
-        remedy!("network/move-local-subnet", host, network = name, shell_remove = save_and_remove(name), free)
+        remedy!(
+            "network/move-local-subnet",
+            host,
+            network = name,
+            shell_remove = save_and_remove(name),
+            free
+        )
     }
 }
 
@@ -259,8 +352,10 @@ fn free(host: &Host, networks: &[Network]) -> String {
         .flat_map(|interface| interface.addresses.clone())
         .collect();
     let routes = host.routes.get();
-    let routed =
-        routes.iter().flat_map(|all| all.iter()).map(|r| Address { addr: r.network, prefix: r.prefix });
+    let routed = routes.iter().flat_map(|all| all.iter()).map(|r| Address {
+        addr: r.network,
+        prefix: r.prefix,
+    });
     taken.extend(routed.filter(|route| route.prefix > 0));
     free_subnet(networks, &taken, 24)
 }

@@ -36,15 +36,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let probes = host.probes.get()?;
     let overlays = host.overlays.get();
     let capture = host.gossip_capture.get();
-    let nodes = overlays.as_ref().map(|overlays| by_node(overlays)).unwrap_or_default();
+    let nodes = overlays
+        .as_ref()
+        .map(|overlays| by_node(overlays))
+        .unwrap_or_default();
     for reach in by_peer(probes) {
         let addr = reach.peer.addr;
-        let heard = capture.as_ref().ok().copied().and_then(|seen| one_way_gossip(seen, addr));
+        let heard = capture
+            .as_ref()
+            .ok()
+            .copied()
+            .and_then(|seen| one_way_gossip(seen, addr));
         let echoes = nodes.iter().find(|node| node.node == addr);
         let echoes = echoes.filter(|node| node.is_silent() && one_way(node));
         let shut = is_shut(&reach);
         // A single layer has a separate finding.
-        let layers = usize::from(heard.is_some()) + usize::from(echoes.is_some()) + usize::from(shut);
+        let layers =
+            usize::from(heard.is_some()) + usize::from(echoes.is_some()) + usize::from(shut);
         if layers < 2 || heard.is_none() && echoes.is_none() {
             continue;
         }
@@ -53,7 +61,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let mut evidence = Vec::new();
         if let Some((seen, heard)) = heard {
             arriving.push("gossip datagrams");
-            let seconds = format!("{}.{}", seen.listened_ms / 1000, seen.listened_ms % 1000 / 100);
+            let seconds = format!(
+                "{}.{}",
+                seen.listened_ms / 1000,
+                seen.listened_ms % 1000 / 100
+            );
             let shown = format!(
                 "{GOSSIP_PORT}/udp with {addr}, captured for {seconds} s: {} received, {} sent ({} got no reply)",
                 heard.received, heard.sent, heard.unanswered
@@ -62,7 +74,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         if let (Some(node), Ok(overlays)) = (echoes, &overlays) {
             arriving.push("overlay packets");
-            evidence.extend(node.echoes.iter().map(|echo| Evidence::value(overlays, echo.describe())));
+            evidence.extend(
+                node.echoes
+                    .iter()
+                    .map(|echo| Evidence::value(overlays, echo.describe())),
+            );
         }
         evidence.push(Evidence::value(probes, reach.describe()));
         let lost = if shut { "no packet" } else { "no UDP packet" };
@@ -71,9 +87,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             arriving.join(" and "),
         );
         let mut evidence = evidence.into_iter();
-        let Some(first) = evidence.next() else { continue };
+        let Some(first) = evidence.next() else {
+            continue;
+        };
 
-        let finding = out.report(Subject::Link { from: here.clone(), to: to.clone() }, summary, first);
+        let finding = out.report(
+            Subject::Link {
+                from: here.clone(),
+                to: to.clone(),
+            },
+            summary,
+            first,
+        );
         evidence.fold(finding, Finding::with).remedy(
             remedy!("network/allow-packets-from-node", host, here, to).then([
                 run_on_peer(to.clone()),
@@ -95,7 +120,9 @@ fn is_shut(reach: &Reach<'_>) -> bool {
 }
 
 fn one_way(node: &NodeEchoes<'_>) -> bool {
-    [false, true].iter().any(|encrypted| node.path(*encrypted) == Some(EchoPath::OneWay))
+    [false, true]
+        .iter()
+        .any(|encrypted| node.path(*encrypted) == Some(EchoPath::OneWay))
 }
 
 fn one_way_gossip(

@@ -33,7 +33,9 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Without an advertised address, or if no interface holds it, the node moved: that is another finding.
     let info = host.info.get()?;
-    let Some(own) = info.swarm.node_addr else { return Ok(()) };
+    let Some(own) = info.swarm.node_addr else {
+        return Ok(());
+    };
     let interfaces = host.interfaces.get()?;
     if !interfaces.iter().any(|interface| interface.holds(own)) {
         return Ok(());
@@ -41,20 +43,32 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
     let ingress = networks.iter().filter(|network| network.ingress);
     let peers = ingress.flat_map(|network| network.peers.iter().flatten());
-    let shown =
-        |addr: IpAddr, name: &str| Evidence::value(networks, format!("ingress: peer {name} at {addr}"));
-    let mut others: BTreeMap<IpAddr, Evidence> =
-        peers.map(|peer| (peer.addr, shown(peer.addr, &peer.name))).collect();
+    let shown = |addr: IpAddr, name: &str| {
+        Evidence::value(networks, format!("ingress: peer {name} at {addr}"))
+    };
+    let mut others: BTreeMap<IpAddr, Evidence> = peers
+        .map(|peer| (peer.addr, shown(peer.addr, &peer.name)))
+        .collect();
     // If gossip does not know this node by its advertised address, it may know it by another one.
     if others.remove(&own).is_none() {
         others.clear();
     }
     // Gossip loses the other node after a while, and the list of managers stays.
-    for manager in info.swarm.managers.iter().filter(|manager| manager.node_id != info.swarm.node_id) {
+    for manager in info
+        .swarm
+        .managers
+        .iter()
+        .filter(|manager| manager.node_id != info.swarm.node_id)
+    {
         let addr = manager.addr.ip();
         if is_beside_own(host, addr)? {
-            let shown = format!("Swarm.RemoteManagers: {} at {}", manager.node_id, manager.addr);
-            others.entry(addr).or_insert_with(|| Evidence::value(info, shown));
+            let shown = format!(
+                "Swarm.RemoteManagers: {} at {}",
+                manager.node_id, manager.addr
+            );
+            others
+                .entry(addr)
+                .or_insert_with(|| Evidence::value(info, shown));
         }
     }
     for (addr, proof_of_owner) in others {
@@ -63,21 +77,38 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
         let held = |Address { addr: held, .. }: &&Address| *held == addr;
-        let taken = interfaces.iter().find_map(|one| Some((one, one.addresses.iter().find(held)?)));
-        let Some((interface, address)) = taken else { continue };
-        let owner = ctx.known_name(addr).map_or_else(|| "another node".to_owned(), |name| name.0);
+        let taken = interfaces
+            .iter()
+            .find_map(|one| Some((one, one.addresses.iter().find(held)?)));
+        let Some((interface, address)) = taken else {
+            continue;
+        };
+        let owner = ctx
+            .known_name(addr)
+            .map_or_else(|| "another node".to_owned(), |name| name.0);
         let name = &interface.name;
         let beside = is_beside_own(host, addr)?;
         let summary = if beside {
             format!("{name} of {} has {addr}, the address of {owner}", host.name)
         } else {
-            format!("{owner} advertises {addr}, but {name} of {} has the same address", host.name)
+            format!(
+                "{owner} advertises {addr}, but {name} of {} has the same address",
+                host.name
+            )
         };
         let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
         let finding = out.report(host, summary, proof);
-        finding.also_affects(Subject::Node(ctx.name_of(addr))).with(proof_of_owner);
+        finding
+            .also_affects(Subject::Node(ctx.name_of(addr)))
+            .with(proof_of_owner);
         finding.remedy(if beside {
-            remedy!("network/remove-duplicate-address", host, addr, prefix = address.prefix, name)
+            remedy!(
+                "network/remove-duplicate-address",
+                host,
+                addr,
+                prefix = address.prefix,
+                name
+            )
         } else {
             Remedy {
                 title: format!("Rejoin {owner} with an address that no other machine has").into(),

@@ -33,13 +33,26 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let reaches = by_peer(probes);
     let mut holders: BTreeMap<(&str, &str), Vec<&Neighbour>> = BTreeMap::new();
     for entry in neighbours.iter().filter(|entry| !entry.mac.is_empty()) {
-        holders.entry((&entry.interface, &entry.mac)).or_default().push(entry);
+        holders
+            .entry((&entry.interface, &entry.mac))
+            .or_default()
+            .push(entry);
     }
     // Without ARP the kernel uses the MAC address of the interface itself for every neighbour.
-    let resolves = |device: &str| !interfaces.iter().any(|one| one.name == device && one.no_arp);
-    for ((device, mac), entries) in holders.into_iter().filter(|((device, _), _)| resolves(device)) {
+    let resolves = |device: &str| {
+        !interfaces
+            .iter()
+            .any(|one| one.name == device && one.no_arp)
+    };
+    for ((device, mac), entries) in holders
+        .into_iter()
+        .filter(|((device, _), _)| resolves(device))
+    {
         // A router that answers ARP for all others, as in clouds, is not a clone.
-        if entries.iter().any(|entry| routes.iter().any(|route| route.gateway == Some(entry.addr))) {
+        if entries
+            .iter()
+            .any(|entry| routes.iter().any(|route| route.gateway == Some(entry.addr)))
+        {
             continue;
         }
         // A host that left the swarm and joined again is two peers with one address.
@@ -53,19 +66,30 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .filter(|reach| reach.host_answers())
             .map(|reach| ctx.name_of_peer(reach.peer))
             .collect();
-        peers.retain(|reach| reach.host_answers() || !answering.contains(&ctx.name_of_peer(reach.peer)));
-        let own = interfaces.iter().any(|one| one.name == device && one.mac == mac);
+        peers.retain(|reach| {
+            reach.host_answers() || !answering.contains(&ctx.name_of_peer(reach.peer))
+        });
+        let own = interfaces
+            .iter()
+            .any(|one| one.name == device && one.mac == mac);
         let lost = peers.iter().any(|reach| reach.is_lossy());
         if peers.is_empty() || !own && (peers.len() < 2 || !lost) {
             continue;
         }
-        let names: Vec<_> = peers.iter().map(|reach| ctx.name_of_peer(reach.peer)).collect();
+        let names: Vec<_> = peers
+            .iter()
+            .map(|reach| ctx.name_of_peer(reach.peer))
+            .collect();
         let mut all: Vec<_> = names.iter().map(ToString::to_string).collect();
         all.extend(own.then(|| format!("{} (this node)", host.name)));
         let summary = format!("{} have the same MAC address {mac}", all.join(" and "));
         let shown = |entry: &&Neighbour| format!("{} dev {device} lladdr {mac}", entry.addr);
         let shown = entries.iter().map(shown).collect::<Vec<_>>().join("; ");
-        let subject = Subject::Node(if own { host.name.clone() } else { names[0].clone() });
+        let subject = Subject::Node(if own {
+            host.name.clone()
+        } else {
+            names[0].clone()
+        });
         let finding = out.report(subject, summary, Evidence::value(neighbours, shown));
         finding.also_affects_all(names.iter().map(|name| Subject::Node(name.clone())));
         if own {
@@ -73,7 +97,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         } else {
             finding.confidence(Confidence::Medium);
         }
-        finding.remedy(remedy!("network/change-mac-address", names[0].clone(), all = all.join(", ")));
+        finding.remedy(remedy!(
+            "network/change-mac-address",
+            names[0].clone(),
+            all = all.join(", ")
+        ));
     }
     Ok(())
 }

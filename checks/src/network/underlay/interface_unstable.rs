@@ -46,7 +46,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let now = log.now(ctx.snapshot.taken);
     let mut events: BTreeMap<(String, Kind), Vec<&Line>> = BTreeMap::new();
     for line in &log.lines {
-        let Some(at) = line.at.filter(|at| now.duration_since(*at) <= freshness::EVENT) else { continue };
+        let Some(at) = line
+            .at
+            .filter(|at| now.duration_since(*at) <= freshness::EVENT)
+        else {
+            continue;
+        };
         let Some(key) = event(line) else { continue };
         let lines = events.entry(key).or_default();
         let last = lines.last().and_then(|last| last.at);
@@ -54,9 +59,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             lines.push(line);
         }
     }
-    for ((name, event), lines) in events.into_iter().filter(|(_, lines)| !log.shows_less(lines.len(), EVENTS))
+    for ((name, event), lines) in events
+        .into_iter()
+        .filter(|(_, lines)| !log.shows_less(lines.len(), EVENTS))
     {
-        let (Some(first), Some(last)) = (lines.first(), lines.last()) else { continue };
+        let (Some(first), Some(last)) = (lines.first(), lines.last()) else {
+            continue;
+        };
         let times = lines.len();
 
         let remedy = match event {
@@ -68,7 +77,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             host.name,
             event.cause()
         );
-        let finding = out.report(host, summary, Evidence::log(log, last)).counts_lines("");
+        let finding = out
+            .report(host, summary, Evidence::log(log, last))
+            .counts_lines("");
         finding.with(Evidence::log(log, first)).remedy(remedy);
         if !carries_the_swarm(host, &name) {
             finding.severity(Severity::Warning);
@@ -79,8 +90,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Whether the swarm may use the interface: not if it has an address, and another interface has that of the node.
 fn carries_the_swarm(host: &Host, name: &str) -> bool {
-    let (Ok(interfaces), Ok(info)) = (host.interfaces.get(), host.info.get()) else { return true };
-    let Some(advertised) = info.swarm.node_addr else { return true };
+    let (Ok(interfaces), Ok(info)) = (host.interfaces.get(), host.info.get()) else {
+        return true;
+    };
+    let Some(advertised) = info.swarm.node_addr else {
+        return true;
+    };
     let one = interfaces.iter().find(|interface| interface.name == name);
     // A member of a bond or of a bridge has no address.
     one.is_none_or(|one| one.addresses.is_empty() || one.holds(advertised))
@@ -96,27 +111,66 @@ mod tests {
         let written = "2026-11-22T22:00:00Z".parse().unwrap();
         let of = |message: &str| {
             let text = format!("Nov 22 21:00:00 node1 kernel: [ 4711.123456] {message}\n");
-            let log = read("messages", &text, &Reading { written, offset_seconds: 0, since: None });
+            let log = read(
+                "messages",
+                &text,
+                &Reading {
+                    written,
+                    offset_seconds: 0,
+                    since: None,
+                },
+            );
             log.lines.first().and_then(event)
         };
         for (message, name, event) in [
-            ("e1000e 0000:00:1f.6 eno1: Detected Hardware Unit Hang:", "eno1", Kind::InterfaceHang),
-            ("e1000 0000:00:03.0 enp0s3: Detected Tx Unit Hang", "enp0s3", Kind::InterfaceHang),
-            ("e1000e 0000:00:1f.6 eno1: Reset adapter unexpectedly", "eno1", Kind::InterfaceHang),
-            ("NETDEV WATCHDOG: eth0 (e1000e): transmit queue 0 timed out", "eth0", Kind::InterfaceHang),
+            (
+                "e1000e 0000:00:1f.6 eno1: Detected Hardware Unit Hang:",
+                "eno1",
+                Kind::InterfaceHang,
+            ),
+            (
+                "e1000 0000:00:03.0 enp0s3: Detected Tx Unit Hang",
+                "enp0s3",
+                Kind::InterfaceHang,
+            ),
+            (
+                "e1000e 0000:00:1f.6 eno1: Reset adapter unexpectedly",
+                "eno1",
+                Kind::InterfaceHang,
+            ),
+            (
+                "NETDEV WATCHDOG: eth0 (e1000e): transmit queue 0 timed out",
+                "eth0",
+                Kind::InterfaceHang,
+            ),
             (
                 "r8169 0000:02:00.0 enp2s0: NETDEV WATCHDOG: CPU: 3: transmit queue 0 timed out 5012 ms",
                 "enp2s0",
                 Kind::InterfaceHang,
             ),
-            ("igb 0000:01:00.0 eno1: igb: eno1 NIC Link is Down", "eno1", Kind::LinkLost),
-            ("tg3 0000:02:00.0 eth0: Link is down", "eth0", Kind::LinkLost),
-            ("mlx5_core 0000:03:00.0 ens1f0np0: Link down", "ens1f0np0", Kind::LinkLost),
+            (
+                "igb 0000:01:00.0 eno1: igb: eno1 NIC Link is Down",
+                "eno1",
+                Kind::LinkLost,
+            ),
+            (
+                "tg3 0000:02:00.0 eth0: Link is down",
+                "eth0",
+                Kind::LinkLost,
+            ),
+            (
+                "mlx5_core 0000:03:00.0 ens1f0np0: Link down",
+                "ens1f0np0",
+                Kind::LinkLost,
+            ),
             ("ens192: NIC Link is Down", "ens192", Kind::LinkLost),
         ] {
             assert_eq!(of(message), Some((name.to_owned(), event)), "{message}");
         }
         assert_eq!(of("br0: port 2(veth0) entered disabled state"), None);
-        assert_eq!(of("e1000e 0000:00:1f.6 eno1: NIC Link is Up 1000 Mbps Full Duplex"), None);
+        assert_eq!(
+            of("e1000e 0000:00:1f.6 eno1: NIC Link is Up 1000 Mbps Full Duplex"),
+            None
+        );
     }
 }

@@ -32,9 +32,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let paths = paths(host)?;
     let slow = paths.iter().filter_map(|path| {
         let (_, burst) = path.bursts().max_by_key(|(_, burst)| burst.rtt_us)?;
-        let severity = if burst.rtt_us >= PROBE_TIMEOUT_US { Severity::Error } else { Severity::Warning };
-        burst.is_slow().then_some(Affected { path, burst, severity })
+        let severity = if burst.rtt_us >= PROBE_TIMEOUT_US {
+            Severity::Error
+        } else {
+            Severity::Warning
+        };
+        burst.is_slow().then_some(Affected {
+            path,
+            burst,
+            severity,
+        })
     });
-    report(host, ctx, paths.len(), &slow.collect::<Vec<_>>(), ("take too long", "latency"), out);
+    report(
+        host,
+        ctx,
+        paths.len(),
+        &slow.collect::<Vec<_>>(),
+        ("take too long", "latency"),
+        out,
+    );
     host.overlays.get().map(drop)
 }

@@ -34,11 +34,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let probes = host.probes.get()?;
     note_untested(host, probes, |peer| peer.manager_port, out);
     let reaches = by_peer(probes);
-    let is_manager = |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(ctx, reach.peer);
+    let is_manager =
+        |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(ctx, reach.peer);
     let managers: Vec<_> = reaches.iter().filter(is_manager).collect();
     let mut blocked: BTreeMap<u16, Vec<_>> = BTreeMap::new();
     for reach in &managers {
-        let (Some(outcome), Some(port)) = (reach.manager(), reach.peer.manager_port) else { continue };
+        let (Some(outcome), Some(port)) = (reach.manager(), reach.peer.manager_port) else {
+            continue;
+        };
         // The engine runs, and this port alone takes no connection.
         let is_refused = matches!(outcome, Outcome::Refused { .. }) && reach.engine_answers();
         if reach.is_blocked(outcome) || is_refused && !is_being_promoted(ctx, reach.peer) {
@@ -46,7 +49,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     for (port, blocked) in blocked {
-        report(host, ctx, port, managers.len(), &blocked, |it| finish_join(it, host), out);
+        report(
+            host,
+            ctx,
+            port,
+            managers.len(),
+            &blocked,
+            |it| finish_join(it, host),
+            out,
+        );
     }
     Ok(())
 }
@@ -54,23 +65,44 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// An engine that has given up a join does not try again when the port opens. A promoted node does, and must not be restarted
 /// meanwhile: raft counts it before it has a log.
 fn finish_join(mut remedy: Remedy, host: &Host) -> Remedy {
-    let has_given_up = host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Error);
+    let has_given_up = host
+        .info
+        .get()
+        .is_ok_and(|info| info.swarm.state == LocalState::Error);
     let state = host.swarm_state.get().ok().and_then(|it| it.value.as_ref());
-    let Some(join) = state.filter(|state| has_given_up && state.join_in_progress) else { return remedy };
-    remedy.impact = format!("Leaving deletes the swarm state of the failed join on {}.", host.name).into();
-    remedy.then(join_again(host, true, join.remote_addr.parse().ok(), was_manager(host)))
+    let Some(join) = state.filter(|state| has_given_up && state.join_in_progress) else {
+        return remedy;
+    };
+    remedy.impact = format!(
+        "Leaving deletes the swarm state of the failed join on {}.",
+        host.name
+    )
+    .into();
+    remedy.then(join_again(
+        host,
+        true,
+        join.remote_addr.parse().ok(),
+        was_manager(host),
+    ))
 }
 
 /// Whether a promotion is under way, so that nothing listens on the port for a moment.
 fn is_being_promoted(ctx: &CheckContext<'_>, peer: &Peer) -> bool {
-    let Some(Ok(Some(node))) = peer.node_id.as_ref().map(|id| ctx.node(id)) else { return false };
+    let Some(Ok(Some(node))) = peer.node_id.as_ref().map(|id| ctx.node(id)) else {
+        return false;
+    };
     node.wants_manager && node.manager.is_none()
 }
 
 /// Whether the host left as a manager and joined again as a worker, so that nothing has to listen on the port.
 fn is_stale_entry(ctx: &CheckContext<'_>, peer: &Peer) -> bool {
-    let Ok(nodes) = ctx.snapshot.nodes.get() else { return false };
+    let Ok(nodes) = ctx.snapshot.nodes.get() else {
+        return false;
+    };
     let addr = |node: &Node| Some(node.manager.as_ref()?.addr?.ip());
-    let mut there = nodes.iter().filter(|node| addr(node) == Some(peer.addr)).peekable();
+    let mut there = nodes
+        .iter()
+        .filter(|node| addr(node) == Some(peer.addr))
+        .peekable();
     there.peek().is_some() && there.all(|node| replacement(node, nodes).is_some())
 }

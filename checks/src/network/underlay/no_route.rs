@@ -48,13 +48,31 @@ enum Reason<'a> {
     ArpIgnored(&'a str),
     /// A route leads away from the interface on the network of the peer. `replaced` is the route of that interface, if
     /// it is missing.
-    Elsewhere { route: String, direct: &'a str, replaced: Option<String> },
+    Elsewhere {
+        route: String,
+        direct: &'a str,
+        replaced: Option<String>,
+    },
     /// A policy rule rejects or drops the packets.
-    Rule { kind: RouteKind, priority: u32, selector: String },
+    Rule {
+        kind: RouteKind,
+        priority: u32,
+        selector: String,
+    },
     /// A policy rule looks up a table whose route leads away from the interface on the network of the peer.
-    Table { number: u32, rule: String, route: String, direct: &'a str, network: String },
+    Table {
+        number: u32,
+        rule: String,
+        route: String,
+        direct: &'a str,
+        network: String,
+    },
     /// A route rejects or drops the packets.
-    Refuses { kind: RouteKind, network: IpAddr, prefix: u8 },
+    Refuses {
+        kind: RouteKind,
+        network: IpAddr,
+        prefix: u8,
+    },
     /// The kernel drops the packets, and the main table does not show the route that does it.
     Blackhole,
     /// There is no route; with the one that the interface on the network of the peer should have.
@@ -70,21 +88,40 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let mut cases: BTreeMap<Reason<'_>, Vec<Reach<'_>>> = BTreeMap::new();
     // Bundles of older versions lack the rules.
     let rules = host.policy_rules.get();
-    let rejecting: Vec<_> =
-        rules.iter().flat_map(|rules| &rules.value).filter(|it| !it.is_by_flow()).collect();
+    let rejecting: Vec<_> = rules
+        .iter()
+        .flat_map(|rules| &rules.value)
+        .filter(|it| !it.is_by_flow())
+        .collect();
     let sysctls = host.sysctls.get();
     // The kernel uses the larger of both values.
     let ignores_arp = |name: &str| {
-        let value = |name: &str| sysctls.as_ref().ok()?.value(&format!("net.ipv4.conf.{name}.arp_ignore"));
+        let value = |name: &str| {
+            sysctls
+                .as_ref()
+                .ok()?
+                .value(&format!("net.ipv4.conf.{name}.arp_ignore"))
+        };
         value("all").max(value(name)) == Some(ARP_IGNORED)
     };
     for reach in by_peer(probes) {
         // A rule for one source address leaves packets from others alone.
-        let by_rule = rejecting.iter().find_map(|rule| by_rule(&reach, rule, interfaces));
-        let reason =
-            by_rule.or_else(|| rejecting.iter().find_map(|rule| by_table(&reach, rule, interfaces))).or_else(
-                || if reach.host_answers() { None } else { reason(&reach, routes, interfaces, &ignores_arp) },
-            );
+        let by_rule = rejecting
+            .iter()
+            .find_map(|rule| by_rule(&reach, rule, interfaces));
+        let reason = by_rule
+            .or_else(|| {
+                rejecting
+                    .iter()
+                    .find_map(|rule| by_table(&reach, rule, interfaces))
+            })
+            .or_else(|| {
+                if reach.host_answers() {
+                    None
+                } else {
+                    reason(&reach, routes, interfaces, &ignores_arp)
+                }
+            });
         if let Some(reason) = reason {
             cases.entry(reason).or_default().push(reach);
         } else if !reach.host_answers()
@@ -94,7 +131,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     for (reason, cut) in &cases {
-        let names: Vec<NodeName> = cut.iter().map(|reach| ctx.name_of_peer(reach.peer)).collect();
+        let names: Vec<NodeName> = cut
+            .iter()
+            .map(|reach| ctx.name_of_peer(reach.peer))
+            .collect();
         let list = joined(names.iter());
         let summary = format!("{} has no route to {list}: {}", host.name, describe(reason));
         let Some(first) = cut.first() else { continue };
@@ -120,35 +160,61 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 /// The rule, if it applies to packets from here to the peer and the kernel answered as for such a rule.
-fn by_rule<'a>(reach: &Reach<'_>, rule: &PolicyRule, interfaces: &[Interface]) -> Option<Reason<'a>> {
+fn by_rule<'a>(
+    reach: &Reach<'_>,
+    rule: &PolicyRule,
+    interfaces: &[Interface],
+) -> Option<Reason<'a>> {
     let to = rule.to.as_ref().is_none_or(|to| to.covers(reach.peer.addr));
     let own = || interfaces.iter().flat_map(|one| &one.addresses);
-    let from = rule.from.as_ref().is_none_or(|from| own().any(|address| from.covers(address.addr)));
+    let from = rule
+        .from
+        .as_ref()
+        .is_none_or(|from| own().any(|address| from.covers(address.addr)));
     if !to || !from || !refused(reach, &[rule.errno()?]) {
         return None;
     }
-    Some(Reason::Rule { kind: rule.kind, priority: rule.priority, selector: selector(rule) })
+    Some(Reason::Rule {
+        kind: rule.kind,
+        priority: rule.priority,
+        selector: selector(rule),
+    })
 }
 
 /// The selector of a rule as `ip rule` takes it.
 fn selector(rule: &PolicyRule) -> String {
     let part = |name: &str, address: &Option<Address>| {
-        address.as_ref().map(|address| format!("{name} {}/{}", address.addr, address.prefix))
+        address
+            .as_ref()
+            .map(|address| format!("{name} {}/{}", address.addr, address.prefix))
     };
-    [part("from", &rule.from), part("to", &rule.to)].into_iter().flatten().collect::<Vec<_>>().join(" ")
+    [part("from", &rule.from), part("to", &rule.to)]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// The table of the rule, if no connection to the peer gets an answer and the table leads its packets away from the network of the
 /// peer. An echo may still be answered: the kernel chooses its route before its source address.
-fn by_table<'a>(reach: &Reach<'_>, rule: &PolicyRule, interfaces: &'a [Interface]) -> Option<Reason<'a>> {
+fn by_table<'a>(
+    reach: &Reach<'_>,
+    rule: &PolicyRule,
+    interfaces: &'a [Interface],
+) -> Option<Reason<'a>> {
     let table = rule.table.as_ref()?;
     let peer = reach.peer.addr;
-    let direct = interfaces.iter().find(|one| one.up && one.addresses.iter().any(|own| own.covers(peer)))?;
+    let direct = interfaces
+        .iter()
+        .find(|one| one.up && one.addresses.iter().any(|own| own.covers(peer)))?;
     let own = direct.addresses.iter().find(|own| own.covers(peer))?;
     let applies = rule.to.as_ref().is_none_or(|to| to.covers(peer))
         && rule.from.as_ref().is_none_or(|from| from.covers(own.addr));
     let route = Route::to(peer, &table.routes)?;
-    let lost = matches!(reach.gossip(), Some(Outcome::Filtered | Outcome::Unreachable { .. }));
+    let lost = matches!(
+        reach.gossip(),
+        Some(Outcome::Filtered | Outcome::Unreachable { .. })
+    );
     (applies && lost && leads_away(route, direct)).then(|| Reason::Table {
         number: table.number,
         rule: format!("priority {} {}", rule.priority, selector(rule)),
@@ -178,23 +244,45 @@ fn reason<'a>(
     let in_its_network = |one: &&Interface| one.addresses.iter().any(|own| own.covers(peer));
     match best {
         Some(route) if !route.kind.leads() => {
-            let Route { kind, network, prefix, .. } = route;
+            let Route {
+                kind,
+                network,
+                prefix,
+                ..
+            } = route;
             let errno = kind.errno()?;
-            refused(&[errno]).then_some(Reason::Refuses { kind: *kind, network: *network, prefix: *prefix })
+            refused(&[errno]).then_some(Reason::Refuses {
+                kind: *kind,
+                network: *network,
+                prefix: *prefix,
+            })
         }
         Some(route) => {
             let has_route = |one: &&Interface| route.interface.as_ref() == Some(&one.name);
             let interface = interfaces.iter().find(has_route);
-            let direct = interfaces.iter().filter(|one| one.up && one.running).find(in_its_network);
+            let direct = interfaces
+                .iter()
+                .filter(|one| one.up && one.running)
+                .find(in_its_network);
             if let Some(direct) = direct.filter(|direct| leads_away(route, direct)) {
                 let replaced = replaced(route, direct, routes);
-                return Some(Reason::Elsewhere { route: shown(route), direct: &direct.name, replaced });
+                return Some(Reason::Elsewhere {
+                    route: shown(route),
+                    direct: &direct.name,
+                    replaced,
+                });
             }
             let takes_packets = |one: &&Interface| matches!(one.kind.as_str(), "bridge" | "bond");
-            let master = interface
-                .and_then(|one| interfaces.iter().find(|interface| Some(interface.index) == one.master));
+            let master = interface.and_then(|one| {
+                interfaces
+                    .iter()
+                    .find(|interface| Some(interface.index) == one.master)
+            });
             if let Some((one, master)) = interface.zip(master.filter(takes_packets)) {
-                return Some(Reason::Port { name: &one.name, of: &master.name });
+                return Some(Reason::Port {
+                    name: &one.name,
+                    of: &master.name,
+                });
             }
             match interface {
                 Some(one) if one.no_arp && route.gateway.is_none() && !one.mac.is_empty() => {
@@ -212,7 +300,13 @@ fn reason<'a>(
                 Some(one) => Some(Reason::Down(&one.name)),
                 None => Some(Reason::Missing(interfaces.iter().find_map(|one| {
                     let own = one.addresses.iter().find(|own| own.covers(peer))?;
-                    Some(format!("{}/{} dev {} src {}", own.network(), own.prefix, one.name, own.addr))
+                    Some(format!(
+                        "{}/{} dev {} src {}",
+                        own.network(),
+                        own.prefix,
+                        one.name,
+                        own.addr
+                    ))
                 }))),
             }
         }
@@ -227,10 +321,18 @@ fn leads_away(route: &Route, direct: &Interface) -> bool {
 
 /// The route of the interface to its own network, if this route took its place.
 fn replaced(route: &Route, direct: &Interface, routes: &[Route]) -> Option<String> {
-    let Route { network, prefix, .. } = route;
-    let own = direct.addresses.iter().find(|own| own.prefix == *prefix && own.covers(*network))?;
+    let Route {
+        network, prefix, ..
+    } = route;
+    let own = direct
+        .addresses
+        .iter()
+        .find(|own| own.prefix == *prefix && own.covers(*network))?;
     let same_network = |other: &&Route| other.network == *network && other.prefix == *prefix;
-    let is_there = routes.iter().filter(same_network).any(|other| !leads_away(other, direct));
+    let is_there = routes
+        .iter()
+        .filter(same_network)
+        .any(|other| !leads_away(other, direct));
     (!is_there).then(|| format!("{network}/{prefix} dev {} src {}", direct.name, own.addr))
 }
 
@@ -248,7 +350,9 @@ fn describe(reason: &Reason<'_>) -> String {
         Reason::NoCarrier(name) => format!("interface {name} of the route has no carrier"),
         Reason::NoArp(name) => format!("ARP is off on interface {name}"),
         Reason::Port { name, of } => {
-            format!("{name} has the address and is a port of {of}, which takes its incoming packets")
+            format!(
+                "{name} has the address and is a port of {of}, which takes its incoming packets"
+            )
         }
         Reason::ArpIgnored(name) => {
             format!("the kernel answers no ARP request on {name} (arp_ignore is {ARP_IGNORED})")
@@ -256,16 +360,35 @@ fn describe(reason: &Reason<'_>) -> String {
         Reason::Elsewhere { route, direct, .. } => {
             format!("the route `{route}` leads away from {direct}, which is on their network")
         }
-        Reason::Refuses { kind, network, prefix } => {
+        Reason::Refuses {
+            kind,
+            network,
+            prefix,
+        } => {
             format!("there is a route `{} {network}/{prefix}`", kind.as_str())
         }
-        Reason::Rule { kind, priority, selector } => {
-            format!("there is a policy rule `{priority}: {selector} {}`", kind.as_str())
+        Reason::Rule {
+            kind,
+            priority,
+            selector,
+        } => {
+            format!(
+                "there is a policy rule `{priority}: {selector} {}`",
+                kind.as_str()
+            )
         }
-        Reason::Table { number, rule, route, direct, .. } => format!(
+        Reason::Table {
+            number,
+            rule,
+            route,
+            direct,
+            ..
+        } => format!(
             "the policy rule `{rule}` looks up table {number}, whose route `{route}` leads away from {direct}, which is on their network"
         ),
-        Reason::Blackhole => "the kernel drops the packets (EINVAL), as for a blackhole route".to_owned(),
+        Reason::Blackhole => {
+            "the kernel drops the packets (EINVAL), as for a blackhole route".to_owned()
+        }
         Reason::Missing(_) => "no route matches and there is no default route".to_owned(),
     }
 }
@@ -277,18 +400,60 @@ fn remedy(reason: &Reason<'_>, node: &NodeName) -> Remedy {
         Reason::NoArp(name) => remedy!("network/enable-arp", node, name),
         Reason::Port { name, of } => remedy!("network/release-interface", node, name, of),
         Reason::ArpIgnored(name) => remedy!("network/answer-arp", node, name),
-        Reason::Elsewhere { route, replaced: Some(replaced), .. } => {
-            remedy!("network/replace-route", node, shell_route = route, shell_replaced = replaced)
+        Reason::Elsewhere {
+            route,
+            replaced: Some(replaced),
+            ..
+        } => {
+            remedy!(
+                "network/replace-route",
+                node,
+                shell_route = route,
+                shell_replaced = replaced
+            )
         }
-        Reason::Elsewhere { route, .. } => remedy!("network/delete-route", node, shell_route = route),
-        Reason::Refuses { kind, network, prefix } => {
-            remedy!("network/delete-rejecting-route", node, kind = kind.as_str(), network, prefix)
+        Reason::Elsewhere { route, .. } => {
+            remedy!("network/delete-route", node, shell_route = route)
         }
-        Reason::Rule { kind, priority, selector } => {
-            remedy!("network/delete-rule", node, priority, shell_selector = selector, kind = kind.as_str())
+        Reason::Refuses {
+            kind,
+            network,
+            prefix,
+        } => {
+            remedy!(
+                "network/delete-rejecting-route",
+                node,
+                kind = kind.as_str(),
+                network,
+                prefix
+            )
         }
-        Reason::Table { number, direct, network, .. } => {
-            remedy!("network/add-table-route", node, network, shell_direct = direct, number)
+        Reason::Rule {
+            kind,
+            priority,
+            selector,
+        } => {
+            remedy!(
+                "network/delete-rule",
+                node,
+                priority,
+                shell_selector = selector,
+                kind = kind.as_str()
+            )
+        }
+        Reason::Table {
+            number,
+            direct,
+            network,
+            ..
+        } => {
+            remedy!(
+                "network/add-table-route",
+                node,
+                network,
+                shell_direct = direct,
+                number
+            )
         }
         Reason::Blackhole => remedy!("network/find-blackhole", node),
         Reason::Missing(Some(route)) => remedy!("network/add-route", node, shell_route = route),

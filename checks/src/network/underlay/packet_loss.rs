@@ -36,11 +36,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if path.reach.looks_stopped() {
             return None;
         }
-        let (_, burst) = path.bursts().max_by_key(|(_, burst)| burst.loss_percent())?;
-        let severity =
-            if burst.loss_percent() >= SEVERE_PERCENT { Severity::Error } else { Severity::Warning };
-        ctx.thresholds.is_lossy(burst).then_some(Affected { path, burst, severity })
+        let (_, burst) = path
+            .bursts()
+            .max_by_key(|(_, burst)| burst.loss_percent())?;
+        let severity = if burst.loss_percent() >= SEVERE_PERCENT {
+            Severity::Error
+        } else {
+            Severity::Warning
+        };
+        ctx.thresholds.is_lossy(burst).then_some(Affected {
+            path,
+            burst,
+            severity,
+        })
     });
-    report(host, ctx, paths.len(), &lossy.collect::<Vec<_>>(), ("are lost", "packet loss"), out);
+    report(
+        host,
+        ctx,
+        paths.len(),
+        &lossy.collect::<Vec<_>>(),
+        ("are lost", "packet loss"),
+        out,
+    );
     host.overlays.get().map(drop)
 }

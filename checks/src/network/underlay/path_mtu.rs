@@ -4,7 +4,9 @@ use swarm_facts::network::Network;
 use swarm_facts::overlay::{Limit, Overlay};
 use swarm_model::links::extent::{ends, grouped};
 use swarm_model::links::open_port::run_on_peer;
-use swarm_model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, probed_overlays, underlay};
+use swarm_model::links::overlay_echo::{
+    NodeEchoes, OverlayEcho, by_node, probed_overlays, underlay,
+};
 use swarm_model::remedies::remove_network::{about_services, create_again_in_use};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Target};
 
@@ -67,13 +69,30 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         );
         let finding = out
             .report(subject, summary, Evidence::value(overlays, echo.describe()))
-            .with_all(echo.describe_sizes().map(|shown| Evidence::value(overlays, shown)))
-            .with_all(underlay.map(|it| Evidence::value(interfaces, format!("{}: mtu {}", it.name, it.mtu))))
-            .with_all(group[1..].iter().map(|(_, echo, _)| Evidence::value(overlays, echo.describe())));
+            .with_all(
+                echo.describe_sizes()
+                    .map(|shown| Evidence::value(overlays, shown)),
+            )
+            .with_all(
+                underlay
+                    .map(|it| Evidence::value(interfaces, format!("{}: mtu {}", it.name, it.mtu))),
+            )
+            .with_all(
+                group[1..]
+                    .iter()
+                    .map(|(_, echo, _)| Evidence::value(overlays, echo.describe())),
+            );
         if limit.reported {
             finding.severity(Severity::Warning);
         }
-        finding.remedy(remedy(host, &echo, limit, underlay, &too_large(&nodes), ctx));
+        finding.remedy(remedy(
+            host,
+            &echo,
+            limit,
+            underlay,
+            &too_large(&nodes),
+            ctx,
+        ));
     }
     Ok(())
 }
@@ -93,9 +112,20 @@ fn too_large<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
 
 /// An overlay with another MTU.
 fn with_mtu(host: &Host, overlay: &Overlay, mtu: u32) -> Network {
-    let listed = host.networks.get().ok().and_then(|all| all.iter().find(|it| it.id == overlay.id).cloned());
+    let listed = host
+        .networks
+        .get()
+        .ok()
+        .and_then(|all| all.iter().find(|it| it.id == overlay.id).cloned());
     let (name, ingress, encrypted) = (overlay.name.clone(), overlay.ingress, overlay.encrypted);
-    Network { id: overlay.id.clone(), name, ingress, encrypted, mtu: Some(mtu), ..listed.unwrap_or_default() }
+    Network {
+        id: overlay.id.clone(),
+        name,
+        ingress,
+        encrypted,
+        mtu: Some(mtu),
+        ..listed.unwrap_or_default()
+    }
 }
 
 fn remedy(
@@ -107,19 +137,36 @@ fn remedy(
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     let wanted = echo.plane.mtu + OVERHEAD;
-    let names: Vec<&str> = overlays.iter().map(|overlay| overlay.name.as_str()).collect();
+    let names: Vec<&str> = overlays
+        .iter()
+        .map(|overlay| overlay.name.as_str())
+        .collect();
     let mut steps = Vec::new();
     let narrow = underlay.filter(|interface| interface.mtu < wanted);
     let raise = match narrow {
-        Some(Interface { name, mtu, .. }) => step!("network/raise-interface-mtu", host, name, mtu, wanted),
-        None => step!("network/find-narrow-path", host, wanted, size = wanted - 28, addr = echo.peer.node),
+        Some(Interface { name, mtu, .. }) => {
+            step!("network/raise-interface-mtu", host, name, mtu, wanted)
+        }
+        None => step!(
+            "network/find-narrow-path",
+            host,
+            wanted,
+            size = wanted - 28,
+            addr = echo.peer.node
+        ),
     };
     if let Some(passes) = limit.passes {
-        let wanted: Vec<_> =
-            overlays.iter().map(|overlay| with_mtu(host, overlay, passes + OVERHEAD)).collect();
+        let wanted: Vec<_> = overlays
+            .iter()
+            .map(|overlay| with_mtu(host, overlay, passes + OVERHEAD))
+            .collect();
         steps.push(
-            step!("network/lower-network-mtu", Target::AnyManager, services = about_services(ctx))
-                .running(create_again_in_use(&wanted, ctx)),
+            step!(
+                "network/lower-network-mtu",
+                Target::AnyManager,
+                services = about_services(ctx)
+            )
+            .running(create_again_in_use(&wanted, ctx)),
         );
     }
     // The other node sees its own interface.
@@ -133,9 +180,18 @@ fn remedy(
     let other = steps.split_off(steps.len().min(1));
     steps.extend(other.into_iter().map(Step::instead));
     // A path that drops large packets in silence also stops the sessions, without which no node gets its tasks back.
-    let silent = if narrow.is_none() && !limit.reported { underlay.zip(limit.passes) } else { None };
+    let silent = if narrow.is_none() && !limit.reported {
+        underlay.zip(limit.passes)
+    } else {
+        None
+    };
     let first = silent.map(|(it, passes)| {
-        step!("network/lower-interface-mtu", Target::EachNode, interface = it.name, mtu = passes + OVERHEAD)
+        step!(
+            "network/lower-interface-mtu",
+            Target::EachNode,
+            interface = it.name,
+            mtu = passes + OVERHEAD
+        )
     });
     // Tasks reach the outside through docker_gwbridge, which keeps its MTU whatever the overlays have.
     let outside = narrow
@@ -143,11 +199,24 @@ fn remedy(
         .map(|_| remedy!("network/clamp-tcp-mss", host).steps);
     let main = steps.len().min(1);
     steps.splice(main..main, outside.unwrap_or_default());
-    remedy!("network/align-mtu", host, names = names.join(", ")).then(first).then(steps)
+    remedy!("network/align-mtu", host, names = names.join(", "))
+        .then(first)
+        .then(steps)
 }
 
 fn is_tunnel(interface: &Interface) -> bool {
-    let by_kind = ["wireguard", "tun", "gre", "gretap", "ipip", "sit", "vti", "xfrm", "ppp"];
+    let by_kind = [
+        "wireguard",
+        "tun",
+        "gre",
+        "gretap",
+        "ipip",
+        "sit",
+        "vti",
+        "xfrm",
+        "ppp",
+    ];
     let by_name = ["wg", "tun", "tap", "tailscale", "zt", "ppp"];
-    by_kind.contains(&interface.kind.as_str()) || by_name.iter().any(|name| interface.name.starts_with(name))
+    by_kind.contains(&interface.kind.as_str())
+        || by_name.iter().any(|name| interface.name.starts_with(name))
 }

@@ -41,8 +41,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let nodes = ctx.snapshot.nodes.get();
     // Absent for nodes behind a router and in bundles of older versions.
     let neighbours = host.neighbours.get();
-    let is_worker = nodes.as_ref().is_err_and(|gap| matches!(gap.why, GapReason::NotApplicable { .. }));
-    let knows_no_manager = is_worker && Managers::seen_from(host, 0).is_ok_and(|seen| seen.present() == 0);
+    let is_worker = nodes
+        .as_ref()
+        .is_err_and(|gap| matches!(gap.why, GapReason::NotApplicable { .. }));
+    let knows_no_manager =
+        is_worker && Managers::seen_from(host, 0).is_ok_and(|seen| seen.present() == 0);
     for reach in by_peer(probes) {
         // A peer that only gossip remembers was removed or has another address now; otherwise the node list has it.
         if nodes.is_ok() && reach.peer.node_id.is_none() {
@@ -61,9 +64,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let known = |neighbour: &&Neighbour| {
             neighbour.addr == reach.peer.addr && neighbour.state != NeighbourState::Stale
         };
-        let entry =
-            if refused { None } else { neighbours.as_ref().ok().and_then(|all| all.iter().find(known)) };
-        let through = if entry.is_none() && !refused { joined_through(host, &reach) } else { None };
+        let entry = if refused {
+            None
+        } else {
+            neighbours
+                .as_ref()
+                .ok()
+                .and_then(|all| all.iter().find(known))
+        };
+        let through = if entry.is_none() && !refused {
+            joined_through(host, &reach)
+        } else {
+            None
+        };
         let (summary, mut remedy) = if refused
             && knows_no_manager
             && reach.peer.manager_port.is_some()
@@ -92,23 +105,37 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         } else {
             let nothing = format!("{to} does not answer on its swarm ports or to any other probe");
             let in_gossip = is_in_gossip(host, &reach).unwrap_or(false);
-            let is_rejected = matches!(reach.gossip(), Some(Outcome::Unreachable { errno: EHOSTUNREACH }))
-                && reach.outcomes().any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
+            let is_rejected = matches!(
+                reach.gossip(),
+                Some(Outcome::Unreachable {
+                    errno: EHOSTUNREACH
+                })
+            ) && reach
+                .outcomes()
+                .any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
             match entry.map(|entry| entry.state) {
                 Some(NeighbourState::Failed) => (
-                    format!("{nothing}, and no host on this network answers ARP for {}", reach.peer.addr),
+                    format!(
+                        "{nothing}, and no host on this network answers ARP for {}",
+                        reach.peer.addr
+                    ),
                     remedy!("network/restore-host-without-arp", &to),
                 ),
                 // Without root there is no echo, which would show that the host answers.
-                state if is_rejected && (state == Some(NeighbourState::Reachable) || in_gossip) => (
-                    format!(
-                        "{GOSSIP_PORT}/tcp from {} to {to} is rejected with an ICMP error, as firewalls do",
-                        host.name
-                    ),
-                    remedy!("network/open-peer-firewall", &to),
-                ),
+                state if is_rejected && (state == Some(NeighbourState::Reachable) || in_gossip) => {
+                    (
+                        format!(
+                            "{GOSSIP_PORT}/tcp from {} to {to} is rejected with an ICMP error, as firewalls do",
+                            host.name
+                        ),
+                        remedy!("network/open-peer-firewall", &to),
+                    )
+                }
                 Some(NeighbourState::Reachable) => (
-                    format!("{nothing}, although the host answers ARP for {}", reach.peer.addr),
+                    format!(
+                        "{nothing}, although the host answers ARP for {}",
+                        reach.peer.addr
+                    ),
                     remedy!("network/restore-connectivity", &to),
                 ),
                 _ if in_gossip => (
@@ -118,18 +145,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 _ => (nothing, remedy!("network/restore-host", &to)),
             }
         };
-        let finding =
-            out.report(Subject::link(host, to.clone()), summary, Evidence::value(probes, reach.describe()));
+        let finding = out.report(
+            Subject::link(host, to.clone()),
+            summary,
+            Evidence::value(probes, reach.describe()),
+        );
         finding.about(Flow::tcp(GOSSIP_PORT));
         if let Some(port) = reach.peer.manager_port {
             finding.about(Flow::tcp(port));
         }
         finding.with_all(
-            neighbours.as_ref().ok().zip(entry).map(|(all, it)| Evidence::value(all, describe(it))),
+            neighbours
+                .as_ref()
+                .ok()
+                .zip(entry)
+                .map(|(all, it)| Evidence::value(all, describe(it))),
         );
         if knows_no_manager && reach.peer.manager_port.is_some() {
             let shell_join = join_command(None, None);
-            remedy.steps.push(step!("network/join-present-managers", host, shell_join));
+            remedy
+                .steps
+                .push(step!("network/join-present-managers", host, shell_join));
         }
         finding.confidence(Confidence::Medium).remedy(remedy);
     }
@@ -141,7 +177,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn joined_through(host: &Host, reach: &Reach<'_>) -> Option<SocketAddr> {
     let state = host.swarm_state.get().ok()?.value.as_ref()?;
     let through: SocketAddr = state.remote_addr.parse().ok()?;
-    let advertised = host.probes.get().ok()?.iter().any(|probe| probe.peer.addr == through.ip());
+    let advertised = host
+        .probes
+        .get()
+        .ok()?
+        .iter()
+        .any(|probe| probe.peer.addr == through.ip());
     let fails = |line: &Line| line.message == "agent: session failed";
     let session_fails = since_start(host.log.get().ok()?).iter().any(fails);
     (reach.peer.manager_port.is_some() && !advertised && !session_fails).then_some(through)
@@ -149,8 +190,17 @@ fn joined_through(host: &Host, reach: &Reach<'_>) -> Option<SocketAddr> {
 
 /// The entry of the kernel's neighbour table.
 fn describe(entry: &Neighbour) -> String {
-    let Neighbour { addr, interface, mac, state } = entry;
-    let mac = if mac.is_empty() { String::new() } else { format!(" lladdr {mac}") };
+    let Neighbour {
+        addr,
+        interface,
+        mac,
+        state,
+    } = entry;
+    let mac = if mac.is_empty() {
+        String::new()
+    } else {
+        format!(" lladdr {mac}")
+    };
     let state = match state {
         NeighbourState::Reachable => "answered ARP",
         NeighbourState::Failed => "no answer to ARP",

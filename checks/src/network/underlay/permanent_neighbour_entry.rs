@@ -28,7 +28,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let probes = host.probes.get()?;
     let neighbours = host.neighbours.get()?;
     for reach in by_peer(probes).iter().filter(|reach| !reach.host_answers()) {
-        let of_peer = neighbours.iter().filter(|entry| entry.addr == reach.peer.addr);
+        let of_peer = neighbours
+            .iter()
+            .filter(|entry| entry.addr == reach.peer.addr);
         for entry in of_peer.filter(|entry| entry.state == NeighbourState::Permanent) {
             let name = ctx.name_of_peer(reach.peer);
             let (addr, device) = (entry.addr, &entry.interface);
@@ -42,7 +44,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             finding
                 .with(Evidence::value(probes, reach.describe()))
                 .confidence(Confidence::Medium)
-                .remedy(remedy!("network/delete-neighbour-entry", host, addr, device));
+                .remedy(remedy!(
+                    "network/delete-neighbour-entry",
+                    host,
+                    addr,
+                    device
+                ));
         }
     }
     Ok(())

@@ -34,8 +34,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         listeners => listeners?,
     };
     let engine = host.engine.get();
-    let engine_pid =
-        engine.as_ref().ok().and_then(|engine| engine.process.as_ref()).map(|process| process.pid);
+    let engine_pid = engine
+        .as_ref()
+        .ok()
+        .and_then(|engine| engine.process.as_ref())
+        .map(|process| process.pid);
     let (member, manager) = membership(host);
     let data_path = host.data_path_port();
     let mut wanted = vec![
@@ -48,7 +51,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     let mut unclear = false;
     for (protocol, port, purpose) in wanted {
-        let holders = listeners.iter().filter(|l| l.protocol == protocol && l.port == port);
+        let holders = listeners
+            .iter()
+            .filter(|l| l.protocol == protocol && l.port == port);
         let mut reported = false;
         for Listener { addr, owner, .. } in holders {
             let (pid, name) = match owner {
@@ -60,21 +65,30 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
                     continue;
                 }
             };
-            let is_engine =
-                Some(pid) == engine_pid || name.starts_with("dockerd") || name.starts_with("docker-current");
+            let is_engine = Some(pid) == engine_pid
+                || name.starts_with("dockerd")
+                || name.starts_with("docker-current");
             if is_engine || reported {
                 continue;
             }
             reported = true;
-            let summary =
-                format!("{name} (pid {pid}) listens on {port}/{protocol}, the port used by {purpose}");
+            let summary = format!(
+                "{name} (pid {pid}) listens on {port}/{protocol}, the port used by {purpose}"
+            );
             let shown = format!("{protocol} {addr}:{port}: pid {pid}, {name}");
             let finding = out.report(host, summary, Evidence::value(listeners, shown));
             finding.about(Flow { protocol, port });
             if !member && host.join.get().is_err() {
                 finding.severity(Severity::Warning);
             }
-            finding.remedy(remedy!("network/stop-port-holder", host, port, protocol, name, pid));
+            finding.remedy(remedy!(
+                "network/stop-port-holder",
+                host,
+                port,
+                protocol,
+                name,
+                pid
+            ));
         }
     }
     if unclear {
@@ -82,7 +96,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         engine?;
         let source = listeners.source.clone();
         let what = "the owner of a socket is visible to root only".to_owned();
-        return Err(Gap { source, why: swarm_facts::GapReason::Denied { what } });
+        return Err(Gap {
+            source,
+            why: swarm_facts::GapReason::Denied { what },
+        });
     }
     Ok(())
 }
@@ -91,15 +108,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let in_use = format!(":{GOSSIP_PORT}: bind: address already in use");
-    let failed = |line: &&Line| line.message.contains("rror in agentInit") && line.text().contains(&in_use);
-    let Some(line) = since_gossip_start(log).iter().rev().find(failed) else { return Err(gap) };
-    let summary =
-        format!("gossip and the ingress network do not start because port {GOSSIP_PORT} is already in use");
-    out.report(host, summary, Evidence::log(log, line)).confidence(Confidence::Medium).remedy(remedy!(
-        "network/free-gossip-port",
-        host,
-        port = GOSSIP_PORT
-    ));
+    let failed =
+        |line: &&Line| line.message.contains("rror in agentInit") && line.text().contains(&in_use);
+    let Some(line) = since_gossip_start(log).iter().rev().find(failed) else {
+        return Err(gap);
+    };
+    let summary = format!(
+        "gossip and the ingress network do not start because port {GOSSIP_PORT} is already in use"
+    );
+    out.report(host, summary, Evidence::log(log, line))
+        .confidence(Confidence::Medium)
+        .remedy(remedy!(
+            "network/free-gossip-port",
+            host,
+            port = GOSSIP_PORT
+        ));
     Ok(())
 }
 
@@ -107,7 +130,10 @@ fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
 fn membership(host: &Host) -> (bool, bool) {
     match host.info.get() {
         Ok(info) if info.swarm.state == LocalState::Active => (true, info.swarm.control_available),
-        Ok(info) => (info.swarm.state != LocalState::Inactive, host.certified_manager().unwrap_or(false)),
+        Ok(info) => (
+            info.swarm.state != LocalState::Inactive,
+            host.certified_manager().unwrap_or(false),
+        ),
         Err(_) => {
             let written = host.swarm_state.get().is_ok_and(|state| state.is_some());
             (written, host.certified_manager().unwrap_or(false))

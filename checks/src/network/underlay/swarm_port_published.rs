@@ -36,8 +36,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             for service in services.iter() {
                 let ports = service.ports.iter().filter(|port| port.ingress);
                 for port in ports.filter(|port| is_swarm_port(port.published, port.protocol)) {
-                    let shown =
-                        format!("{}: PublishedPort {} -> {}", service.name, port.published, port.target);
+                    let shown = format!(
+                        "{}: PublishedPort {} -> {}",
+                        service.name, port.published, port.target
+                    );
                     let proof = Evidence::value(services, shown);
                     published.push((service.name.clone(), port.clone(), proof));
                 }
@@ -49,16 +51,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     }
     for (service, old, proof) in published {
         let port = old.published;
-        let commands = port_option::replace(&service, &old, None, &port_option::ports_of(&service, ctx));
+        let commands =
+            port_option::replace(&service, &old, None, &port_option::ports_of(&service, ctx));
         let protocol = old.protocol.unwrap_or(Protocol::Tcp);
-        let use_of = if port == GOSSIP_PORT { "gossip" } else { "the managers" };
+        let use_of = if port == GOSSIP_PORT {
+            "gossip"
+        } else {
+            "the managers"
+        };
         let summary = format!(
             "the routing mesh sends traffic meant for {use_of} to {service} because {service} publishes {port}/{protocol}"
         );
         let finding = out.report(Subject::Service(service.clone()), summary, proof);
         finding.also_affects_all(&ctx.snapshot.hosts);
         finding.remedy(
-            remedy!("network/remove-published-port", Target::AnyManager, port, service).running(commands),
+            remedy!(
+                "network/remove-published-port",
+                Target::AnyManager,
+                port,
+                service
+            )
+            .running(commands),
         );
     }
     Ok(())
@@ -70,11 +83,19 @@ fn of_mesh(
 ) -> Result<(), Gap> {
     for host in &ctx.snapshot.hosts {
         let networks = host.networks.get()?;
-        for port in
-            mesh_ports(host, &[])?.iter().filter(|port| is_swarm_port(port.published, Some(port.protocol)))
+        for port in mesh_ports(host, &[])?
+            .iter()
+            .filter(|port| is_swarm_port(port.published, Some(port.protocol)))
         {
-            let shown = format!("ingress: {} -> {}:{}", port.published, port.service, port.target);
-            published.push((port.service.to_owned(), port.specified(), Evidence::value(networks, shown)));
+            let shown = format!(
+                "ingress: {} -> {}:{}",
+                port.published, port.service, port.target
+            );
+            published.push((
+                port.service.to_owned(),
+                port.specified(),
+                Evidence::value(networks, shown),
+            ));
         }
     }
     Ok(())

@@ -39,17 +39,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for interface in interfaces.iter().filter(shaped) {
         let through: Vec<&Path> = paths
             .iter()
-            .filter(|path| interface.addresses.iter().any(|own| own.covers(path.reach.peer.addr)))
+            .filter(|path| {
+                interface
+                    .addresses
+                    .iter()
+                    .any(|own| own.covers(path.reach.peer.addr))
+            })
             .collect();
         let answers_arp = |path: &&Path| {
             neighbours.iter().any(|neighbour| {
-                neighbour.addr == path.reach.peer.addr && neighbour.state == NeighbourState::Reachable
+                neighbour.addr == path.reach.peer.addr
+                    && neighbour.state == NeighbourState::Reachable
             })
         };
         // A host that answers ARP runs, although nothing else arrives.
-        let is_seen =
-            through.iter().any(|path| path.is_bad(ctx) || (!path.reach.host_answers() && answers_arp(path)));
-        if !is_seen || !through.iter().all(|path| path.is_bad(ctx) || !path.reach.host_answers()) {
+        let is_seen = through
+            .iter()
+            .any(|path| path.is_bad(ctx) || (!path.reach.host_answers() && answers_arp(path)));
+        if !is_seen
+            || !through
+                .iter()
+                .all(|path| path.is_bad(ctx) || !path.reach.host_answers())
+        {
             continue;
         }
         let Interface { name, qdisc, .. } = interface;
@@ -58,8 +69,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("the queueing discipline {qdisc} of {name} drops or delays packets to every other node"),
             Evidence::value(interfaces, format!("{name} has the queueing discipline {qdisc}")),
         );
-        through.iter().flat_map(|path| path.evidence(host)).fold(&mut *finding, swarm_model::Finding::with);
-        finding.confidence(Confidence::Medium).remedy(remedy!("network/remove-traffic-limit", host, name));
+        through
+            .iter()
+            .flat_map(|path| path.evidence(host))
+            .fold(&mut *finding, swarm_model::Finding::with);
+        finding.confidence(Confidence::Medium).remedy(remedy!(
+            "network/remove-traffic-limit",
+            host,
+            name
+        ));
     }
     Ok(())
 }

@@ -6,14 +6,22 @@ use swarm_model::{Confidence, Finding, Target};
 
 /// Says which site the finding is about, and who writes its route.
 pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
-    let Some(route) = trace.routes().next() else { return };
-    finding.with(trace.client_service.evidence(format!("the route {route} in {} needs it", place_of(route))));
+    let Some(route) = trace.routes().next() else {
+        return;
+    };
+    finding.with(
+        trace
+            .client_service
+            .evidence(format!("the route {route} in {} needs it", place_of(route))),
+    );
     if let (Some(PathFailure::NoSharedNetwork), Some(server), Some((proxy, node))) =
         (&trace.fault, &trace.server, trace.client_service.container)
         && server.service.is_none()
         && !trace.joins_labelled_container()
-        && let Some(shared) =
-            proxy.attachments.iter().find(|own| !["bridge", "ingress"].contains(&own.name.as_str()))
+        && let Some(shared) = proxy
+            .attachments
+            .iter()
+            .find(|own| !["bridge", "ingress"].contains(&own.name.as_str()))
     {
         let (client, network) = (server.name, &shared.name);
         finding.summary = format!(
@@ -21,7 +29,8 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
             trace.client_service.name
         );
         let attach = step!("paths/attach-container", node, client, network);
-        finding.remedy(remedy!("paths/attach-running-client", node, client, network).then([attach]));
+        finding
+            .remedy(remedy!("paths/attach-running-client", node, client, network).then([attach]));
     }
     // An address in a route was more likely copied from a container than from a host whose subnet the overlay hides.
     if let Some(PathFailure::Shadowed(network, addr)) = &trace.fault
@@ -29,8 +38,9 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
         && trace.dependency.host.parse() == Ok(*addr)
     {
         let (proxy, network) = (trace.client_service.name, &network.name);
-        finding.summary =
-            format!("{proxy} routes {route} to {addr}, which no container on the network {network} has");
+        finding.summary = format!(
+            "{proxy} routes {route} to {addr}, which no container on the network {network} has"
+        );
         let advice = format!(
             "if {addr} is a host outside the swarm, {network} needs another subnet; otherwise write the name of the service"
         );
@@ -45,7 +55,10 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
     }
     let changes_route = matches!(
         trace.fault,
-        Some(PathFailure::NoSuchName(_) | PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_))))
+        Some(
+            PathFailure::NoSuchName(_)
+                | PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_)))
+        )
     );
     if changes_route
         && let Some(platform) = Platform::with_proxy(trace.client_service.name)

@@ -24,49 +24,73 @@ pub(super) struct Failure<'a> {
 
 impl<'a> Failure<'a> {
     pub(super) fn find(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
-        let (service, vital) =
-            ctx.known_services().iter().zip(ctx.service_vitals()).find(|(own, _)| own.name == name)?;
+        let (service, vital) = ctx
+            .known_services()
+            .iter()
+            .zip(ctx.service_vitals())
+            .find(|(own, _)| own.name == name)?;
         let ended = if vital.health == Health::Holds {
             None
         } else {
             ended_tasks(service, ctx).max_by_key(|task| task.since)
         };
         let client_service = match ended {
-            Some(_) => {
-                ClientService::find(|client| client.service == name && client.elsewhere.is_some(), ctx)
-            }
+            Some(_) => ClientService::find(
+                |client| client.service == name && client.elsewhere.is_some(),
+                ctx,
+            ),
             None => ClientService::failing_replica(name, ctx),
         };
         let client_service = client_service.or_else(|| ClientService::of_service(service, ctx))?;
         let (mut errors, node) = match (ended, client_service.log_source) {
             (Some(task), _) => (last_words(task, ctx), nodes_of([task], ctx).pop()),
             (None, Some((client, node))) => {
-                let before_halt = if client.silent_since.is_some() { &client.errors[..] } else { &[] };
+                let before_halt = if client.silent_since.is_some() {
+                    &client.errors[..]
+                } else {
+                    &[]
+                };
                 let errors = client.present_errors().chain(before_halt.iter().rev());
                 (errors.map(String::as_str).collect(), Some(node.clone()))
             }
             (None, None) => (Vec::new(), None),
         };
         errors.truncate(MAX_ERRORS);
-        Some(Self { service, client_service, ended, errors, node })
+        Some(Self {
+            service,
+            client_service,
+            ended,
+            errors,
+            node,
+        })
     }
 
     /// Replaces the remedy. A rollback stays, and comes first, because any other update would overwrite the way back.
     pub(super) fn advise(&self, finding: &mut Finding, remedy: Remedy) {
-        let has_way_back =
-            finding.remedy.as_mut().is_some_and(|old| rollback_in(old, self.service).is_some());
-        finding.remedy(if has_way_back { roll_back_or(&remedy, self.service) } else { remedy });
+        let has_way_back = finding
+            .remedy
+            .as_mut()
+            .is_some_and(|old| rollback_in(old, self.service).is_some());
+        finding.remedy(if has_way_back {
+            roll_back_or(&remedy, self.service)
+        } else {
+            remedy
+        });
     }
 }
 
 /// Whether the remedy has a command that changes something, and is not just advice.
 pub(super) fn has_repair(finding: &Finding) -> bool {
     finding.depth > Depth::Symptom
-        && finding.remedy.iter().flat_map(|remedy| &remedy.steps).any(|step| {
-            !step.is_alternative()
-                && !matches!(step.effect(), Effect::Reads | Effect::Varies)
-                && !step.commands().is_empty()
-        })
+        && finding
+            .remedy
+            .iter()
+            .flat_map(|remedy| &remedy.steps)
+            .any(|step| {
+                !step.is_alternative()
+                    && !matches!(step.effect(), Effect::Reads | Effect::Varies)
+                    && !step.commands().is_empty()
+            })
 }
 
 /// The tasks of the present version that have ended without an order from swarm.
@@ -76,7 +100,10 @@ pub(super) fn ended_tasks<'a>(
 ) -> impl Iterator<Item = &'a Task> {
     ctx.tasks_of(service).filter(|task| {
         task.template == service.template
-            && matches!(task.state, TaskState::Failed | TaskState::Rejected | TaskState::Complete)
+            && matches!(
+                task.state,
+                TaskState::Failed | TaskState::Rejected | TaskState::Complete
+            )
     })
 }
 
@@ -87,7 +114,16 @@ fn last_words<'a>(task: &'a Task, ctx: &CheckContext<'a>) -> Vec<&'a str> {
     let Some((_, container)) = exited(ctx, |container| container.service == task.service) else {
         return Vec::new();
     };
-    let newest_first = container.lines.iter().rev().map(|line| line.trim()).filter(|line| !line.is_empty());
+    let newest_first = container
+        .lines
+        .iter()
+        .rev()
+        .map(|line| line.trim())
+        .filter(|line| !line.is_empty());
     let errors: Vec<&str> = newest_first.clone().filter(|line| is_error(line)).collect();
-    if errors.is_empty() && container.exit_code != 0 { newest_first.collect() } else { errors }
+    if errors.is_empty() && container.exit_code != 0 {
+        newest_first.collect()
+    } else {
+        errors
+    }
 }

@@ -20,7 +20,9 @@ const MAX_WORKING: usize = 4;
 
 /// Completes a finding about a service with the answers.
 pub fn inquire(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
-    let Subject::Service(name) = finding.subject.clone() else { return };
+    let Subject::Service(name) = finding.subject.clone() else {
+        return;
+    };
     if finding.severity == Severity::Info {
         return;
     }
@@ -47,7 +49,10 @@ pub fn inquire(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
 
 /// Names the setting whose value an error repeats.
 fn follow_names(finding: &mut Finding, failure: &Failure<'_>) {
-    let Some(suspect) = failure.errors.iter().find_map(|error| quoted_by(error, &failure.client_service))
+    let Some(suspect) = failure
+        .errors
+        .iter()
+        .find_map(|error| quoted_by(error, &failure.client_service))
     else {
         return;
     };
@@ -57,7 +62,12 @@ fn follow_names(finding: &mut Finding, failure: &Failure<'_>) {
     if finding.depth == Depth::Symptom {
         failure.advise(
             finding,
-            remedy!("paths/check-setting", Target::AnyManager, name = suspect.owner, setting = suspect.name),
+            remedy!(
+                "paths/check-setting",
+                Target::AnyManager,
+                name = suspect.owner,
+                setting = suspect.name
+            ),
         );
     }
     finding.depth = Depth::Setting;
@@ -69,6 +79,11 @@ fn working(name: &str, vitals: &Vitals) -> Vec<String> {
         Part::Route(to) | Part::Dependency(to) => to.client == name || to.server == name,
         _ => false,
     };
-    let holding = vitals.iter().filter(|vital| vital.health == Health::Holds && is_near(&vital.part));
-    holding.map(|vital| vital.part.success()).take(MAX_WORKING).collect()
+    let holding = vitals
+        .iter()
+        .filter(|vital| vital.health == Health::Holds && is_near(&vital.part));
+    holding
+        .map(|vital| vital.part.success())
+        .take(MAX_WORKING)
+        .collect()
 }

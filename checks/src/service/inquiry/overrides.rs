@@ -40,7 +40,10 @@ impl Override {
     }
 
     fn in_service(&self, service: &Service) -> Option<(String, Remedy)> {
-        let (name, (key, value)) = (&service.name, service.overrides.get_key_value(self.key.as_ref()?)?);
+        let (name, (key, value)) = (
+            &service.name,
+            service.overrides.get_key_value(self.key.as_ref()?)?,
+        );
         let text = format!("correct {key} in the stack file, or remove it");
         let mut step = Step::update_by_hand(name, text, self.reset.clone());
         if self.protects {
@@ -56,21 +59,47 @@ impl Override {
             .ok()??
             .iter()
             .find(|(key, value)| Some(*key) == self.engine_key.as_ref() && **value != false)?;
-        let remedy = remedy!("service/reset-engine-default", host, key, file = host.daemon_json_path());
-        Some((format!("daemon.json on {} sets {key}", host.name), remedy.not_automatic(true)))
+        let remedy = remedy!(
+            "service/reset-engine-default",
+            host,
+            key,
+            file = host.daemon_json_path()
+        );
+        Some((
+            format!("daemon.json on {} sets {key}", host.name),
+            remedy.not_automatic(true),
+        ))
     }
 }
 
 pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &CheckContext<'_>) {
-    let host = ctx.snapshot.hosts.iter().find(|host| Some(&host.name) == failure.node.as_ref());
-    let mut fitting =
-        TABLE.setting.iter().filter(|row| failure.errors.iter().any(|error| row.leads_to(error)));
-    let found = fitting.find_map(|row| row.in_service(failure.service).or_else(|| row.in_engine(host?)));
-    let Some((clause, remedy)) = found else { return name_command(finding, failure) };
+    let host = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find(|host| Some(&host.name) == failure.node.as_ref());
+    let mut fitting = TABLE
+        .setting
+        .iter()
+        .filter(|row| failure.errors.iter().any(|error| row.leads_to(error)));
+    let found = fitting.find_map(|row| {
+        row.in_service(failure.service)
+            .or_else(|| row.in_engine(host?))
+    });
+    let Some((clause, remedy)) = found else {
+        return name_command(finding, failure);
+    };
     finding.summary += &format!("; {clause}");
     // The remedy for a known error is narrower than dropping the setting.
     if !has_repair(finding) {
-        failure.advise(finding, if failure.ended.is_some() { remedy } else { remedy.on_claim() });
+        failure.advise(
+            finding,
+            if failure.ended.is_some() {
+                remedy
+            } else {
+                remedy.on_claim()
+            },
+        );
         finding.confidence(Confidence::Medium);
     }
     finding.depth = Depth::Setting;
@@ -78,7 +107,9 @@ pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &
 
 /// A command of the service's own that ends without an error, or that the error names as a program.
 fn name_command(finding: &mut Finding, failure: &Failure<'_>) {
-    let (service, Some(task)) = (failure.service, failure.ended) else { return };
+    let (service, Some(task)) = (failure.service, failure.ended) else {
+        return;
+    };
     let (key, words) = if service.command.is_empty() {
         ("command", &service.args)
     } else {
@@ -87,14 +118,18 @@ fn name_command(finding: &mut Finding, failure: &Failure<'_>) {
     let Some(program) = words.first() else { return };
     let is_named = |error: &&str| {
         finding.depth == Depth::Symptom
-            && (error.contains(&format!("not found: {program}")) || error.contains("-c requires an argument"))
+            && (error.contains(&format!("not found: {program}"))
+                || error.contains("-c requires an argument"))
     };
     // A program that its health check stops may exit with 0 too.
     let ends_quietly = task.error.is_empty() && service.health_test.is_empty();
     // An entrypoint that ends in `-c` takes only the first word of the command.
-    let drops_arguments = service.command.last().is_some_and(|last| last == "-c") && service.args.len() > 1;
+    let drops_arguments =
+        service.command.last().is_some_and(|last| last == "-c") && service.args.len() > 1;
     let line = harmless_command(words).join(" ");
-    if line.len() <= MAX_COMMAND && (ends_quietly || drops_arguments || failure.errors.iter().any(is_named)) {
+    if line.len() <= MAX_COMMAND
+        && (ends_quietly || drops_arguments || failure.errors.iter().any(is_named))
+    {
         finding.summary += &format!("; its {key} is `{line}`");
         if finding.depth == Depth::Symptom {
             failure.advise(
@@ -114,13 +149,20 @@ fn name_command(finding: &mut Finding, failure: &Failure<'_>) {
 /// Whether an override of the service leads to this error. That outweighs the guess of a row that was written for any program.
 pub(in crate::service) fn is_due_to_override(error: &str, service: &Service) -> bool {
     TABLE.setting.iter().any(|row| {
-        row.key.as_ref().is_some_and(|key| service.overrides.contains_key(key)) && row.leads_to(error)
+        row.key
+            .as_ref()
+            .is_some_and(|key| service.overrides.contains_key(key))
+            && row.leads_to(error)
     })
 }
 
 /// The overrides that no other service has, as a lead.
 pub(super) fn unusual(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
-    let others = || ctx.known_services().iter().filter(|other| other.id != service.id);
+    let others = || {
+        ctx.known_services()
+            .iter()
+            .filter(|other| other.id != service.id)
+    };
     let own = service
         .overrides
         .iter()

@@ -17,12 +17,24 @@ pub(super) fn closed_config(line: &str, service: &Service) -> Option<Reason> {
     };
     let config = service.configs.iter().find(is_closed)?;
     let opened = match user.parse::<u32>() {
-        Ok(_) => ConfigFile { uid: user.to_owned(), ..config.clone() },
+        Ok(_) => ConfigFile {
+            uid: user.to_owned(),
+            ..config.clone()
+        },
         // Only the image knows the number of its user.
-        Err(_) => ConfigFile { mode: config.mode | (config.mode & 0o500) >> 6, ..config.clone() },
+        Err(_) => ConfigFile {
+            mode: config.mode | (config.mode & 0o500) >> 6,
+            ..config.clone()
+        },
     };
-    let ConfigFile { name, uid, mode, .. } = config;
-    let shell_options = format!("--config-rm {} --config-add {}", shell_quote(name), mounted(name, &opened));
+    let ConfigFile {
+        name, uid, mode, ..
+    } = config;
+    let shell_options = format!(
+        "--config-rm {} --config-add {}",
+        shell_quote(name),
+        mounted(name, &opened)
+    );
     Some(Reason {
         clause: format!("the config {name} has the mode 0{mode:o} and belongs to the user {uid}"),
         remedy: remedy!(
@@ -47,6 +59,11 @@ pub(super) fn reason(path: Claim<'_>, service: &Service) -> Option<Reason> {
     }
     Some(Reason {
         clause: "that path belongs to the image and is not mounted".to_owned(),
-        remedy: remedy!("service/own-image-folder", Target::AnyManager, service = service.name, path),
+        remedy: remedy!(
+            "service/own-image-folder",
+            Target::AnyManager,
+            service = service.name,
+            path
+        ),
     })
 }

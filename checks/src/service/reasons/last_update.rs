@@ -10,7 +10,12 @@ use swarm_model::tasks::last_update::SuspectUpdate;
 pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {
     let configs = service.configs.iter().map(|config| &config.path);
     let present = configs.chain(service.mounts.iter().map(|mount| &mount.target));
-    let has_secret = |path: &str| service.secrets.iter().any(|(_, file)| path.ends_with(file.as_str()));
+    let has_secret = |path: &str| {
+        service
+            .secrets
+            .iter()
+            .any(|(_, file)| path.ends_with(file.as_str()))
+    };
     let relative = missing.trim_start_matches('.');
     let gone = service.changed.iter().find(|changed| match changed {
         Changed::Variable(name) => name == missing && !service.env.contains_key(name),
@@ -25,7 +30,10 @@ pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {
     if relative.is_empty() {
         return None;
     }
-    Some(Reason { clause: format!("its last update removed {gone}"), remedy: roll_back(service) })
+    Some(Reason {
+        clause: format!("its last update removed {gone}"),
+        remedy: roll_back(service),
+    })
 }
 
 /// The update that gave the program a user which is denied something.
@@ -34,5 +42,8 @@ pub(super) fn other_user(service: &Service, ctx: &CheckContext<'_>) -> Option<Re
         return None;
     }
     SuspectUpdate::of(service, ctx)?;
-    Some(Reason { clause: "its last update changed the user".to_owned(), remedy: roll_back(service) })
+    Some(Reason {
+        clause: "its last update changed the user".to_owned(),
+        remedy: roll_back(service),
+    })
 }

@@ -7,7 +7,11 @@ use swarm_model::{CheckContext, Target};
 
 pub(super) fn reason(service: &Service, ctx: &CheckContext<'_>) -> Reason {
     let name = &service.name;
-    if service.networks.iter().any(|id| network_name(id, ctx) == "host") {
+    if service
+        .networks
+        .iter()
+        .any(|id| network_name(id, ctx) == "host")
+    {
         let clause = "on the network host that needs root with CAP_NET_BIND_SERVICE".to_owned();
         return Reason {
             clause,
@@ -18,5 +22,8 @@ pub(super) fn reason(service: &Service, ctx: &CheckContext<'_>) -> Reason {
         Some(first) => format!("the service sets ip_unprivileged_port_start to {first}"),
         None => "its container reserves these for root".to_owned(),
     };
-    Reason { clause, remedy: remedy!("service/allow-low-ports", Target::AnyManager, name) }
+    Reason {
+        clause,
+        remedy: remedy!("service/allow-low-ports", Target::AnyManager, name),
+    }
 }

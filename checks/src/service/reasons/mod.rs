@@ -49,13 +49,17 @@ pub(super) fn reason<'a>(
     let removed = || last_update::removed(cause.claim().unconfirmed(), service);
     let reason = match cause.error.row.kind? {
         Kind::RefusedLogin => refused_login::reason(cause, service, ctx),
-        Kind::MissingFile => removed().or_else(|| missing_file::reason(cause.claim(), cause.writer, service)),
+        Kind::MissingFile => {
+            removed().or_else(|| missing_file::reason(cause.claim(), cause.writer, service))
+        }
         Kind::OwnMount => denied_path::closed_config(cause.line, service)
             .or_else(|| last_update::other_user(service, ctx))
             .or_else(|| denied_path::reason(cause.claim(), service)),
         Kind::DamagedData => shared_folder::reason(cause, service, ctx),
         Kind::ForeignAddress => own_vip::reason(service),
-        Kind::Unresolved if service.is_called(cause.claim().unconfirmed()) => own_vip::unresolved(service),
+        Kind::Unresolved if service.is_called(cause.claim().unconfirmed()) => {
+            own_vip::unresolved(service)
+        }
         Kind::UnresolvedWithoutHost => own_vip::unresolved(service),
         Kind::LowPort => Some(low_port::reason(service, ctx)),
         Kind::MissingVariable => missing_variable::reason(cause, service, ctx),
@@ -66,8 +70,18 @@ pub(super) fn reason<'a>(
     // While the program runs, nothing but its output says that anything is wrong. For a refused login or name, the
     // specifications of both ends show the fault.
     let is_claim = cause.writer == Writer::Running
-        && !matches!(cause.error.row.kind, Some(Kind::RefusedLogin | Kind::Underscore));
-    Some(if is_claim { Reason { remedy: reason.remedy.on_claim(), ..reason } } else { reason })
+        && !matches!(
+            cause.error.row.kind,
+            Some(Kind::RefusedLogin | Kind::Underscore)
+        );
+    Some(if is_claim {
+        Reason {
+            remedy: reason.remedy.on_claim(),
+            ..reason
+        }
+    } else {
+        reason
+    })
 }
 
 /// The service that answers with the error, so that a fault in its settings may be the cause.

@@ -25,7 +25,10 @@ pub(in crate::service) fn needed<'a>(
     by: &Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Needed<'a>> {
-    if !matches!(cause.error.row.kind, Some(Kind::WithoutHost | Kind::UnresolvedWithoutHost)) {
+    if !matches!(
+        cause.error.row.kind,
+        Some(Kind::WithoutHost | Kind::UnresolvedWithoutHost)
+    ) {
         return behind(cause.claim().unconfirmed(), by, ctx);
     }
     let mut configured = configured_hosts(by).filter_map(|(_, host)| behind(host, by, ctx));
@@ -35,7 +38,10 @@ pub(in crate::service) fn needed<'a>(
 /// The service that a host stands for on the networks of the service that needs it: a name, an alias, a VIP or the address of a
 /// task.
 fn behind<'a>(host: &str, by: &Service, ctx: &CheckContext<'a>) -> Option<Needed<'a>> {
-    let (services, tasks) = (ctx.snapshot.services.get().ok()?, ctx.snapshot.tasks.get().ok()?);
+    let (services, tasks) = (
+        ctx.snapshot.services.get().ok()?,
+        ctx.snapshot.tasks.get().ok()?,
+    );
     let name = host.strip_prefix("tasks.").unwrap_or(host);
     let addr: Option<IpAddr> = host.parse().ok();
     let has = |service: &Service, addr: IpAddr| {
@@ -45,19 +51,36 @@ fn behind<'a>(host: &str, by: &Service, ctx: &CheckContext<'a>) -> Option<Needed
     let stands_for = |service: &&Service| match addr {
         Some(addr) => has(service, addr),
         None => by.networks.iter().any(|network| {
-            service.goes_by(name, network) || service.has_hostname(host) && service.networks.contains(network)
+            service.goes_by(name, network)
+                || service.has_hostname(host) && service.networks.contains(network)
         }),
     };
     // `docker service create` gives no service the short name that it has in a stack.
     let is_meant = |service: &&Service| {
         let short = service.name.rsplit_once('_').map(|(_, short)| short);
-        short == Some(name) && by.networks.iter().any(|network| service.networks.contains(network))
+        short == Some(name)
+            && by
+                .networks
+                .iter()
+                .any(|network| service.networks.contains(network))
     };
-    let called = services.iter().filter(|service| service.id != by.id).find(stands_for);
+    let called = services
+        .iter()
+        .filter(|service| service.id != by.id)
+        .find(stands_for);
     let service = called.or_else(|| services.iter().find(is_meant))?;
-    let running = || ctx.tasks_of(service).filter(|task| task.state == TaskState::Running);
+    let running = || {
+        ctx.tasks_of(service)
+            .filter(|task| task.state == TaskState::Running)
+    };
     let since = running().filter_map(|task| task.since).min();
-    Some(Needed { service, services, running: running().count(), since, is_called: called.is_some() })
+    Some(Needed {
+        service,
+        services,
+        running: running().count(),
+        since,
+        is_called: called.is_some(),
+    })
 }
 
 impl Needed<'_> {
@@ -76,7 +99,11 @@ impl Needed<'_> {
 
     /// Whether it runs, and did not yet when this task of its client ended.
     pub(in crate::service) fn came_after(&self, task: &Task) -> bool {
-        self.is_called && self.since.zip(task.since).is_some_and(|(runs, ended)| runs > ended)
+        self.is_called
+            && self
+                .since
+                .zip(task.since)
+                .is_some_and(|(runs, ended)| runs > ended)
     }
 
     /// How to start it where it was stopped, or to call it by its name.
@@ -90,7 +117,13 @@ impl Needed<'_> {
     }
 
     pub(in crate::service) fn evidence(&self) -> Evidence {
-        let wanted = self.service.replicas.map_or_else(|| "global".to_owned(), |it| format!("{it} replicas"));
-        Evidence::value(self.services, format!("{}: {wanted}, {} running", self.service.name, self.running))
+        let wanted = self
+            .service
+            .replicas
+            .map_or_else(|| "global".to_owned(), |it| format!("{it} replicas"));
+        Evidence::value(
+            self.services,
+            format!("{}: {wanted}, {} running", self.service.name, self.running),
+        )
     }
 }

@@ -18,7 +18,9 @@ pub(super) fn reason(service: &Service) -> Option<Reason> {
 pub(super) fn unresolved(service: &Service) -> Option<Reason> {
     // This error does not show that the program was about to listen, so the variable has to.
     let is_for_listening = |setting: &OwnName<'_>| {
-        setting.variable == "HOST" || setting.variable.contains("BIND") || setting.variable.contains("LISTEN")
+        setting.variable == "HOST"
+            || setting.variable.contains("BIND")
+            || setting.variable.contains("LISTEN")
     };
     let setting = own_names(service).into_iter().find(is_for_listening)?;
     Some(setting.reason("tells it to listen on the name of its own service", service))
@@ -33,11 +35,20 @@ struct OwnName<'a> {
 
 impl OwnName<'_> {
     fn reason(&self, effect: &str, service: &Service) -> Reason {
-        let Self { variable, value, host } = self;
+        let Self {
+            variable,
+            value,
+            host,
+        } = self;
         let setting = format!("{variable}={}", value.replacen(host, "0.0.0.0", 1));
         Reason {
             clause: format!("{variable}={value} {effect}"),
-            remedy: remedy!("service/listen-without-vip", Target::AnyManager, name = service.name, setting),
+            remedy: remedy!(
+                "service/listen-without-vip",
+                Target::AnyManager,
+                name = service.name,
+                setting
+            ),
         }
     }
 }
@@ -49,10 +60,18 @@ fn own_names(service: &Service) -> Vec<OwnName<'_>> {
         return found;
     }
     for word in LISTEN_WORDS {
-        for (variable, value) in service.env.iter().filter(|(variable, _)| variable.contains(word)) {
+        for (variable, value) in service
+            .env
+            .iter()
+            .filter(|(variable, _)| variable.contains(word))
+        {
             let host = value.split(':').next().unwrap_or_default();
             if service.is_called(host) && !service.has_hostname(host) {
-                found.push(OwnName { variable, value, host });
+                found.push(OwnName {
+                    variable,
+                    value,
+                    host,
+                });
             }
         }
     }

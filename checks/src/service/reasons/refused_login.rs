@@ -20,13 +20,23 @@ pub(super) fn server<'a>(
 ) -> Option<Server<'a>> {
     let own = client_service.networks();
     let is_unique = |host: &str| {
-        ctx.services_called(host).filter(|it| own.iter().any(|id| it.goes_by(host, id))).nth(1).is_none()
+        ctx.services_called(host)
+            .filter(|it| own.iter().any(|id| it.goes_by(host, id)))
+            .nth(1)
+            .is_none()
     };
-    let configured =
-        client_service.dependencies.iter().filter(|dependency| dependency.origin != Origin::Output);
-    let hosts = configured.map(|it| it.host.as_str()).filter(|host| is_unique(host));
+    let configured = client_service
+        .dependencies
+        .iter()
+        .filter(|dependency| dependency.origin != Origin::Output);
+    let hosts = configured
+        .map(|it| it.host.as_str())
+        .filter(|host| is_unique(host));
     let servers = hosts.filter_map(|host| Server::behind(host, client_service, ctx));
-    let databases = servers.filter(|it| it.service.is_some_and(|service| is_stateful(&service.image)));
+    let databases = servers.filter(|it| {
+        it.service
+            .is_some_and(|service| is_stateful(&service.image))
+    });
     // Of several, the one that the line names.
     let is_named = |service: &Service| service.names().any(|name| cause.line.contains(name));
     let found = databases
@@ -39,7 +49,10 @@ pub(super) fn server<'a>(
 }
 
 /// The only database that has a secret of the client, whose image may have the address.
-fn sharing_a_secret<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Server<'a>> {
+fn sharing_a_secret<'a>(
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<Server<'a>> {
     let client = client_service.service?;
     let databases = ctx.known_services().iter().filter(|other| {
         other.id != client.id && is_stateful(&other.image) && shared_secret(client, other).is_some()
@@ -59,12 +72,24 @@ fn shared_secret<'a>(client: &'a Service, database: &Service) -> Option<&'a Stri
 /// A database that has made its data with its present secret accepts that secret, so the client sends something else.
 fn unused_secret(client: &Service, database: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let secret = shared_secret(client, database)?;
-    let mount = database.mounts.iter().find(|mount| mount.is_local_volume())?;
-    let volumes = ctx.snapshot.hosts.iter().flat_map(|host| host.volumes.items());
-    let created =
-        volumes.filter(|volume| volume.name == mount.source).map(|volume| volume.created).min()??;
+    let mount = database
+        .mounts
+        .iter()
+        .find(|mount| mount.is_local_volume())?;
+    let volumes = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.volumes.items());
+    let created = volumes
+        .filter(|volume| volume.name == mount.source)
+        .map(|volume| volume.created)
+        .min()??;
     (created.as_second() >= database.updated?.as_second()).then(|| Reason {
-        clause: format!("it does not send the secret {secret}, with which {} was set up", database.name),
+        clause: format!(
+            "it does not send the secret {secret}, with which {} was set up",
+            database.name
+        ),
         remedy: remedy!(
             "service/read-the-secret",
             Target::AnyManager,
@@ -83,12 +108,17 @@ pub(super) fn reason<'a>(
     let client_service = ClientService::of_service(client, ctx)?;
     let server = server(cause, &client_service, ctx);
     let database = server.as_ref().and_then(|server| server.service);
-    let is_shared =
-        |secret: &String| database.is_some_and(|it| it.secrets.iter().any(|(own, _)| own == secret));
-    let has_break =
-        |file: &String| client_service.log_source.is_some_and(|(it, _)| it.with_line_break.contains(file));
-    let suspect =
-        |(secret, file): &&(String, String)| has_break(file) && (database.is_none() || is_shared(secret));
+    let is_shared = |secret: &String| {
+        database.is_some_and(|it| it.secrets.iter().any(|(own, _)| own == secret))
+    };
+    let has_break = |file: &String| {
+        client_service
+            .log_source
+            .is_some_and(|(it, _)| it.with_line_break.contains(file))
+    };
+    let suspect = |(secret, file): &&(String, String)| {
+        has_break(file) && (database.is_none() || is_shared(secret))
+    };
     if let Some((secret, file)) = client.secrets.iter().find(suspect) {
         return Some(line_break(&client_service, secret, file));
     }
@@ -100,7 +130,8 @@ pub(super) fn reason<'a>(
     if sends_path {
         return None;
     }
-    let is_same = |(_, own): &(String, usize)| database.hidden.logins.iter().any(|(_, other)| own == other);
+    let is_same =
+        |(_, own): &(String, usize)| database.hidden.logins.iter().any(|(_, other)| own == other);
     if !client.secrets.iter().any(|(secret, _)| is_shared(secret))
         && !client.hidden.logins.iter().any(is_same)
     {
@@ -116,7 +147,10 @@ pub(super) fn reason<'a>(
 /// The official images remove the line break when they read a secret, and most programs do not.
 fn line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
     let (name, new) = (shell_quote(client.name), format!("{secret}.2"));
-    let container = client.container.map(|(it, _)| shell_quote(&it.name)).unwrap_or_default();
+    let container = client
+        .container
+        .map(|(it, _)| shell_quote(&it.name))
+        .unwrap_or_default();
     let path = shell_quote(&format!("/run/secrets/{file}"));
     let commands = [
         format!(
@@ -129,22 +163,32 @@ fn line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
             shell_quote(&format!("source={new},target={file}"))
         ),
     ];
-    let in_stack_file = client
-        .service
-        .and_then(Service::stack)
-        .map(|stack| step!("service/name-new-secret", Target::AnyManager, stack, secret, new));
+    let in_stack_file = client.service.and_then(Service::stack).map(|stack| {
+        step!(
+            "service/name-new-secret",
+            Target::AnyManager,
+            stack,
+            secret,
+            new
+        )
+    });
     Reason {
         clause: format!("its secret {secret} ends with a line break, as echo writes it"),
-        remedy: remedy!("service/secret-without-line-break", client.node(), client = client.name)
-            .running(commands)
-            .then(in_stack_file),
+        remedy: remedy!(
+            "service/secret-without-line-break",
+            client.node(),
+            client = client.name
+        )
+        .running(commands)
+        .then(in_stack_file),
     }
 }
 
 fn lacks_user<'a>(database: &'a Service, ctx: &CheckContext<'a>) -> bool {
     let log = ClientService::of_service(database, ctx).and_then(|server| server.log_source);
     log.is_some_and(|(log, _)| {
-        log.present_errors().any(|line| line.contains("Role \"") && line.contains("does not exist"))
+        log.present_errors()
+            .any(|line| line.contains("Role \"") && line.contains("does not exist"))
     })
 }
 
@@ -154,14 +198,25 @@ fn older_in_data(server: &Server<'_>, database: &Service) -> Option<Reason> {
     let name = &database.name;
     let filter = shell_quote(&format!("label=com.docker.swarm.service.name={name}"));
     let script = r#"echo "ALTER USER CURRENT_USER PASSWORD :'\''new'\''" | psql -U "${POSTGRES_USER:-postgres}" -d postgres -v new="${POSTGRES_PASSWORD:-$(cat "$POSTGRES_PASSWORD_FILE")}""#;
-    let command = format!("docker exec \"$(docker ps -q -f {filter} | head -n 1)\" sh -c '{script}'");
     let command =
-        ["postgres", "postgis", "timescaledb"].contains(&base_name(&database.image)).then_some(command);
-    let node =
-        server.instances.iter().find_map(|it| it.node.as_ref()).map_or(Target::AnyManager, Target::from);
-    let changed = if database.hidden.login_changed { "was changed, and its" } else { "is the same, but its" };
+        format!("docker exec \"$(docker ps -q -f {filter} | head -n 1)\" sh -c '{script}'");
+    let command = ["postgres", "postgis", "timescaledb"]
+        .contains(&base_name(&database.image))
+        .then_some(command);
+    let node = server
+        .instances
+        .iter()
+        .find_map(|it| it.node.as_ref())
+        .map_or(Target::AnyManager, Target::from);
+    let changed = if database.hidden.login_changed {
+        "was changed, and its"
+    } else {
+        "is the same, but its"
+    };
     Some(Reason {
-        clause: format!("the password of {name} {changed} data keeps the one that it was created with"),
+        clause: format!(
+            "the password of {name} {changed} data keeps the one that it was created with"
+        ),
         remedy: remedy!("service/change-database-password", node, name).running(command),
     })
 }
@@ -171,10 +226,17 @@ fn different(client: &Service, database: &Service) -> Option<Reason> {
     if client.hidden.logins.len() != 1 {
         return None;
     }
-    let (its, _) = database.hidden.logins.iter().min_by_key(|(name, _)| name.contains("ROOT"))?;
+    let (its, _) = database
+        .hidden
+        .logins
+        .iter()
+        .min_by_key(|(name, _)| name.contains("ROOT"))?;
     let value = spec_value(database, false, &format!("s/^{its}=//p"));
     let is_plain = |name: &str| shell_quote(name) == name;
-    let command = format!("docker service update --env-add \"{own}={value}\" {}", shell_quote(&client.name));
+    let command = format!(
+        "docker service update --env-add \"{own}={value}\" {}",
+        shell_quote(&client.name)
+    );
     let command = (is_password(own) && is_plain(own) && is_plain(its)).then_some(command);
     let remedy = remedy!(
         "service/share-database-password",
@@ -185,8 +247,15 @@ fn different(client: &Service, database: &Service) -> Option<Reason> {
     )
     .running(command);
     Some(Reason {
-        clause: format!("the password in {own} differs from {its} of {}", database.name),
-        remedy: if is_same_account(client, database, its) { remedy } else { remedy.on_claim() },
+        clause: format!(
+            "the password in {own} differs from {its} of {}",
+            database.name
+        ),
+        remedy: if is_same_account(client, database, its) {
+            remedy
+        } else {
+            remedy.on_claim()
+        },
     })
 }
 
@@ -200,9 +269,16 @@ fn is_same_account(client: &Service, database: &Service, variable: &str) -> bool
         // A server such as Redis has one password and no users.
         None => return !client.env.keys().any(|name| name.contains("USER")),
     };
-    let in_variable = client.env.iter().any(|(name, value)| name.contains("USER") && value == account);
-    let words: Vec<&str> =
-        client.command.iter().chain(&client.args).flat_map(|text| text.split([' ', '='])).collect();
+    let in_variable = client
+        .env
+        .iter()
+        .any(|(name, value)| name.contains("USER") && value == account);
+    let words: Vec<&str> = client
+        .command
+        .iter()
+        .chain(&client.args)
+        .flat_map(|text| text.split([' ', '=']))
+        .collect();
     let in_command = words
         .windows(2)
         .any(|pair| ["-U", "-u", "--user", "--username"].contains(&pair[0]) && pair[1] == account);

@@ -7,10 +7,16 @@ use swarm_facts::service::{Mount, Service, base_name};
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Step, Target};
 
-pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
+pub(super) fn reason(
+    cause: &Explained<'_>,
+    service: &Service,
+    ctx: &CheckContext<'_>,
+) -> Option<Reason> {
     let is_shared = service.update_config.start_first && service.previous_image.is_some();
-    let mount =
-        service.mounts.iter().find(|mount| is_shared && !mount.read_only && !mount.source.is_empty())?;
+    let mount = service
+        .mounts
+        .iter()
+        .find(|mount| is_shared && !mount.read_only && !mount.source.is_empty())?;
     let name = &service.name;
     let mut remedy = cause.remedy(
         format!("Update {name} with stop-first, and restore its data"),
@@ -28,16 +34,24 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContex
             "-d --update-order stop-first --rollback-order stop-first".to_owned(),
         ),
     );
-    remedy.steps.extend(reset_postgres(service, mount, ctx).into_iter().flatten());
+    remedy
+        .steps
+        .extend(reset_postgres(service, mount, ctx).into_iter().flatten());
     Some(Reason {
-        clause: format!("its update order start-first runs two tasks on {}", mount.source),
+        clause: format!(
+            "its update order start-first runs two tasks on {}",
+            mount.source
+        ),
         remedy,
     })
 }
 
 /// The steps that start PostgreSQL again where there is no backup.
 fn reset_postgres(service: &Service, mount: &Mount, ctx: &CheckContext<'_>) -> Option<[Step; 3]> {
-    let data = service.env.get("PGDATA").map_or("/var/lib/postgresql/data", String::as_str);
+    let data = service
+        .env
+        .get("PGDATA")
+        .map_or("/var/lib/postgresql/data", String::as_str);
     if base_name(&service.image) != "postgres" || !Path::new(data).starts_with(&mount.target) {
         return None;
     }
@@ -51,6 +65,10 @@ fn reset_postgres(service: &Service, mount: &Mount, ctx: &CheckContext<'_>) -> O
     Some([
         step!("service/copy-data", node, volume, image, data, copy),
         step!("service/reset-postgres", node, volume, image, data, copy),
-        step!("service/start-restored", Target::AnyManager, service = service.name),
+        step!(
+            "service/start-restored",
+            Target::AnyManager,
+            service = service.name
+        ),
     ])
 }

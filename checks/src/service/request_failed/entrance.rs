@@ -21,15 +21,24 @@ pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     };
     let summary = format!("{} {}", case.request_to(&visit.server()), describe(front));
     let finding = case.report(visit.subject(), summary, shows, out);
-    finding.on_nodes([visit.node.clone()]).about(Flow::tcp(visit.port()));
+    finding
+        .on_nodes([visit.node.clone()])
+        .about(Flow::tcp(visit.port()));
     if let Some(name) = visit.workload {
         finding.needs_service(name);
     }
     finding.with_all(
-        lost_packet::losses(case.ctx).filter_map(|(host, loss)| lost_packet::evidence(host, loss)).take(2),
+        lost_packet::losses(case.ctx)
+            .filter_map(|(host, loss)| lost_packet::evidence(host, loss))
+            .take(2),
     );
 
-    let host = case.ctx.snapshot.hosts.iter().find(|host| host.name == visit.node);
+    let host = case
+        .ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find(|host| host.name == visit.node);
     let on_way = host.and_then(|host| {
         let followed = host
             .losses
@@ -40,7 +49,11 @@ pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
             .map(|(lead, _)| lead)
             .or_else(|| Some(lost_packet::lead(host, followed?, case.ctx)))
     });
-    let symptom = if front.is_slow() { Symptom::Delay } else { Symptom::Error };
+    let symptom = if front.is_slow() {
+        Symptom::Delay
+    } else {
+        Symptom::Error
+    };
     let lead = on_way.or_else(|| Some(serving::lead(case.proxy()?, symptom, case.ctx)));
     complete(finding, lead.unwrap_or_else(|| without_workload(case)));
 }
@@ -56,32 +69,66 @@ pub(super) fn report_obstacles(case: &Case<'_, '_>, out: &mut Findings<'_>) {
                 && matches!(sent.request.front.reply, Reply::Status(_))
         });
         if !is_proven && let Some((lead, is_certain)) = obstacle(case, host) {
-            let summary =
-                format!("clients {} not reach {}", if is_certain { "do" } else { "may" }, visit.server());
+            let summary = format!(
+                "clients {} not reach {}",
+                if is_certain { "do" } else { "may" },
+                visit.server()
+            );
             let finding = case.report(visit.subject(), summary, &[Request, Entrance], out);
-            finding.on_nodes([host.name.clone()]).about(Flow::tcp(visit.port()));
-            complete(finding.severity(if is_certain { Severity::Error } else { Severity::Warning }), lead);
+            finding
+                .on_nodes([host.name.clone()])
+                .about(Flow::tcp(visit.port()));
+            complete(
+                finding.severity(if is_certain {
+                    Severity::Error
+                } else {
+                    Severity::Warning
+                }),
+                lead,
+            );
         }
     }
 }
 
 /// What is in the way on a node, and whether it is certain to stop clients.
 fn obstacle(case: &Case<'_, '_>, host: &Host) -> Option<(Hypothesis, bool)> {
-    if let Some(loss) = host.losses.items().iter().find(|loss| loss.is_route_to_clients()) {
+    if let Some(loss) = host
+        .losses
+        .items()
+        .iter()
+        .find(|loss| loss.is_route_to_clients())
+    {
         return Some((
             lost_packet::lead(host, loss, case.ctx),
             !matches!(loss.obstacle, Some(Obstacle::Detour(_))),
         ));
     }
     let front = case.visit.sent.request.front.addr;
-    let addr = if host.name == case.visit.node { front.ip() } else { host.info.peek()?.swarm.node_addr? };
+    let addr = if host.name == case.visit.node {
+        front.ip()
+    } else {
+        host.info.peek()?.swarm.node_addr?
+    };
     Some((diverted(host, (addr, front.port()).into())?, false))
 }
 
 pub(super) fn is_in_mesh(case: &Case<'_, '_>) -> bool {
-    let networks = case.ctx.snapshot.hosts.iter().flat_map(|host| host.networks.items());
-    let mut published = case.ctx.snapshot.services.items().iter().flat_map(|service| &service.ports);
-    networks.flat_map(|network| &network.ports).any(|port| port.published == case.visit.port())
+    let networks = case
+        .ctx
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.networks.items());
+    let mut published = case
+        .ctx
+        .snapshot
+        .services
+        .items()
+        .iter()
+        .flat_map(|service| &service.ports);
+    networks
+        .flat_map(|network| &network.ports)
+        .any(|port| port.published == case.visit.port())
         || published.any(|port| port.ingress && port.published == case.visit.port())
 }
 
@@ -89,10 +136,9 @@ pub(super) fn is_in_mesh(case: &Case<'_, '_>) -> bool {
 pub(super) fn without_workload(case: &Case<'_, '_>) -> Hypothesis {
     let (visit, port) = (case.visit, case.visit.port());
     let services = case.ctx.snapshot.services.items();
-    if let Some(service) = services
-        .iter()
-        .find(|service| Some(service.name.as_str()) == visit.workload && service.replicas == Some(0))
-    {
+    if let Some(service) = services.iter().find(|service| {
+        Some(service.name.as_str()) == visit.workload && service.replicas == Some(0)
+    }) {
         return serving::scaled_down(service);
     }
     if visit.workload.is_some()
@@ -112,33 +158,51 @@ pub(super) fn without_workload(case: &Case<'_, '_>) -> Hypothesis {
     };
     // A proxy that has lost its port still has the route.
     let has_site = |client_service: &&swarm_model::paths::ClientService<'_>| {
-        let mut routes = client_service.routing().into_iter().flat_map(|table| &table.routes);
+        let mut routes = client_service
+            .routing()
+            .into_iter()
+            .flat_map(|table| &table.routes);
         routes.any(|route| visit.url.as_ref().is_some_and(|url| route.names_host(url)))
     };
     let moved = |client_service: &swarm_model::paths::ClientService<'_>| {
-        client_service.published().into_iter().find(|(_, inside)| *inside == port)
+        client_service
+            .published()
+            .into_iter()
+            .find(|(_, inside)| *inside == port)
     };
-    let Some(proxy) = case
-        .client_services
-        .iter()
-        .find(has_site)
-        .or_else(|| case.client_services.iter().find(|client_service| moved(client_service).is_some()))
-    else {
+    let Some(proxy) = case.client_services.iter().find(has_site).or_else(|| {
+        case.client_services
+            .iter()
+            .find(|client_service| moved(client_service).is_some())
+    }) else {
         return lead;
     };
     lead.clause += &match moved(proxy) {
-        Some((published, _)) => format!("; {} publishes its port {port} as {published}", proxy.name),
+        Some((published, _)) => {
+            format!("; {} publishes its port {port} as {published}", proxy.name)
+        }
         None => format!("; {} has the route", proxy.name),
     };
     if let Some(service) = proxy.service
-        && let Some(old) =
-            service.ports.iter().find(|own| own.target == port && own.protocol == Some(Protocol::Tcp))
+        && let Some(old) = service
+            .ports
+            .iter()
+            .find(|own| own.target == port && own.protocol == Some(Protocol::Tcp))
     {
         // In host mode the engine binds only one published port for each target, so the other one has to go.
-        let commands =
-            port_option::replace(proxy.name, old, Some(port_option::added_at(old, port)), &service.ports);
-        lead.remedy = remedy!("paths/publish-port-again", Target::AnyManager, port, name = proxy.name)
-            .running(commands);
+        let commands = port_option::replace(
+            proxy.name,
+            old,
+            Some(port_option::added_at(old, port)),
+            &service.ports,
+        );
+        lead.remedy = remedy!(
+            "paths/publish-port-again",
+            Target::AnyManager,
+            port,
+            name = proxy.name
+        )
+        .running(commands);
     }
     lead.with_update(proxy.service, false, case.ctx)
 }

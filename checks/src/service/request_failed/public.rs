@@ -14,7 +14,14 @@ pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
             format!("{host} resolves to {addr}, where")
         };
         let entrance = visit.sent.request.front.addr;
-        let mut remedy = remedy!("paths/point-name-at-swarm", Target::AnyManager, host, addr, port, entrance);
+        let mut remedy = remedy!(
+            "paths/point-name-at-swarm",
+            Target::AnyManager,
+            host,
+            addr,
+            port,
+            entrance
+        );
         let is_of_node = case
             .ctx
             .snapshot
@@ -23,7 +30,9 @@ pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
             .flat_map(|node| node.interfaces.items())
             .any(|own| own.holds(addr));
         let summary = match outcome {
-            PublicOutcome::Serves | PublicOutcome::Inconclusive | PublicOutcome::FallsBack => continue,
+            PublicOutcome::Serves | PublicOutcome::Inconclusive | PublicOutcome::FallsBack => {
+                continue;
+            }
             PublicOutcome::Fails if addr.is_ipv6() && is_of_node && entrance::is_in_mesh(case) => {
                 remedy = remedy!("network/connect-over-ipv4", &visit.node);
                 format!(
@@ -36,17 +45,27 @@ pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
                 format!("{place} the request is redirected in a circle")
             }
             PublicOutcome::Fails | PublicOutcome::NotFromInside => {
-                format!("{place} the request {}, although {server} answers at {entrance}", describe(exchange))
+                format!(
+                    "{place} the request {}, although {server} answers at {entrance}",
+                    describe(exchange)
+                )
             }
             PublicOutcome::OtherPage => {
                 format!("{place} another page is served than that of {server} at {entrance}")
             }
         };
         let finding = case
-            .report(visit.subject(), summary, &[Condition::Request, Condition::PublicAddress], out)
+            .report(
+                visit.subject(),
+                summary,
+                &[Condition::Request, Condition::PublicAddress],
+                out,
+            )
             .remedy(remedy);
         if outcome != PublicOutcome::Fails {
-            finding.severity(Severity::Warning).confidence(Confidence::Medium);
+            finding
+                .severity(Severity::Warning)
+                .confidence(Confidence::Medium);
         }
     }
 }

@@ -15,7 +15,9 @@ pub(super) fn report_all<'a>(
 ) {
     let mut reported = BTreeSet::new();
     for route in missing {
-        let Some(obstacle) = route.obstacle else { continue };
+        let Some(obstacle) = route.obstacle else {
+            continue;
+        };
         if !reported.insert(workload_of(route, proxy, ctx)) {
             continue;
         }
@@ -33,20 +35,27 @@ fn report_unhealthy<'a>(
     out: &mut Findings<'_>,
 ) {
     let name = workload_of(route, proxy, ctx);
-    let summary = format!("{} does not serve {route} because the health check of {name} fails", proxy.name);
-    let state =
-        format!("the container {name} is unhealthy, and Traefik sends no requests to such a container");
+    let summary = format!(
+        "{} does not serve {route} because the health check of {name} fails",
+        proxy.name
+    );
+    let state = format!(
+        "the container {name} is unhealthy, and Traefik sends no requests to such a container"
+    );
     let finding = out.report(Subject::workload(name), summary, proxy.evidence(state));
-    let output = ClientService::called(name, ctx).and_then(|backend| backend.container?.0.health.as_ref());
+    let output =
+        ClientService::called(name, ctx).and_then(|backend| backend.container?.0.health.as_ref());
     if let Some(output) = output {
         finding.with(proxy.evidence(format!("the last health check of {name} wrote: {output}")));
     }
     finding.leads_to.push(Subject::workload(name));
-    finding.with(proxy.evidence(declaration(route))).remedy(remedy!(
-        "paths/pass-container-health-check",
-        proxy.node(),
-        name
-    ));
+    finding
+        .with(proxy.evidence(declaration(route)))
+        .remedy(remedy!(
+            "paths/pass-container-health-check",
+            proxy.node(),
+            name
+        ));
 }
 
 fn report_wildcard<'a>(
@@ -57,18 +66,33 @@ fn report_wildcard<'a>(
     out: &mut Findings<'_>,
 ) {
     let name = workload_of(route, proxy, ctx);
-    let domain = route.hosts.first().map_or("", |host| host.trim_start_matches('*'));
-    let pattern =
-        if domain.is_empty() { ".+".to_owned() } else { format!("^[^.]+{}$", domain.replace('.', "\\.")) };
+    let domain = route
+        .hosts
+        .first()
+        .map_or("", |host| host.trim_start_matches('*'));
+    let pattern = if domain.is_empty() {
+        ".+".to_owned()
+    } else {
+        format!("^[^.]+{}$", domain.replace('.', "\\."))
+    };
     let summary = format!(
         "{} does not route {route} to {name} because a wildcard in Host needs Traefik 3.7",
         proxy.name
     );
-    let remedy =
-        remedy!("paths/replace-wildcard-host", proxy.node(), route, place = place_of(route), pattern);
+    let remedy = remedy!(
+        "paths/replace-wildcard-host",
+        proxy.node(),
+        route,
+        place = place_of(route),
+        pattern
+    );
     let finding = report(route, summary, remedy, proxy, ctx, out);
     // The backend is reached under another name, and the wildcard may only be there for a certificate.
-    if table.routes.iter().any(|other| other.is_loaded != Some(false) && other.backends == route.backends) {
+    if table
+        .routes
+        .iter()
+        .any(|other| other.is_loaded != Some(false) && other.backends == route.backends)
+    {
         finding.severity(Severity::Warning);
     }
 }

@@ -20,7 +20,9 @@ pub fn servers<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -
         .iter()
         .filter_map(|dependency| Server::behind(&dependency.host, client_service, ctx))
     {
-        if server.name != client_service.name && servers.iter().all(|known| known.name != server.name) {
+        if server.name != client_service.name
+            && servers.iter().all(|known| known.name != server.name)
+        {
             servers.push(server);
         }
     }
@@ -37,13 +39,19 @@ pub fn chain<'a, 'c>(
     let (mut chain, mut last) = (vec![first], first);
     while chain.len() < LONGEST {
         let behind = servers(last, ctx).into_iter().filter_map(|server| {
-            client_services.iter().find(|client_service| client_service.name == server.name)
+            client_services
+                .iter()
+                .find(|client_service| client_service.name == server.name)
         });
         let mut new = behind.filter(|server| chain.iter().all(|passed| passed.name != server.name));
         // A proxy in front of this service only repeats its failures.
-        let calls_back =
-            |server: &ClientService<'a>| servers(server, ctx).iter().any(|called| called.name == last.name);
-        let Some(next) = new.find(|server| !calls_back(server) && is_failing(server, symptom, ctx)) else {
+        let calls_back = |server: &ClientService<'a>| {
+            servers(server, ctx)
+                .iter()
+                .any(|called| called.name == last.name)
+        };
+        let Some(next) = new.find(|server| !calls_back(server) && is_failing(server, symptom, ctx))
+        else {
             break;
         };
         chain.push(next);
@@ -53,21 +61,33 @@ pub fn chain<'a, 'c>(
 }
 
 fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'_>) -> bool {
-    let holds_back =
-        |gauge: &Gauge| gauge.is_reached() && (gauge.resource != Resource::Cpu || symptom == Symptom::Delay);
-    if usage_of(server.name, ctx).any(|(_, usage)| usage.is_overloaded || usage.gauges.iter().any(holds_back))
+    let holds_back = |gauge: &Gauge| {
+        gauge.is_reached() && (gauge.resource != Resource::Cpu || symptom == Symptom::Delay)
+    };
+    if usage_of(server.name, ctx)
+        .any(|(_, usage)| usage.is_overloaded || usage.gauges.iter().any(holds_back))
     {
         return true;
     }
     // A database also logs the errors of its clients.
-    let is_database = server.service.is_some_and(|service| is_stateful(&service.image));
+    let is_database = server
+        .service
+        .is_some_and(|service| is_stateful(&service.image));
     if is_database {
         return false;
     }
-    let Some((client, _)) = server.log_source else { return false };
-    let failed_requests =
-        client.requests.iter().filter(|requests| requests.streak >= 2).map(|requests| requests.at);
-    let failed_connections = server.dependencies.iter().filter_map(|known| Some(known.failure.as_ref()?.at));
+    let Some((client, _)) = server.log_source else {
+        return false;
+    };
+    let failed_requests = client
+        .requests
+        .iter()
+        .filter(|requests| requests.streak >= 2)
+        .map(|requests| requests.at);
+    let failed_connections = server
+        .dependencies
+        .iter()
+        .filter_map(|known| Some(known.failure.as_ref()?.at));
     client.present_errors().next().is_some()
         || failed_requests
             .chain(failed_connections)

@@ -18,15 +18,24 @@ pub(super) fn flood(server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> 
         let backend = |requests: &Requests| {
             Some(Server::behind(proxy.only_backend(&requests.route)?, proxy, ctx)?.name)
         };
-        let mut routes =
-            proxy.log_source?.0.requests.iter().filter(|requests| backend(requests) == Some(server));
+        let mut routes = proxy
+            .log_source?
+            .0
+            .requests
+            .iter()
+            .filter(|requests| backend(requests) == Some(server));
         routes.find_map(|requests| new_client(requests, server, ctx))
     })
 }
 
 fn new_client(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
     let (addr, count) = requests.senders.first_key_value()?;
-    let rate = f64::from(*count) / requests.at?.duration_since(requests.since?).as_secs_f64().max(1.0);
+    let rate = f64::from(*count)
+        / requests
+            .at?
+            .duration_since(requests.since?)
+            .as_secs_f64()
+            .max(1.0);
     let task = ctx
         .snapshot
         .tasks
@@ -34,8 +43,10 @@ fn new_client(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Opti
         .iter()
         .find(|task| task.state == TaskState::Running && task.addresses.contains(addr))?;
     // A service with a port may only pass on the requests of its own clients.
-    let client =
-        ctx.known_services().iter().find(|service| service.id == task.service && service.ports.is_empty())?;
+    let client = ctx
+        .known_services()
+        .iter()
+        .find(|service| service.id == task.service && service.ports.is_empty())?;
     let age = ctx.age_of(client.updated);
     if *count < MIN_REQUESTS
         || rate < MIN_RATE
@@ -52,6 +63,11 @@ fn new_client(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Opti
     );
     Some(Hypothesis::reason(
         clause,
-        remedy!("paths/slow-down-client", Target::AnyManager, client = client.name, server),
+        remedy!(
+            "paths/slow-down-client",
+            Target::AnyManager,
+            client = client.name,
+            server
+        ),
     ))
 }

@@ -20,21 +20,32 @@ pub(in crate::service) fn name_quoted_setting<'a>(
         finding.summary += &format!(" ({text})");
     }
 
-    let Some(service) = client_service.service.filter(|service| service.was_just_updated(ctx.snapshot.taken))
+    let Some(service) = client_service
+        .service
+        .filter(|service| service.was_just_updated(ctx.snapshot.taken))
     else {
         return;
     };
     if finding.named_update.as_ref() == Some(&service.name) {
         return;
     }
-    let Some(edits) = main_edits(service, ctx) else { return };
-    let Some(remedy) = finding.remedy.take() else { return };
+    let Some(edits) = main_edits(service, ctx) else {
+        return;
+    };
+    let Some(remedy) = finding.remedy.take() else {
+        return;
+    };
     // The error quotes a value that the update brought in.
     let is_tied = client_service
         .log_source
         .and_then(|(client, _)| client.present_errors().find(|line| is_error(line)))
         .is_some_and(|error| {
-            setting::was_edited(error, setting::quoted_by(error, client_service).as_ref(), service, ctx)
+            setting::was_edited(
+                error,
+                setting::quoted_by(error, client_service).as_ref(),
+                service,
+                ctx,
+            )
         });
     let is_only_advice = remedy.risk() == Risk::Manual;
     let remedy = if is_tied && is_only_advice && has_way_back(service, ctx) {
@@ -50,14 +61,21 @@ pub(in crate::service) fn name_quoted_setting<'a>(
 }
 
 /// Names the variable whose value is one of the ports that a server listens on.
-pub(in crate::service) fn name_port_setting(finding: &mut Finding, server: &Service, ports: &[u16]) {
+pub(in crate::service) fn name_port_setting(
+    finding: &mut Finding,
+    server: &Service,
+    ports: &[u16],
+) {
     let is_open = |value: &str| value.parse().is_ok_and(|port| ports.contains(&port));
     if let Some((name, value)) = server.env.iter().find(|(_, value)| is_open(value)) {
         finding.summary += &format!(" (it has {name}={value})");
     }
 }
 
-fn of_error<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<(String, String)> {
+fn of_error<'a>(
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<(String, String)> {
     let (client, _) = client_service.log_source?;
     let error = client.present_errors().find(|line| is_error(line))?;
     if let Some(suspect) = setting::quoted_by(error, client_service) {

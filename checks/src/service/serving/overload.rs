@@ -12,7 +12,8 @@ pub fn overload(name: &str, client: Option<&str>, ctx: &CheckContext<'_>) -> Opt
         .gauges
         .iter()
         .find(|gauge| gauge.is_reached() || gauge.resource == Resource::Cpu && gauge.was_reached());
-    let mut clause = format!(" because the task of {name} on {node} is overloaded and drops new connections");
+    let mut clause =
+        format!(" because the task of {name} on {node} is overloaded and drops new connections");
     clause.extend(limit.map(|gauge| format!("; it {}", state(gauge))));
 
     // A VIP spreads connections. Without one, a client that has resolved the name once stays with the tasks that it got then.
@@ -22,7 +23,12 @@ pub fn overload(name: &str, client: Option<&str>, ctx: &CheckContext<'_>) -> Opt
     let remedy = match (uneven_client, limit) {
         (Some(client), _) => {
             clause += ", while other tasks keep up";
-            remedy!("paths/spread-requests", Target::AnyManager, service = client, server = name)
+            remedy!(
+                "paths/spread-requests",
+                Target::AnyManager,
+                service = client,
+                server = name
+            )
         }
         (None, Some(gauge)) => raise(name, gauge),
         (None, None) => remedy!("paths/relieve-server", Target::AnyManager, name),

@@ -35,18 +35,26 @@ impl<'a> Relayed<'a> {
         client_service: &ClientService<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
-        let known = ctx.errors.find(ErrorSource::Program, error).or_else(|| ctx.errors.find_as_pasted(error));
+        let known = ctx
+            .errors
+            .find(ErrorSource::Program, error)
+            .or_else(|| ctx.errors.find_as_pasted(error));
         let kind = known.and_then(|known| known.row.kind);
         let lacks_data = kind == Some(Kind::MissingData);
         let networks = client_service.networks();
         for server in ctx.snapshot.services.items() {
             let is_neighbour = server.name != client_service.name
-                && server.networks.iter().any(|id| networks.contains(&id.as_str()));
+                && server
+                    .networks
+                    .iter()
+                    .any(|id| networks.contains(&id.as_str()));
             if is_neighbour
                 && is_stateful(&server.image)
                 && let Some((logged, _)) =
                     ClientService::called(&server.name, ctx).and_then(|server| server.log_source)
-                && let Some(echo) = logged.present_errors().find(|line| is_same_message(line, error))
+                && let Some(echo) = logged
+                    .present_errors()
+                    .find(|line| is_same_message(line, error))
             {
                 return Some(Self {
                     server,
@@ -62,7 +70,12 @@ impl<'a> Relayed<'a> {
             None
         };
         let server = database.or_else(|| answering(error, client_service, ctx))?;
-        Some(Self { server, echo: None, fails_since_start: false, lacks_data })
+        Some(Self {
+            server,
+            echo: None,
+            fails_since_start: false,
+            lacks_data,
+        })
     }
 
     /// Whether more points to the server than its name in the error.
@@ -84,12 +97,17 @@ impl<'a> Relayed<'a> {
             Some(_) => format!("; that error comes from {name}"),
             None => format!("; that is about its connection to {name}"),
         };
-        let mut lead = Hypothesis { clause, remedy, is_reason: false };
+        let mut lead = Hypothesis {
+            clause,
+            remedy,
+            is_reason: false,
+        };
         let is_remounted = self.lacks_data
-            && server
-                .mounts
-                .iter()
-                .any(|mount| server.changed.contains(&Changed::File(mount.target.clone())));
+            && server.mounts.iter().any(|mount| {
+                server
+                    .changed
+                    .contains(&Changed::File(mount.target.clone()))
+            });
         if self.lacks_data
             && let Some(mount) = server.mounts.iter().find(|mount| mount.is_local_volume())
         {
@@ -100,13 +118,24 @@ impl<'a> Relayed<'a> {
                 );
                 lead = Hypothesis::reason(
                     lead.clause,
-                    remedy!("service/return-to-volume", node, name, old, new = source, target),
+                    remedy!(
+                        "service/return-to-volume",
+                        node,
+                        name,
+                        old,
+                        new = source,
+                        target
+                    ),
                 );
             } else if lead.remedy.effect() == Effect::Reads {
                 let newest = ctx.tasks_of(server).max_by_key(|task| task.created);
                 lead.clause += &format!(", which runs on the volume {source}");
-                lead.remedy =
-                    remedy!("service/find-data", Target::manager(nodes_of(newest, ctx).pop()), name, source);
+                lead.remedy = remedy!(
+                    "service/find-data",
+                    Target::manager(nodes_of(newest, ctx).pop()),
+                    name,
+                    source
+                );
             }
         }
         let is_tied = self.fails_since_start && !server.changed.is_empty()
@@ -118,20 +147,30 @@ impl<'a> Relayed<'a> {
 
 fn is_same_message(one: &str, other: &str) -> bool {
     let (one, other) = (words(one), words(other));
-    one.windows(SHARED_WORDS).any(|run| other.windows(SHARED_WORDS).any(|same| same == run))
+    one.windows(SHARED_WORDS)
+        .any(|run| other.windows(SHARED_WORDS).any(|same| same == run))
 }
 
 fn words(line: &str) -> Vec<&str> {
-    line.split(|char: char| !char.is_alphabetic() && char != '_').filter(|word| word.len() > 1).collect()
+    line.split(|char: char| !char.is_alphabetic() && char != '_')
+        .filter(|word| word.len() > 1)
+        .collect()
 }
 
-fn only_database<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
-    let named = client_service
-        .dependencies
-        .iter()
-        .filter(|named| named.port.is_some_and(|port| DATABASE_PORTS.contains(&port)));
-    let mut databases = named.filter_map(|named| Server::behind(&named.host, client_service, ctx)?.service);
-    databases.next().filter(|first| databases.all(|other| other.id == first.id))
+fn only_database<'a>(
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Service> {
+    let named = client_service.dependencies.iter().filter(|named| {
+        named
+            .port
+            .is_some_and(|port| DATABASE_PORTS.contains(&port))
+    });
+    let mut databases =
+        named.filter_map(|named| Server::behind(&named.host, client_service, ctx)?.service);
+    databases
+        .next()
+        .filter(|first| databases.all(|other| other.id == first.id))
 }
 
 /// An unused volume beside the new one of a server, from the same stack or with the same name in another stack.
@@ -141,13 +180,31 @@ fn earlier_volume<'a>(
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a NodeName, &'a str)> {
     let nodes = nodes_of(ctx.tasks_of(server).max_by_key(|task| task.created), ctx);
-    let host = ctx.snapshot.hosts.iter().find(|host| nodes.contains(&host.name))?;
+    let host = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find(|host| nodes.contains(&host.name))?;
     let volumes = host.volumes.peek()?;
-    let age = ctx.age_of(Some(volumes.iter().find(|volume| volume.name == mounted)?.created?));
+    let age = ctx.age_of(Some(
+        volumes
+            .iter()
+            .find(|volume| volume.name == mounted)?
+            .created?,
+    ));
     let likeness = |volume: &Volume| {
-        volume.name.split(['_', '-']).filter(|part| mounted.split(['_', '-']).any(|own| own == *part)).count()
+        volume
+            .name
+            .split(['_', '-'])
+            .filter(|part| mounted.split(['_', '-']).any(|own| own == *part))
+            .count()
     };
-    let mounts = ctx.snapshot.services.items().iter().flat_map(|service| &service.mounts);
+    let mounts = ctx
+        .snapshot
+        .services
+        .items()
+        .iter()
+        .flat_map(|service| &service.mounts);
     let candidates = volumes.iter().filter(|volume| {
         likeness(volume) > 0
             && ctx.age_of(volume.created) > age + SAME_DEPLOYMENT

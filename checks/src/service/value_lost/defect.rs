@@ -12,8 +12,9 @@ use swarm_model::workloads::variables::Mistake;
 /// What stands in the place of a secret.
 const REDACTED: &str = "***";
 /// The last words of variables whose value is never a path.
-const NEVER_A_PATH: [&str; 10] =
-    ["DATABASE", "DB", "HOST", "PORT", "SERVER", "TOKEN", "URI", "URL", "USER", "USERNAME"];
+const NEVER_A_PATH: [&str; 10] = [
+    "DATABASE", "DB", "HOST", "PORT", "SERVER", "TOKEN", "URI", "URL", "USER", "USERNAME",
+];
 
 /// A variable or a label with a defect.
 pub(super) struct WrongValue<'a> {
@@ -39,11 +40,19 @@ pub(super) enum Defect<'a> {
 pub(super) fn wrong_values(service: &Service) -> Vec<WrongValue<'_>> {
     let mut wrong = Vec::new();
     for (variable, flaw) in &service.hidden.flaws {
-        wrong.push(WrongValue { service, variable, defect: Defect::Flaw(*flaw) });
+        wrong.push(WrongValue {
+            service,
+            variable,
+            defect: Defect::Flaw(*flaw),
+        });
     }
     for (variable, value) in &service.env {
         if let Some(defect) = defect_of_entry(service, variable, value) {
-            wrong.push(WrongValue { service, variable, defect });
+            wrong.push(WrongValue {
+                service,
+                variable,
+                defect,
+            });
         }
     }
     wrong.extend(rule_without_host(service));
@@ -55,10 +64,14 @@ fn defect_of_entry(service: &Service, variable: &str, value: &str) -> Option<Def
         return Some(Defect::Entry(mistake));
     }
     let last_word = variable.rsplit('_').next().unwrap_or_default();
-    if value.starts_with("/run/secrets/") && (is_password(variable) || NEVER_A_PATH.contains(&last_word)) {
+    if value.starts_with("/run/secrets/")
+        && (is_password(variable) || NEVER_A_PATH.contains(&last_word))
+    {
         return Some(Defect::SuspectPath);
     }
-    if value.is_empty() && service.stack().is_some() && !service.env.contains_key(&format!("{variable}_FILE"))
+    if value.is_empty()
+        && service.stack().is_some()
+        && !service.env.contains_key(&format!("{variable}_FILE"))
     {
         return Some(Defect::Empty);
     }
@@ -75,14 +88,20 @@ fn rule_without_host(service: &Service) -> Option<WrongValue<'_>> {
         if let Some(first) = hosts.first()
             && hosts.iter().all(|host| is_incomplete(host))
         {
-            return Some(WrongValue { service, variable: label, defect: Defect::IncompleteHost(first) });
+            return Some(WrongValue {
+                service,
+                variable: label,
+                defect: Defect::IncompleteHost(first),
+            });
         }
     }
     None
 }
 
 fn is_incomplete(host: &str) -> bool {
-    let lacks_domain = host.strip_suffix('.').is_some_and(|name| !name.contains('.'));
+    let lacks_domain = host
+        .strip_suffix('.')
+        .is_some_and(|name| !name.contains('.'));
     host.is_empty() || host.starts_with('.') || host.contains("..") || lacks_domain
 }
 
@@ -90,7 +109,9 @@ impl Defect<'_> {
     /// Tells the user what to change.
     pub(super) fn advice(self) -> &'static str {
         match self {
-            Self::Flaw(ValueFlaw::Quoted) => "remove the quotes, in the env_file or the stack file too",
+            Self::Flaw(ValueFlaw::Quoted) => {
+                "remove the quotes, in the env_file or the stack file too"
+            }
             Self::Flaw(ValueFlaw::TrailingBlank) => {
                 "remove it, in the env_file too; save that file with Unix line endings"
             }
@@ -102,7 +123,9 @@ impl Defect<'_> {
             }
             Self::Flaw(ValueFlaw::DoubledDollars) => "write a single $ where the hash is set",
             Self::Entry(Mistake::Colon) => "write NAME=value in the list under environment",
-            Self::Entry(Mistake::SpaceInName) => "write NAME=value without spaces in the stack file",
+            Self::Entry(Mistake::SpaceInName) => {
+                "write NAME=value without spaces in the stack file"
+            }
             Self::Entry(Mistake::PathAsValue) => {
                 "add _FILE to the name, and update the stack file too; a database that was created with the path as its password keeps it until you change it there"
             }
@@ -143,7 +166,9 @@ impl WrongValue<'_> {
         let variable = self.variable;
         match self.defect {
             Defect::Flaw(ValueFlaw::Quoted) => {
-                format!("gets {variable} with its quotes: docker stack deploy keeps them, unlike Compose")
+                format!(
+                    "gets {variable} with its quotes: docker stack deploy keeps them, unlike Compose"
+                )
             }
             Defect::Flaw(ValueFlaw::TrailingBlank) => {
                 format!("gets {variable} with a space or a carriage return at its end")
@@ -155,7 +180,9 @@ impl WrongValue<'_> {
                 "gets a truncated password hash in {variable}: docker stack deploy reads what follows a single $ as a variable"
             ),
             Defect::Flaw(ValueFlaw::DoubledDollars) => {
-                format!("gets a password hash with $$ in {variable}: only a stack file turns $$ into $")
+                format!(
+                    "gets a password hash with $$ in {variable}: only a stack file turns $$ into $"
+                )
             }
             Defect::Entry(Mistake::Colon) => {
                 let name = variable.split(':').next().unwrap_or_default();
@@ -163,13 +190,19 @@ impl WrongValue<'_> {
             }
             Defect::Entry(Mistake::SpaceInName) => {
                 let name = variable.trim();
-                format!("does not get the variable {name}: the space before the = is part of its name")
+                format!(
+                    "does not get the variable {name}: the space before the = is part of its name"
+                )
             }
             Defect::Entry(Mistake::PathAsValue) | Defect::SuspectPath => {
                 let path = self.value().unwrap_or_default();
-                format!("uses the path {path} as the value of {variable} instead of reading the file")
+                format!(
+                    "uses the path {path} as the value of {variable} instead of reading the file"
+                )
             }
-            Defect::Empty => format!("gets an empty {variable}: docker stack deploy does not read .env"),
+            Defect::Empty => {
+                format!("gets an empty {variable}: docker stack deploy does not read .env")
+            }
             Defect::IncompleteHost(host) => format!(
                 "asks Traefik for a route for Host(`{host}`), which no request has: a variable was empty at the deployment"
             ),
@@ -179,10 +212,12 @@ impl WrongValue<'_> {
     /// The options of `docker service update` that repair the value, if the right one can be worked out.
     pub(super) fn update_options(&self) -> Option<String> {
         match self.defect {
-            Defect::Flaw(ValueFlaw::Quoted) => {
-                Some(self.trim(r"s/=.\(.*\).$/=\1/", |value| value.trim_matches(['"', '\''])))
+            Defect::Flaw(ValueFlaw::Quoted) => Some(self.trim(r"s/=.\(.*\).$/=\1/", |value| {
+                value.trim_matches(['"', '\''])
+            })),
+            Defect::Flaw(ValueFlaw::TrailingBlank) => {
+                Some(self.trim("s/[[:space:]]*$//", str::trim_end))
             }
-            Defect::Flaw(ValueFlaw::TrailingBlank) => Some(self.trim("s/[[:space:]]*$//", str::trim_end)),
             Defect::Flaw(ValueFlaw::DoubledDollars)
                 if self.value().is_none_or(|value| value.contains(REDACTED)) =>
             {
@@ -194,7 +229,8 @@ impl WrongValue<'_> {
             }
             Defect::Entry(Mistake::SpaceInName) => {
                 let value = self.value()?;
-                (!value.contains(REDACTED)).then(|| self.replace_entry(self.variable.trim(), value.trim()))
+                (!value.contains(REDACTED))
+                    .then(|| self.replace_entry(self.variable.trim(), value.trim()))
             }
             Defect::Entry(Mistake::PathAsValue) | Defect::SuspectPath => {
                 Some(self.replace_entry(&format!("{}_FILE", self.variable), self.value()?))
@@ -216,9 +252,17 @@ impl WrongValue<'_> {
         let variable = self.variable;
         if let Some(value) = self.value()
             && !value.contains(REDACTED)
-            && self.service.hidden.withheld.places(&format!("{variable}={value}")).is_empty()
+            && self
+                .service
+                .hidden
+                .withheld
+                .places(&format!("{variable}={value}"))
+                .is_empty()
         {
-            return format!("--env-add {}", shell_quote(&format!("{variable}={}", trim(value))));
+            return format!(
+                "--env-add {}",
+                shell_quote(&format!("{variable}={}", trim(value)))
+            );
         }
         self.edit_unseen(script)
     }
@@ -227,7 +271,13 @@ impl WrongValue<'_> {
     fn edit_unseen(&self, script: &str) -> String {
         let is_label = self.value().is_none();
         let option = if is_label { "--label-add" } else { "--env-add" };
-        let script = format!("/^{}=/{{{script};p}}", self.variable.replace(['/', '['], "."));
-        format!("{option} \"{}\"", spec_value(self.service, is_label, &script))
+        let script = format!(
+            "/^{}=/{{{script};p}}",
+            self.variable.replace(['/', '['], ".")
+        );
+        format!(
+            "{option} \"{}\"",
+            spec_value(self.service, is_label, &script)
+        )
     }
 }

@@ -22,7 +22,10 @@ impl Addresses {
     pub(super) fn learn(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
         for host in &snapshot.hosts {
             for interface in host.interfaces.items() {
-                interface.addresses.iter().for_each(|address| self.subnet(address.addr, address.prefix));
+                interface
+                    .addresses
+                    .iter()
+                    .for_each(|address| self.subnet(address.addr, address.prefix));
             }
             for route in host.routes.items() {
                 self.subnet(route.network, route.prefix);
@@ -31,7 +34,12 @@ impl Addresses {
         for content in bundle.artifacts.values() {
             let text = String::from_utf8_lossy(content);
             for token in tokens(&text) {
-                if let Token::Four { addr, prefix: Some(prefix), .. } = token {
+                if let Token::Four {
+                    addr,
+                    prefix: Some(prefix),
+                    ..
+                } = token
+                {
                     self.subnet(addr.into(), prefix);
                 }
             }
@@ -52,7 +60,11 @@ impl Addresses {
         let mut copied = 0;
         for token in tokens(text) {
             let (range, word) = match token {
-                Token::Four { range, addr, prefix } => (range, self.four(addr, prefix).to_string()),
+                Token::Four {
+                    range,
+                    addr,
+                    prefix,
+                } => (range, self.four(addr, prefix).to_string()),
                 Token::Six { range, addr } => (range, self.six(addr).to_string()),
                 Token::Mac { range, bytes } => {
                     let bytes = self.mac(bytes).map(|byte| format!("{byte:02x}"));
@@ -122,7 +134,14 @@ impl Addresses {
             }
         }
         if octets[11..13] == [0xff, 0xfe] {
-            let mac = self.mac([octets[8] ^ 2, octets[9], octets[10], octets[13], octets[14], octets[15]]);
+            let mac = self.mac([
+                octets[8] ^ 2,
+                octets[9],
+                octets[10],
+                octets[13],
+                octets[14],
+                octets[15],
+            ]);
             octets[8..11].copy_from_slice(&[mac[0] ^ 2, mac[1], mac[2]]);
             octets[13..16].copy_from_slice(&mac[3..6]);
         }
@@ -148,13 +167,24 @@ impl Addresses {
 
 /// The network mask of a prefix length.
 pub(super) fn mask(prefix: u8) -> u32 {
-    Ipv4Net::new(Ipv4Addr::UNSPECIFIED, prefix).map_or(u32::MAX, |network| network.netmask().to_bits())
+    Ipv4Net::new(Ipv4Addr::UNSPECIFIED, prefix)
+        .map_or(u32::MAX, |network| network.netmask().to_bits())
 }
 
 enum Token {
-    Four { range: std::ops::Range<usize>, addr: Ipv4Addr, prefix: Option<u8> },
-    Six { range: std::ops::Range<usize>, addr: Ipv6Addr },
-    Mac { range: std::ops::Range<usize>, bytes: [u8; 6] },
+    Four {
+        range: std::ops::Range<usize>,
+        addr: Ipv4Addr,
+        prefix: Option<u8>,
+    },
+    Six {
+        range: std::ops::Range<usize>,
+        addr: Ipv6Addr,
+    },
+    Mac {
+        range: std::ops::Range<usize>,
+        bytes: [u8; 6],
+    },
 }
 
 /// The addresses in a text, in their order.
@@ -177,7 +207,9 @@ fn tokens(text: &str) -> Vec<Token> {
         let end = at + length;
         // In the midst of a word digits are no address.
         let within = at > 0 && (bytes[at - 1].is_ascii_alphanumeric() || bytes[at - 1] == b'_');
-        let followed = bytes.get(end).is_some_and(|byte| byte.is_ascii_alphanumeric() || *byte == b'_');
+        let followed = bytes
+            .get(end)
+            .is_some_and(|byte| byte.is_ascii_alphanumeric() || *byte == b'_');
         if !within {
             tokens.extend(one(text, at, end, followed));
         }
@@ -200,11 +232,20 @@ fn one(text: &str, start: usize, end: usize, followed: bool) -> Option<Token> {
         }
         let parsed: Ipv4Addr = addr.parse().ok()?;
         let range = start..start + addr.len();
-        let length = text[range.end..]
-            .strip_prefix('/')
-            .map(|rest| rest.chars().take(2).take_while(char::is_ascii_digit).collect::<String>());
-        let prefix = length.and_then(|length| length.parse().ok()).filter(|length| *length <= 32);
-        return Some(Token::Four { range, addr: parsed, prefix });
+        let length = text[range.end..].strip_prefix('/').map(|rest| {
+            rest.chars()
+                .take(2)
+                .take_while(char::is_ascii_digit)
+                .collect::<String>()
+        });
+        let prefix = length
+            .and_then(|length| length.parse().ok())
+            .filter(|length| *length <= 32);
+        return Some(Token::Four {
+            range,
+            addr: parsed,
+            prefix,
+        });
     }
     if followed && trimmed.len() == run.len() {
         return None;
@@ -215,14 +256,24 @@ fn one(text: &str, start: usize, end: usize, followed: bool) -> Option<Token> {
         for (byte, part) in bytes.iter_mut().zip(parts) {
             *byte = u8::from_str_radix(part, 16).ok()?;
         }
-        return Some(Token::Mac { range: start..start + word.len(), bytes });
+        return Some(Token::Mac {
+            range: start..start + word.len(),
+            bytes,
+        });
     }
     // `::` alone at the end belongs to the address.
-    let word = if run[trimmed.len()..].starts_with("::") { &run[..trimmed.len() + 2] } else { word };
+    let word = if run[trimmed.len()..].starts_with("::") {
+        &run[..trimmed.len() + 2]
+    } else {
+        word
+    };
     (parts.len() > 2 || word.contains("::"))
         .then(|| word.parse().ok())
         .flatten()
-        .map(|addr| Token::Six { range: start..start + word.len(), addr })
+        .map(|addr| Token::Six {
+            range: start..start + word.len(),
+            addr,
+        })
 }
 
 #[cfg(test)]
@@ -276,10 +327,16 @@ mod tests {
         }
         let one = addresses.replaced("192.0.2.1");
         for (text, expected) in [
-            ("dial tcp 192.0.2.1:2377: refused", format!("dial tcp {one}:2377: refused")),
+            (
+                "dial tcp 192.0.2.1:2377: refused",
+                format!("dial tcp {one}:2377: refused"),
+            ),
             ("[192.0.2.1]", format!("[{one}]")),
             ("to 192.0.2.1.", format!("to {one}.")),
-            ("AdvertiseAddr:192.0.2.1 x", format!("AdvertiseAddr:{one} x")),
+            (
+                "AdvertiseAddr:192.0.2.1 x",
+                format!("AdvertiseAddr:{one} x"),
+            ),
             ("192.0.2.1,192.0.2.1", format!("{one},{one}")),
             ("\"192.0.2.1/24\"", format!("\"{one}/24\"")),
         ] {
@@ -291,12 +348,24 @@ mod tests {
     fn a_mac_goes_with_its_address() {
         let addresses = known(&[]);
         let container = addresses.replaced("10.0.1.5");
-        let octets: Vec<String> =
-            container.split('.').map(|it| format!("{:02x}", it.parse::<u8>().unwrap())).collect();
-        assert_eq!(addresses.replaced("02:42:0a:00:01:05"), format!("02:42:{}", octets.join(":")));
+        let octets: Vec<String> = container
+            .split('.')
+            .map(|it| format!("{:02x}", it.parse::<u8>().unwrap()))
+            .collect();
+        assert_eq!(
+            addresses.replaced("02:42:0a:00:01:05"),
+            format!("02:42:{}", octets.join(":"))
+        );
         let mac = addresses.replaced("12:32:f9:ef:3b:e2");
         assert!(mac.starts_with("12:32:f9:") && mac.len() == 17);
-        assert!(addresses.replaced("fe80::1032:f9ff:feef:3be2").starts_with("fe80::1032:f9ff:fe"));
-        assert_ne!(addresses.replaced("2001:db8:1234:5678::1"), "2001:db8:1234:5678::1");
+        assert!(
+            addresses
+                .replaced("fe80::1032:f9ff:feef:3be2")
+                .starts_with("fe80::1032:f9ff:fe")
+        );
+        assert_ne!(
+            addresses.replaced("2001:db8:1234:5678::1"),
+            "2001:db8:1234:5678::1"
+        );
     }
 }

@@ -203,7 +203,9 @@ const PUBLIC: &[&str] = &[
 /// Whether this part of an image's name is that of a public program.
 pub(super) fn is_public(part: &str) -> bool {
     PUBLIC.contains(&part)
-        || PROGRAMS.iter().any(|program| program.name == part || program.images.contains(&part))
+        || PROGRAMS
+            .iter()
+            .any(|program| program.name == part || program.images.contains(&part))
 }
 
 /// Whether a name is identifying: not a common word, the name of a known program, a number or a single letter.

@@ -11,7 +11,11 @@ pub(super) fn replaced(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>>
     for table in &mut ruleset.tables {
         let mut sets = BTreeSet::new();
         // Where IPv4 and ARP packets have the addresses of the sender and the receiver.
-        let places = if table.family == Family::Arp { [14, 24] } else { [12, 16] };
+        let places = if table.family == Family::Arp {
+            [14, 24]
+        } else {
+            [12, 16]
+        };
         for rule in table.chains.iter_mut().flat_map(|chain| &mut chain.rules) {
             rule_replaced(&mut rule.exprs, places, addresses, &mut sets);
         }
@@ -27,20 +31,39 @@ pub(super) fn replaced(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>>
 }
 
 /// Which registers hold an address, with the bits of it that are left.
-fn rule_replaced(exprs: &mut [Expr], places: [u32; 2], addresses: &Addresses, sets: &mut BTreeSet<String>) {
+fn rule_replaced(
+    exprs: &mut [Expr],
+    places: [u32; 2],
+    addresses: &Addresses,
+    sets: &mut BTreeSet<String>,
+) {
     let mut held: BTreeMap<u32, u32> = BTreeMap::new();
     let mut macs: BTreeSet<u32> = BTreeSet::new();
-    let does_nat = exprs.iter().any(|expr| matches!(expr, Expr::Redirect { .. } | Expr::Masquerade { .. }));
+    let does_nat = exprs
+        .iter()
+        .any(|expr| matches!(expr, Expr::Redirect { .. } | Expr::Masquerade { .. }));
     for expr in exprs {
         match expr {
             // NAT takes the new address from a register.
-            Expr::Constant { data, .. } if does_nat && data.0.len() == 4 => bytes(data, addresses, u32::MAX),
+            Expr::Constant { data, .. } if does_nat && data.0.len() == 4 => {
+                bytes(data, addresses, u32::MAX)
+            }
             // An address, or its first bytes. Of IPv6 the places of IPv4 are parts of its source, which is compared with more
             // than four bytes.
-            Expr::Load { what: Load::Network { offset, length: 1..=4 }, to } if places.contains(offset) => {
+            Expr::Load {
+                what:
+                    Load::Network {
+                        offset,
+                        length: 1..=4,
+                    },
+                to,
+            } if places.contains(offset) => {
                 held.insert(*to, u32::MAX);
             }
-            Expr::Load { what: Load::SourceMac, to } => {
+            Expr::Load {
+                what: Load::SourceMac,
+                to,
+            } => {
                 held.remove(to);
                 macs.insert(*to);
             }
@@ -68,7 +91,9 @@ fn rule_replaced(exprs: &mut [Expr], places: [u32; 2], addresses: &Addresses, se
                     std::mem::swap(from, to);
                 }
             }
-            Expr::Lookup { set, reg, .. } if held.contains_key(reg) => drop(sets.insert(set.clone())),
+            Expr::Lookup { set, reg, .. } if held.contains_key(reg) => {
+                drop(sets.insert(set.clone()))
+            }
             Expr::Match { ask, .. } => asked(ask, addresses),
             _ => {}
         }
@@ -78,9 +103,16 @@ fn rule_replaced(exprs: &mut [Expr], places: [u32; 2], addresses: &Addresses, se
 fn asked(ask: &mut Xt, addresses: &Addresses) {
     match ask {
         Xt::Source(net) | Xt::Destination(net) => {
-            if let Net { addr: IpAddr::V4(addr), mask: IpAddr::V4(mask) } = net {
+            if let Net {
+                addr: IpAddr::V4(addr),
+                mask: IpAddr::V4(mask),
+            } = net
+            {
                 let changed = addresses.address(*addr).to_bits() & mask.to_bits();
-                *net = Net { addr: Ipv4Addr::from_bits(changed).into(), ..*net };
+                *net = Net {
+                    addr: Ipv4Addr::from_bits(changed).into(),
+                    ..*net
+                };
             }
         }
         Xt::SourceMac(address) => mac(address, addresses),
@@ -129,8 +161,16 @@ mod tests {
     fn the_address_of_a_dnat_rule_is_replaced() {
         let (addr, mut addresses) = (Ipv4Addr::new(10, 20, 7, 9), Addresses::default());
         addresses.subnet(addr.into(), 16);
-        let constant = |addr: Ipv4Addr| Expr::Constant { to: 1, data: Bytes(addr.octets().to_vec()) };
-        let mut exprs = [constant(addr), Expr::Redirect { name: "dnat".into() }];
+        let constant = |addr: Ipv4Addr| Expr::Constant {
+            to: 1,
+            data: Bytes(addr.octets().to_vec()),
+        };
+        let mut exprs = [
+            constant(addr),
+            Expr::Redirect {
+                name: "dnat".into(),
+            },
+        ];
         rule_replaced(&mut exprs, [12, 16], &addresses, &mut BTreeSet::new());
         assert_ne!(exprs[0], constant(addr));
         assert_eq!(exprs[0], constant(addresses.address(addr)));

@@ -28,14 +28,31 @@ const BEFORE: [&str; 2] = ["://", "lookup "];
 /// The names of hosts in a bundle.
 pub(super) fn named_in(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String> {
     let mut hosts = BTreeSet::new();
-    let of_line = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+    let of_line = |line: &str| {
+        line.split_whitespace()
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    };
     for service in snapshot.services.items() {
-        hosts.extend(service.hosts.iter().chain(&service.hostname).flat_map(|line| of_line(line)));
+        hosts.extend(
+            service
+                .hosts
+                .iter()
+                .chain(&service.hostname)
+                .flat_map(|line| of_line(line)),
+        );
     }
-    for (name, content) in bundle.artifacts.iter().filter(|(name, _)| !name.ends_with(".crt")) {
+    for (name, content) in bundle
+        .artifacts
+        .iter()
+        .filter(|(name, _)| !name.ends_with(".crt"))
+    {
         let text = String::from_utf8_lossy(content);
         if name.ends_with("/hosts") {
-            hosts.extend(text.lines().flat_map(|line| of_line(line.split('#').next().unwrap_or_default())));
+            hosts.extend(
+                text.lines()
+                    .flat_map(|line| of_line(line.split('#').next().unwrap_or_default())),
+            );
         }
         let is_of_name = |char: char| char.is_ascii_alphanumeric() || "-._".contains(char);
         let mut at = 0;
@@ -45,9 +62,14 @@ pub(super) fn named_in(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String>
             let is_key = text[at..].starts_with('=');
             at += text[at..].chars().next().map_or(0, char::len_utf8);
             // The letter of an escaped line end.
-            let word = word.get(usize::from(before.ends_with('\\'))..).unwrap_or_default().trim_matches('.');
+            let word = word
+                .get(usize::from(before.ends_with('\\'))..)
+                .unwrap_or_default()
+                .trim_matches('.');
             let is_placed = || BEFORE.iter().any(|it| before.ends_with(it)) && is_plain(word);
-            if !is_key && (is_domain(word) && !is_property(word) || is_placed() || has_address(word)) {
+            if !is_key
+                && (is_domain(word) && !is_property(word) || is_placed() || has_address(word))
+            {
                 hosts.insert(word.to_owned());
             }
         }
@@ -68,19 +90,33 @@ fn has_address(word: &str) -> bool {
     if word.len() < "a-0-0-0-0".len() || !word.contains('-') {
         return false;
     }
-    let parts: Vec<&str> = word.split('.').next().unwrap_or_default().splitn(16, '-').collect();
-    parts.len() > 4 && parts.windows(4).any(|four| four.join(".").parse::<Ipv4Addr>().is_ok())
+    let parts: Vec<&str> = word
+        .split('.')
+        .next()
+        .unwrap_or_default()
+        .splitn(16, '-')
+        .collect();
+    parts.len() > 4
+        && parts
+            .windows(4)
+            .any(|four| four.join(".").parse::<Ipv4Addr>().is_ok())
 }
 
 /// Whether a name may identify its owner.
 pub(super) fn is_private(name: &str) -> bool {
-    let is_below =
-        |domain: &&str| name.strip_suffix(*domain).is_some_and(|it| it.is_empty() || it.ends_with('.'));
-    let is_name = name.chars().all(|char| char.is_ascii_alphanumeric() || "-._".contains(char));
+    let is_below = |domain: &&str| {
+        name.strip_suffix(*domain)
+            .is_some_and(|it| it.is_empty() || it.ends_with('.'))
+    };
+    let is_name = name
+        .chars()
+        .all(|char| char.is_ascii_alphanumeric() || "-._".contains(char));
     let is_container_id = name.len() == 12 && name.chars().all(|char| char.is_ascii_hexdigit());
     is_name
         && !is_container_id
         && name.contains(char::is_alphabetic)
-        && !["localhost", "ip6-", "tasks.", "_"].iter().any(|start| name.starts_with(start))
+        && !["localhost", "ip6-", "tasks.", "_"]
+            .iter()
+            .any(|start| name.starts_with(start))
         && !PUBLIC.iter().any(is_below)
 }

@@ -68,7 +68,10 @@ impl Pseudonyms {
     /// A bundle with pseudonyms.
     pub fn bundle(&self, mut bundle: Bundle) -> Bundle {
         // Configs and folders have names that nothing else in the bundle gives away as names.
-        bundle.manifest.entries.retain(|entry| entry.artifact != artifact::Details::PATH);
+        bundle
+            .manifest
+            .entries
+            .retain(|entry| entry.artifact != artifact::Details::PATH);
         bundle.artifacts.remove(artifact::Details::PATH);
         output::keep_matched_words(&mut bundle);
         // Checks of a stack file judge how names are written, which a pseudonym does not keep.
@@ -89,7 +92,9 @@ impl Pseudonyms {
             *content = self.artifact(name, content);
         }
         if let Some(before) = before {
-            note_changes(&before, &[FactGroup::Stack].into(), &mut bundle, &|name| self.text(name));
+            note_changes(&before, &[FactGroup::Stack].into(), &mut bundle, &|name| {
+                self.text(name)
+            });
         }
         bundle
     }
@@ -100,7 +105,8 @@ impl Pseudonyms {
             return content.to_vec();
         }
         if name == artifact::Firewall::PATH {
-            return filter::replaced(content, &self.addresses).unwrap_or_else(|| self.plain(content));
+            return filter::replaced(content, &self.addresses)
+                .unwrap_or_else(|| self.plain(content));
         }
         // Of files the lines are quoted, so that they have to stay.
         if name.starts_with("files/") {
@@ -132,7 +138,9 @@ impl Pseudonyms {
             Value::Array(list) => list.iter_mut().for_each(|value| self.json(value, below)),
             Value::Object(map) if below == "firewall" && map.contains_key("tables") => {
                 let rules = filter::replaced(value.to_string().as_bytes(), &self.addresses);
-                *value = rules.and_then(|rules| serde_json::from_slice(&rules).ok()).unwrap_or_default();
+                *value = rules
+                    .and_then(|rules| serde_json::from_slice(&rules).ok())
+                    .unwrap_or_default();
             }
             Value::Object(map) => {
                 let named = KEYED_BY_NAME.contains(&below);

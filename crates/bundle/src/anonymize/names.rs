@@ -29,14 +29,24 @@ pub(super) struct Names {
 impl Names {
     fn sites<'a>(&mut self, hosts: impl Iterator<Item = &'a String>) {
         let names = hosts.filter(|host| host.parse::<std::net::IpAddr>().is_err());
-        let names = names.map(|host| host.trim_start_matches(['*', '.']).trim_start_matches("tasks."));
-        self.hosts.extend(names.filter(|name| !name.is_empty()).map(str::to_owned));
+        let names = names.map(|host| {
+            host.trim_start_matches(['*', '.'])
+                .trim_start_matches("tasks.")
+        });
+        self.hosts
+            .extend(names.filter(|name| !name.is_empty()).map(str::to_owned));
     }
 
     /// Notes all names in a bundle.
     pub(super) fn learn(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
         self.nodes.insert(bundle.manifest.host.to_string());
-        self.nodes.extend(snapshot.nodes.items().iter().map(|node| node.name.to_string()));
+        self.nodes.extend(
+            snapshot
+                .nodes
+                .items()
+                .iter()
+                .map(|node| node.name.to_string()),
+        );
         for host in &snapshot.hosts {
             self.host(host);
             self.containers(host);
@@ -46,7 +56,12 @@ impl Names {
             self.service(&service.name);
             self.image(&service.image);
             // An alias may be a template.
-            self.others.extend(service.aliases().filter(|alias| !alias.contains('{')).map(ToOwned::to_owned));
+            self.others.extend(
+                service
+                    .aliases()
+                    .filter(|alias| !alias.contains('{'))
+                    .map(ToOwned::to_owned),
+            );
         }
         if let Some(stack) = snapshot.stack.peek() {
             self.stack(stack);
@@ -65,15 +80,32 @@ impl Names {
 
     /// The names of a node, its peers, volumes and overlays, and of the sites that it has requested.
     fn host(&mut self, host: &Host) {
-        self.nodes.extend(host.os.peek().map(|os| os.hostname.clone()));
-        self.nodes.extend(host.info.peek().map(|info| info.name.clone()));
+        self.nodes
+            .extend(host.os.peek().map(|os| os.hostname.clone()));
+        self.nodes
+            .extend(host.info.peek().map(|info| info.name.clone()));
         for probe in host.probes.items() {
-            self.nodes.extend(probe.peer.name.as_ref().map(ToString::to_string));
+            self.nodes
+                .extend(probe.peer.name.as_ref().map(ToString::to_string));
         }
-        self.others.extend(host.volumes.items().iter().map(|volume| volume.name.clone()));
-        self.networks.extend(host.overlays.items().iter().map(|overlay| overlay.name.clone()));
-        let requests =
-            host.site_requests.peek().into_iter().flat_map(|all| &all.sent).chain(host.request.peek());
+        self.others.extend(
+            host.volumes
+                .items()
+                .iter()
+                .map(|volume| volume.name.clone()),
+        );
+        self.networks.extend(
+            host.overlays
+                .items()
+                .iter()
+                .map(|overlay| overlay.name.clone()),
+        );
+        let requests = host
+            .site_requests
+            .peek()
+            .into_iter()
+            .flat_map(|all| &all.sent)
+            .chain(host.request.peek());
         self.sites(requests.filter_map(|request| Some(&request.url.as_ref()?.host)));
     }
 
@@ -81,7 +113,12 @@ impl Names {
         for container in host.containers.items() {
             self.service(&container.service_name);
             self.image(&container.image);
-            self.networks.extend(container.attachments.iter().map(|attachment| attachment.name.clone()));
+            self.networks.extend(
+                container
+                    .attachments
+                    .iter()
+                    .map(|attachment| attachment.name.clone()),
+            );
         }
         for client in host.clients.items() {
             self.client(client);
@@ -104,12 +141,26 @@ impl Names {
         if let Some(image) = &client.image {
             self.image(image);
         }
-        self.networks.extend(client.attachments.iter().map(|attachment| attachment.name.clone()));
+        self.networks.extend(
+            client
+                .attachments
+                .iter()
+                .map(|attachment| attachment.name.clone()),
+        );
         for route in client.routing.iter().flat_map(|table| &table.routes) {
             let without_provider = route.name.split('@').next();
-            self.others.extend(without_provider.filter(|name| !name.is_empty()).map(str::to_owned));
+            self.others.extend(
+                without_provider
+                    .filter(|name| !name.is_empty())
+                    .map(str::to_owned),
+            );
             self.services.extend(route.owner.clone());
-            self.sites(route.hosts.iter().chain(route.backends.iter().map(|backend| &backend.host)));
+            self.sites(
+                route
+                    .hosts
+                    .iter()
+                    .chain(route.backends.iter().map(|backend| &backend.host)),
+            );
         }
         for server in &client.dependencies {
             if !server.is_loopback() && server.host.parse::<std::net::IpAddr>().is_err() {
@@ -119,8 +170,13 @@ impl Names {
     }
 
     fn search_domains(&mut self, bundle: &Bundle) {
-        for entry in bundle.entries(FactGroup::ResolvConf).chain(bundle.entries(FactGroup::TaskNetns)) {
-            let Some(content) = bundle.artifacts.get(&entry.artifact) else { continue };
+        for entry in bundle
+            .entries(FactGroup::ResolvConf)
+            .chain(bundle.entries(FactGroup::TaskNetns))
+        {
+            let Some(content) = bundle.artifacts.get(&entry.artifact) else {
+                continue;
+            };
             for line in String::from_utf8_lossy(content).lines() {
                 let mut words = line.split_whitespace();
                 if matches!(words.next(), Some("search" | "domain")) {
@@ -134,18 +190,39 @@ impl Names {
     fn stack(&mut self, stack: &Stack) {
         self.stacks.extend(stack.name.clone());
         if let Ok(known) = stack.surroundings.get() {
-            self.others.extend(known.secrets.iter().chain(&known.configs).flatten().cloned());
+            self.others.extend(
+                known
+                    .secrets
+                    .iter()
+                    .chain(&known.configs)
+                    .flatten()
+                    .cloned(),
+            );
         }
         let Ok(compose) = &stack.parsed else { return };
         for service in &compose.services {
             self.service(&service.name.value);
-            service.image.iter().for_each(|image| self.image(&image.value));
+            service
+                .image
+                .iter()
+                .for_each(|image| self.image(&image.value));
             let hostname = service.hostname.iter().map(|it| &it.value);
-            self.hosts.extend(service.aliases.iter().chain(&service.hosts).chain(hostname).cloned());
+            self.hosts.extend(
+                service
+                    .aliases
+                    .iter()
+                    .chain(&service.hosts)
+                    .chain(hostname)
+                    .cloned(),
+            );
             self.networks.extend(service.networks().map(str::to_owned));
         }
         for resource in &compose.resources {
-            let names = if resource.kind == Kind::Network { &mut self.networks } else { &mut self.others };
+            let names = if resource.kind == Kind::Network {
+                &mut self.networks
+            } else {
+                &mut self.others
+            };
             names.extend(resource.name.iter().chain([&resource.key.value]).cloned());
         }
     }
@@ -157,15 +234,24 @@ impl Names {
             Value::Object(map) => {
                 for (key, value) in map {
                     match (key.as_str(), value.as_str()) {
-                        ("com.docker.stack.namespace", Some(name)) => drop(self.stacks.insert(name.into())),
+                        ("com.docker.stack.namespace", Some(name)) => {
+                            drop(self.stacks.insert(name.into()))
+                        }
                         ("com.docker.swarm.service.name", Some(name)) => self.service(name),
-                        ("SecretName" | "ConfigName", Some(name)) => drop(self.others.insert(name.into())),
+                        ("SecretName" | "ConfigName", Some(name)) => {
+                            drop(self.others.insert(name.into()))
+                        }
                         ("Search" | "DnsSearch", None) => {
-                            let domains = value.as_array().into_iter().flatten().filter_map(Value::as_str);
+                            let domains = value
+                                .as_array()
+                                .into_iter()
+                                .flatten()
+                                .filter_map(Value::as_str);
                             self.domains.extend(domains.map(str::to_owned));
                         }
                         ("Name", Some(name))
-                            if artifact.starts_with("engine/networks") && map.contains_key("IPAM") =>
+                            if artifact.starts_with("engine/networks")
+                                && map.contains_key("IPAM") =>
                         {
                             self.networks.insert(name.into());
                         }
@@ -188,7 +274,11 @@ impl Names {
             Some((name, tag)) if !tag.contains('/') => name,
             _ => name,
         };
-        self.images.extend(name.split('/').filter(|part| !is_public(part)).map(ToOwned::to_owned));
+        self.images.extend(
+            name.split('/')
+                .filter(|part| !is_public(part))
+                .map(ToOwned::to_owned),
+        );
     }
 
     /// Gives each name its pseudonym.
@@ -204,7 +294,9 @@ impl Names {
                 None => host.clone(),
             };
             let whole = format!("{new_host}.{}", pseudonyms.get(&domain).unwrap_or(&domain));
-            pseudonyms.entry(format!("{host}.{domain}")).or_insert(whole);
+            pseudonyms
+                .entry(format!("{host}.{domain}"))
+                .or_insert(whole);
         }
         for (stack, own) in in_stacks {
             let whole = format!(
@@ -221,12 +313,18 @@ impl Names {
     /// Splits each name like `shop_web` into its stack and its own part, and learns that part.
     fn split_off_stacks(&mut self) -> Vec<(String, String)> {
         let (mut split, mut short_services) = (Vec::new(), Vec::new());
-        for name in self.networks.iter().chain(&self.services).chain(&self.others) {
-            let parts = self
-                .stacks
-                .iter()
-                .filter_map(|stack| Some((stack, name.strip_prefix(stack.as_str())?.strip_prefix('_')?)));
-            let Some((stack, own)) = parts.max_by_key(|(stack, _)| stack.len()) else { continue };
+        for name in self
+            .networks
+            .iter()
+            .chain(&self.services)
+            .chain(&self.others)
+        {
+            let parts = self.stacks.iter().filter_map(|stack| {
+                Some((stack, name.strip_prefix(stack.as_str())?.strip_prefix('_')?))
+            });
+            let Some((stack, own)) = parts.max_by_key(|(stack, _)| stack.len()) else {
+                continue;
+            };
             if self.services.contains(name) {
                 short_services.push(own.to_owned());
             }
@@ -253,7 +351,9 @@ impl Names {
                 self.domains.insert(name.clone());
             } else {
                 plain.extend(
-                    name.split('.').filter(|part| !swarm_redaction::is_ordinary(part)).map(str::to_owned),
+                    name.split('.')
+                        .filter(|part| !swarm_redaction::is_ordinary(part))
+                        .map(str::to_owned),
                 );
             }
         }
@@ -262,8 +362,9 @@ impl Names {
 
     /// `search-1` keeps its number behind the pseudonym of the service search.
     fn is_service_with_slot(&self, name: &str) -> bool {
-        name.rsplit_once('-')
-            .is_some_and(|(service, slot)| self.services.contains(service) && slot.parse::<u32>().is_ok())
+        name.rsplit_once('-').is_some_and(|(service, slot)| {
+            self.services.contains(service) && slot.parse::<u32>().is_ok()
+        })
     }
 
     /// Pseudonyms such as `node-2`. A name of several kinds is called after the first.
@@ -283,8 +384,14 @@ impl Names {
             let names: Vec<&String> = names.iter().filter(|name| is_identifying(name)).collect();
             let width = names.len().to_string().len();
             for (number, name) in (1..).zip(names) {
-                let top = if kind == "domain" && name.contains('.') { ".example" } else { "" };
-                pseudonyms.entry(name.clone()).or_insert_with(|| format!("{kind}-{number:0width$}{top}"));
+                let top = if kind == "domain" && name.contains('.') {
+                    ".example"
+                } else {
+                    ""
+                };
+                pseudonyms
+                    .entry(name.clone())
+                    .or_insert_with(|| format!("{kind}-{number:0width$}{top}"));
             }
         }
         pseudonyms
@@ -303,7 +410,9 @@ fn add_capitals(pseudonyms: &mut BTreeMap<String, String>) {
             continue;
         }
         for capitals in [name.to_uppercase(), name.to_uppercase().replace('-', "_")] {
-            pseudonyms.entry(capitals).or_insert_with(|| pseudonym.to_uppercase());
+            pseudonyms
+                .entry(capitals)
+                .or_insert_with(|| pseudonym.to_uppercase());
         }
     }
 }
@@ -316,7 +425,9 @@ mod tests {
         let mut names = Names::default();
         names.nodes.insert("db1.corp.example".into());
         names.nodes.insert("db1".into());
-        names.services.extend(services.iter().map(ToString::to_string));
+        names
+            .services
+            .extend(services.iter().map(ToString::to_string));
         names.stacks.extend(stacks.iter().map(ToString::to_string));
         names.settle();
         names
@@ -335,7 +446,10 @@ mod tests {
     fn a_service_keeps_to_its_stack() {
         let names = named(&["shop_web", "shop_db", "other"], &["shop"]);
         let web = names.replaced("shop_web");
-        assert_eq!(web, format!("{}_{}", names.replaced("shop"), names.replaced("web")));
+        assert_eq!(
+            web,
+            format!("{}_{}", names.replaced("shop"), names.replaced("web"))
+        );
         assert_ne!(web, names.replaced("shop_db"));
     }
 
@@ -352,6 +466,9 @@ mod tests {
         names.image("registry.corp.example:5000/team/front:2");
         names.settle();
         let said = names.replaced("registry.corp.example:5000/team/nifi:1.28");
-        assert!(said.ends_with("/nifi:1.28") && !said.contains("corp") && !said.contains("team"), "{said}");
+        assert!(
+            said.ends_with("/nifi:1.28") && !said.contains("corp") && !said.contains("team"),
+            "{said}"
+        );
     }
 }

@@ -16,14 +16,23 @@ pub(super) fn keep_matched_words(bundle: &mut Bundle) {
     let names = LazyCell::new(|| public_names(&whole, &before));
     let is_public = |word: &str| names.contains(word) || word.parse::<IpAddr>().is_ok();
     // The answers of NiFi's API are documents, which are parsed.
-    let keys: Vec<&str> = OF_PROGRAMS.into_iter().filter(|key| *key != "body").collect();
+    let keys: Vec<&str> = OF_PROGRAMS
+        .into_iter()
+        .filter(|key| *key != "body")
+        .collect();
     drop_unused(bundle);
     let mut changed = BTreeSet::new();
-    for entry in [FactGroup::Apps, FactGroup::Connections, FactGroup::Containers]
-        .into_iter()
-        .flat_map(|need| whole.entries(need))
+    for entry in [
+        FactGroup::Apps,
+        FactGroup::Connections,
+        FactGroup::Containers,
+    ]
+    .into_iter()
+    .flat_map(|need| whole.entries(need))
     {
-        let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else { continue };
+        let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else {
+            continue;
+        };
         edit_under(&keys, content, &|line| matched_words(line, &is_public));
         if whole.artifacts.get(&entry.artifact) != Some(content) {
             changed.insert(entry.need);
@@ -42,7 +51,12 @@ fn public_names(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String> {
         public.extend(service.env.keys().cloned());
     }
     for client in snapshot.hosts.iter().flat_map(|host| host.clients.items()) {
-        public.extend(client.dependencies.iter().map(|dependency| dependency.host.clone()));
+        public.extend(
+            client
+                .dependencies
+                .iter()
+                .map(|dependency| dependency.host.clone()),
+        );
     }
     public
 }

@@ -17,8 +17,13 @@ impl Replacer {
     pub(super) fn new(pseudonyms: BTreeMap<String, String>) -> Self {
         let mut by_first_byte: BTreeMap<u8, Vec<_>> = BTreeMap::new();
         for (name, pseudonym) in pseudonyms {
-            let Some(first) = name.bytes().next() else { continue };
-            by_first_byte.entry(first).or_default().push((name, pseudonym));
+            let Some(first) = name.bytes().next() else {
+                continue;
+            };
+            by_first_byte
+                .entry(first)
+                .or_default()
+                .push((name, pseudonym));
         }
         for names in by_first_byte.values_mut() {
             names.sort_by_key(|(name, _)| Reverse(name.len()));
@@ -49,13 +54,16 @@ impl Replacer {
         if start > 0 && bytes[start - 1].is_ascii_alphanumeric() && !escaped(bytes, start) {
             return None;
         }
-        self.by_first_byte.get(&bytes[start])?.iter().find(|(name, _)| {
-            let end = start + name.len();
-            bytes[start..].starts_with(name.as_bytes())
-                && !bytes.get(end).is_some_and(u8::is_ascii_alphanumeric)
-                && !is_in_property(text, start, end)
-                && !is_in_setting(text, start, end)
-        })
+        self.by_first_byte
+            .get(&bytes[start])?
+            .iter()
+            .find(|(name, _)| {
+                let end = start + name.len();
+                bytes[start..].starts_with(name.as_bytes())
+                    && !bytes.get(end).is_some_and(u8::is_ascii_alphanumeric)
+                    && !is_in_property(text, start, end)
+                    && !is_in_setting(text, start, end)
+            })
     }
 }
 

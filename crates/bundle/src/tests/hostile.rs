@@ -51,15 +51,26 @@ fn machines_stand_once_and_under_a_manifest_of_several() {
         "swarm-doctor/nodes/b/manifest.json",
     );
     let mut read = 0;
-    each_from(&packed(&[(top, SEVERAL), (a, ONE), (b, ONE)])[..], &mut |_| read += 1).unwrap();
+    each_from(
+        &packed(&[(top, SEVERAL), (a, ONE), (b, ONE)])[..],
+        &mut |_| read += 1,
+    )
+    .unwrap();
     assert_eq!(read, 2);
     assert!(
-        refused(&[(top, SEVERAL), (a, ONE), (b, ONE), ("swarm-doctor/nodes/a/x", b"")])
-            .contains("two places")
+        refused(&[
+            (top, SEVERAL),
+            (a, ONE),
+            (b, ONE),
+            ("swarm-doctor/nodes/a/x", b"")
+        ])
+        .contains("two places")
     );
     assert!(refused(&[(a, ONE), (b, ONE)]).contains("manifest"));
     assert!(refused(&[(top, ONE), (a, SEVERAL)]).contains("disagree"));
-    assert!(refused(&[(top, SEVERAL), ("swarm-doctor/nodes/a/x", b"")]).contains("no manifest.json"));
+    assert!(
+        refused(&[(top, SEVERAL), ("swarm-doctor/nodes/a/x", b"")]).contains("no manifest.json")
+    );
     assert!(refused(&[(top, SEVERAL), ("swarm-doctor/x", b"")]).contains("disagree"));
 }
 
@@ -68,8 +79,14 @@ fn bottomless_json_is_only_malformed() {
     let deep = [b"{\"schema\":".as_slice(), &vec![b'['; 1 << 20]].concat();
     assert!(refused(&[("swarm-doctor/manifest.json", &deep)]).contains("malformed"));
     let mut bundle = read_from(&packed(&[("swarm-doctor/manifest.json", ONE)])[..]).unwrap();
-    for entry in swarm_diagnosis::demo::without_leader().unwrap().manifest.entries {
-        bundle.artifacts.insert(entry.artifact.clone(), vec![b'['; 1 << 20]);
+    for entry in swarm_diagnosis::demo::without_leader()
+        .unwrap()
+        .manifest
+        .entries
+    {
+        bundle
+            .artifacts
+            .insert(entry.artifact.clone(), vec![b'['; 1 << 20]);
         bundle.manifest.entries.push(entry);
     }
     swarm_diagnosis::diagnose(&bundle);
@@ -86,23 +103,44 @@ fn a_name_that_needs_an_entry_of_its_own_is_refused() {
     let mut archive = tar::Builder::new(zstd::Encoder::new(Vec::new(), 0).unwrap());
     let mut header = tar::Header::new_gnu();
     header.set_size(0);
-    archive.append_data(&mut header, format!("swarm-doctor/{}", "x".repeat(300)), &b""[..]).unwrap();
+    archive
+        .append_data(
+            &mut header,
+            format!("swarm-doctor/{}", "x".repeat(300)),
+            &b""[..],
+        )
+        .unwrap();
     let bytes = archive.into_inner().unwrap().finish().unwrap();
-    assert!(read_from(&bytes[..]).unwrap_err().contains("other than plain files"));
+    assert!(
+        read_from(&bytes[..])
+            .unwrap_err()
+            .contains("other than plain files")
+    );
 }
 
 #[test]
 fn a_bomb_of_many_files_is_refused_early() {
     // Each is small enough; together they are the same zeros over and over.
     let zeros = vec![0; 8 << 20];
-    let names: Vec<String> = (0..40).map(|n| format!("swarm-doctor/nodes/n{n}/manifest.json")).collect();
-    let files: Vec<File<'_>> = names.iter().map(|name| (name.as_str(), &zeros[..4 << 20])).collect();
+    let names: Vec<String> = (0..40)
+        .map(|n| format!("swarm-doctor/nodes/n{n}/manifest.json"))
+        .collect();
+    let files: Vec<File<'_>> = names
+        .iter()
+        .map(|name| (name.as_str(), &zeros[..4 << 20]))
+        .collect();
     let error = refused(&[&[("swarm-doctor/manifest.json", SEVERAL)], &files[..]].concat());
     assert!(error.contains("malformed"), "{error}");
     let files: Vec<_> = (0..40).map(|n| format!("swarm-doctor/{n}")).collect();
-    let files: Vec<File<'_>> = files.iter().map(|name| (name.as_str(), zeros.as_slice())).collect();
+    let files: Vec<File<'_>> = files
+        .iter()
+        .map(|name| (name.as_str(), zeros.as_slice()))
+        .collect();
     let error = refused(&[&[("swarm-doctor/manifest.json", ONE)], &files[..]].concat());
-    assert!(error.contains("bomb") || error.contains("more than 256 MiB"), "{error}");
+    assert!(
+        error.contains("bomb") || error.contains("more than 256 MiB"),
+        "{error}"
+    );
 }
 
 /// A small generator, so that a failure can be made again.
@@ -128,7 +166,11 @@ fn damage_of_any_kind_is_survived() {
     for seed in 1..=2000_u64 {
         let mut chance = Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let inside = seed % 4 == 0;
-        let mut bytes = if inside { unpacked.clone() } else { whole.to_vec() };
+        let mut bytes = if inside {
+            unpacked.clone()
+        } else {
+            whole.to_vec()
+        };
         for _ in 0..=chance.below(4) {
             let at = chance.below(bytes.len());
             match chance.below(5) {
@@ -147,7 +189,11 @@ fn damage_of_any_kind_is_survived() {
                 }
             }
         }
-        let bytes = if inside { zstd::encode_all(&bytes[..], 1).unwrap() } else { bytes };
+        let bytes = if inside {
+            zstd::encode_all(&bytes[..], 1).unwrap()
+        } else {
+            bytes
+        };
         match read_from(&bytes[..]) {
             Ok(bundle) => {
                 taken += 1;
@@ -158,10 +204,20 @@ fn damage_of_any_kind_is_survived() {
             }
             Err(what) => {
                 turned_down += 1;
-                assert!(!what.is_empty() && !what.contains("panicked"), "seed {seed}: {what}");
+                assert!(
+                    !what.is_empty() && !what.contains("panicked"),
+                    "seed {seed}: {what}"
+                );
             }
         }
     }
-    assert!(turned_down > 500, "{taken} were taken and {turned_down} turned down");
-    assert!(began.elapsed() < Duration::from_secs(60), "{:?}", began.elapsed());
+    assert!(
+        turned_down > 500,
+        "{taken} were taken and {turned_down} turned down"
+    );
+    assert!(
+        began.elapsed() < Duration::from_secs(60),
+        "{:?}",
+        began.elapsed()
+    );
 }

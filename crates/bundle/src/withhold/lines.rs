@@ -9,8 +9,16 @@ use swarm_model::program_output::{usable_errors, usable_last_lines};
 pub(crate) fn drop_unused(bundle: &mut Bundle) {
     let services = artifact::Services::read(bundle);
     edit::<artifact::Apps>(bundle, |apps| {
-        for exited in apps.get_mut("exited").and_then(Value::as_array_mut).into_iter().flatten() {
-            let service = services.items().iter().find(|service| exited["service"] == service.id.as_str());
+        for exited in apps
+            .get_mut("exited")
+            .and_then(Value::as_array_mut)
+            .into_iter()
+            .flatten()
+        {
+            let service = services
+                .items()
+                .iter()
+                .find(|service| exited["service"] == service.id.as_str());
             keep(exited, "lines", |lines| usable_last_lines(lines, service));
         }
     });
@@ -22,7 +30,9 @@ pub(crate) fn drop_unused(bundle: &mut Bundle) {
             .filter_map(|detail| detail.get_mut("output")?.as_array_mut())
         {
             output.retain(|folded| {
-                folded["line"].as_str().is_some_and(swarm_model::tasks::exit_output::is_error)
+                folded["line"]
+                    .as_str()
+                    .is_some_and(swarm_model::tasks::exit_output::is_error)
             });
         }
     });
@@ -36,8 +46,12 @@ pub(crate) fn drop_unused(bundle: &mut Bundle) {
 
 /// Changes an artifact as untyped JSON, which keeps the keys of newer releases.
 fn edit<A: Artifact>(bundle: &mut Bundle, change: impl FnOnce(&mut Value)) {
-    let Some(content) = bundle.artifacts.get_mut(A::PATH) else { return };
-    let Ok(before) = serde_json::from_slice::<Value>(content) else { return };
+    let Some(content) = bundle.artifacts.get_mut(A::PATH) else {
+        return;
+    };
+    let Ok(before) = serde_json::from_slice::<Value>(content) else {
+        return;
+    };
     let mut after = before.clone();
     change(&mut after);
     if after != before {
@@ -46,7 +60,9 @@ fn edit<A: Artifact>(bundle: &mut Bundle, change: impl FnOnce(&mut Value)) {
 }
 
 fn keep(object: &mut Value, key: &str, usable: impl FnOnce(&[String]) -> Vec<String>) {
-    let Some(list) = object.get_mut(key) else { return };
+    let Some(list) = object.get_mut(key) else {
+        return;
+    };
     if let Ok(lines) = serde_json::from_value::<Vec<String>>(list.clone()) {
         *list = usable(&lines).into();
     }

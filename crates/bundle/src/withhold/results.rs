@@ -23,12 +23,17 @@ pub(crate) fn note_changes(
     }
     let after = Snapshot::from_bundle(stored);
     let (before, after) = (CheckContext::new(before), CheckContext::new(&after));
-    for check in
-        swarm_checks::built_in().filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)))
+    for check in swarm_checks::built_in()
+        .filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)))
     {
-        let (before, after) = (results(check, &before, renamed), results(check, &after, &str::to_owned));
-        let subjects: BTreeSet<_> =
-            before.symmetric_difference(&after).map(|(subject, ..)| subject).collect();
+        let (before, after) = (
+            results(check, &before, renamed),
+            results(check, &after, &str::to_owned),
+        );
+        let subjects: BTreeSet<_> = before
+            .symmetric_difference(&after)
+            .map(|(subject, ..)| subject)
+            .collect();
         for subject in subjects {
             let entries = &mut stored.manifest.entries;
             entries.push(Entry {
@@ -52,30 +57,57 @@ fn results(
 ) -> BTreeSet<(String, Option<Severity>, usize)> {
     let mut out = Findings::new(check.meta());
     // The judge reports a check that panics.
-    drop(catch_unwind(AssertUnwindSafe(|| check.judge(ctx, &mut out))));
-    let mut found: Vec<_> =
-        out.found.into_iter().map(|it| (renamed(&it.subject.to_string()), Some(it.severity))).collect();
+    drop(catch_unwind(AssertUnwindSafe(|| {
+        check.judge(ctx, &mut out)
+    })));
+    let mut found: Vec<_> = out
+        .found
+        .into_iter()
+        .map(|it| (renamed(&it.subject.to_string()), Some(it.severity)))
+        .collect();
     found.sort();
-    let numbered = found.chunk_by(PartialEq::eq).flat_map(|same| same.iter().cloned().enumerate());
-    let open = out.unknown.into_iter().map(|(subject, _)| (renamed(&subject.to_string()), None, 0));
-    numbered.map(|(number, (subject, severity))| (subject, severity, number)).chain(open).collect()
+    let numbered = found
+        .chunk_by(PartialEq::eq)
+        .flat_map(|same| same.iter().cloned().enumerate());
+    let open = out
+        .unknown
+        .into_iter()
+        .map(|(subject, _)| (renamed(&subject.to_string()), None, 0));
+    numbered
+        .map(|(number, (subject, severity))| (subject, severity, number))
+        .chain(open)
+        .collect()
 }
 
 /// Replaces the results of a check by gaps, where the manifest notes that they depend on a withheld value.
 pub fn leave_unknown(out: &mut Findings<'_>, manifest: &Manifest) {
     let meta = out.meta;
     let is_noted = |entry: &&Entry| {
-        let note = entry.artifact.strip_prefix(NOTES).and_then(|rest| rest.rsplit_once('/'));
+        let note = entry
+            .artifact
+            .strip_prefix(NOTES)
+            .and_then(|rest| rest.rsplit_once('/'));
         note.is_some_and(|(check, _)| check == meta.id)
     };
     for entry in manifest.entries.iter().filter(is_noted) {
-        out.found.retain(|finding| finding.subject.to_string() != entry.origin);
+        out.found
+            .retain(|finding| finding.subject.to_string() != entry.origin);
         let need = meta.needs.first().copied().unwrap_or(entry.need);
-        let source = Source { need, artifact: entry.artifact.clone(), origin: "the bundle".into() };
+        let source = Source {
+            need,
+            artifact: entry.artifact.clone(),
+            origin: "the bundle".into(),
+        };
         let what = format!(
             "the result for {} depends on a value that the bundle withholds or replaces; run the check on the node",
             entry.origin
         );
-        out.inconclusive(Subject::Cluster, Gap { source, why: GapReason::Undecidable { what } });
+        out.inconclusive(
+            Subject::Cluster,
+            Gap {
+                source,
+                why: GapReason::Undecidable { what },
+            },
+        );
     }
 }

@@ -17,7 +17,10 @@ impl Shown {
     /// Notes a string of an artifact, with what is kept of it where that is less.
     pub(super) fn note(&mut self, path: &[String], text: &str, kept: Option<&str>) {
         // The value of one label for Traefik names what stands in the key of another.
-        if let Some(name) = path.last().and_then(|key| key.strip_prefix("traefik.")?.split('.').nth(2)) {
+        if let Some(name) = path
+            .last()
+            .and_then(|key| key.strip_prefix("traefik.")?.split('.').nth(2))
+        {
             self.strings.insert(name.to_owned());
         }
         let (noted, text) = match path.last().map_or("", String::as_str) {
@@ -32,9 +35,13 @@ impl Shown {
 
     /// What remains to be taken out of messages and reports.
     pub(super) fn remaining(self, mut withheld: Withheld) -> Withheld {
-        self.strings.iter().for_each(|text| withheld.forget_phrases_in(text));
+        self.strings
+            .iter()
+            .for_each(|text| withheld.forget_phrases_in(text));
         // A script prints the sentences that stand in it, and a diagnosis needs them.
-        self.output.iter().for_each(|text| withheld.forget_sentences_in(text));
+        self.output
+            .iter()
+            .for_each(|text| withheld.forget_sentences_in(text));
         withheld.forget_words_in(&Vec::from_iter(self.strings).join("\n"));
         withheld
     }

@@ -28,9 +28,21 @@ const NAMED_VALUE_KEYS: [&str; 15] = [
 const COMMANDS: [&str; 5] = ["Command", "Entrypoint", "Path", "Test", "args"];
 const ARGUMENTS: [&str; 3] = ["Args", "Cmd", "runtimeArgs"];
 /// Single values that may hold a login.
-const SINGLE: [&str; 6] = ["HttpProxy", "HttpsProxy", "Mirrors", "NoProxy", "URL", "value"];
+const SINGLE: [&str; 6] = [
+    "HttpProxy",
+    "HttpsProxy",
+    "Mirrors",
+    "NoProxy",
+    "URL",
+    "value",
+];
 /// Labels and options that Docker and this program set.
-const OWN: [&str; 4] = ["com.docker.swarm.", "com.docker.stack.", "com.docker.network.", "swarm-doctor."];
+const OWN: [&str; 4] = [
+    "com.docker.swarm.",
+    "com.docker.stack.",
+    "com.docker.network.",
+    "swarm-doctor.",
+];
 
 /// Withholds the values of one artifact after the other.
 pub(super) struct Values {
@@ -66,11 +78,15 @@ impl Values {
         Some(match key {
             _ if is_named(above) && OWN.iter().any(|own| key.starts_with(own)) => return None,
             _ if is_named(above) => harmless.value(key, text),
-            _ if NAMED_VALUE_KEYS.contains(&key) => {
-                self.entries.entry(text.to_owned()).or_insert_with(|| harmless.entry(text)).clone()
-            }
+            _ if NAMED_VALUE_KEYS.contains(&key) => self
+                .entries
+                .entry(text.to_owned())
+                .or_insert_with(|| harmless.entry(text))
+                .clone(),
             _ if COMMANDS.contains(&key) && before.is_empty() => harmless.command(text),
-            _ if COMMANDS.contains(&key) || ARGUMENTS.contains(&key) => harmless.argument(before, text),
+            _ if COMMANDS.contains(&key) || ARGUMENTS.contains(&key) => {
+                harmless.argument(before, text)
+            }
             // The setting of an application follows its name.
             "value" => harmless.value(before.last().map_or("", String::as_str), text),
             "Output" => health_output(harmless, text),
@@ -86,7 +102,10 @@ fn health_output(harmless: &mut Harmless, text: &str) -> String {
     if !has_failure(text, Error::Refused) {
         return harmless.value("Output", text);
     }
-    let before = text.to_ascii_lowercase().find(REFUSED).map_or(text, |at| &text[..at]);
+    let before = text
+        .to_ascii_lowercase()
+        .find(REFUSED)
+        .map_or(text, |at| &text[..at]);
     format!("{} {REFUSED}", harmless.value("Output", before.trim_end()))
 }
 
@@ -125,6 +144,9 @@ impl Editor for Values {
         let mut changed = std::mem::take(&mut self.changed);
         changed.sort();
         let next = self.variants.len();
-        Some(format!(",\"Withheld\":{}", self.variants.entry(changed).or_insert(next)))
+        Some(format!(
+            ",\"Withheld\":{}",
+            self.variants.entry(changed).or_insert(next)
+        ))
     }
 }

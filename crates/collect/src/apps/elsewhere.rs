@@ -23,10 +23,14 @@ const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The newest crashed task of each service that crashes again and again on other nodes; none on a worker.
 pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
     let tasks = session.fact::<artifact::Tasks>().await;
-    let (Ok(tasks), Ok(engine)) = (tasks.get(), session.engine().await) else { return Vec::new() };
+    let (Ok(tasks), Ok(engine)) = (tasks.get(), session.engine().await) else {
+        return Vec::new();
+    };
     let now = swarm_facts::Timestamp::now().as_second();
-    let is_recent =
-        |task: &&Task| task.since.is_some_and(|since| now - since.as_second() < MAX_CRASH_AGE.as_secs());
+    let is_recent = |task: &&Task| {
+        task.since
+            .is_some_and(|since| now - since.as_second() < MAX_CRASH_AGE.as_secs())
+    };
     let mut crashed: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
     for task in tasks
         .iter()
@@ -43,7 +47,10 @@ pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
         if is_container_gone(session, task).await {
             return None;
         }
-        let text = engine.task_log(task.id.as_str(), Some(log::LAST_READ), LOG_TIMEOUT).await.ok()?;
+        let text = engine
+            .task_log(task.id.as_str(), Some(log::LAST_READ), LOG_TIMEOUT)
+            .await
+            .ok()?;
         let text = session.mask_output_of(task, &text).await?;
         Some(Exited {
             name: format!("task {}", task.id),

@@ -47,14 +47,18 @@ pub(super) fn ask(
     names: &[Resolved],
     published: &[Published],
 ) -> Result<Vec<HttpProbe>, GapReason> {
-    let Some(web) = config.endpoints.first() else { return Ok(Vec::new()) };
+    let Some(web) = config.endpoints.first() else {
+        return Ok(Vec::new());
+    };
     let scheme = if config.tls { "https" } else { "http" };
     let ports = match web.port {
         Some(port) => vec![port],
         None => listening(container).map_err(|error| why(&error, "list the listening sockets"))?,
     };
     let targets = targets(container, config, names);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
     let runtime = runtime.map_err(|error| why(&error, "start asking"))?;
     runtime.block_on(async {
         let url = |target: &Target, port: u16, path: &str| {
@@ -64,13 +68,19 @@ pub(super) fn ask(
             };
             format!("{scheme}://{name}:{port}{path}")
         };
-        let pairs = ports.iter().flat_map(|port| targets.iter().map(move |target| (target, *port)));
+        let pairs = ports
+            .iter()
+            .flat_map(|port| targets.iter().map(move |target| (target, *port)));
         let mut asked =
-            join_all(pairs.map(|(target, port)| one(url(target, port, SUMMARY), target, None))).await;
+            join_all(pairs.map(|(target, port)| one(url(target, port, SUMMARY), target, None)))
+                .await;
         let answered = asked.iter().position(|asked| asked.result.is_ok());
-        let Some((target, port)) =
-            answered.and_then(|at| Some((targets.get(at % targets.len())?, *ports.get(at / targets.len())?)))
-        else {
+        let Some((target, port)) = answered.and_then(|at| {
+            Some((
+                targets.get(at % targets.len())?,
+                *ports.get(at / targets.len())?,
+            ))
+        }) else {
             return Ok(asked);
         };
         asked.extend(join_all(MORE.map(|path| one(url(target, port, path), target, None))).await);
@@ -90,7 +100,9 @@ pub(super) fn ask(
 fn listening(container: &Container) -> io::Result<Vec<u16>> {
     let engine = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
     let listeners = sockets::listeners_of(container.pid)?;
-    let own = listeners.into_iter().filter(|it| it.protocol == Protocol::Tcp && it.addr != engine);
+    let own = listeners
+        .into_iter()
+        .filter(|it| it.protocol == Protocol::Tcp && it.addr != engine);
     let mut ports: Vec<u16> = own.map(|it| it.port).collect();
     ports.sort();
     ports.dedup();
@@ -102,31 +114,65 @@ fn targets(container: &Container, config: &Config, names: &[Resolved]) -> Vec<Ta
     let mut targets: Vec<Target> = Vec::new();
     let mut add = |what: &str, name: String, addr: Option<IpAddr>| {
         if !name.is_empty() && targets.iter().all(|target| target.name != name) {
-            targets.push(Target { what: what.to_owned(), name, addr });
+            targets.push(Target {
+                what: what.to_owned(),
+                name,
+                addr,
+            });
         }
     };
-    for addr in container.attachments.iter().filter_map(|attachment| attachment.addr) {
+    for addr in container
+        .attachments
+        .iter()
+        .filter_map(|attachment| attachment.addr)
+    {
         add("the address of its task", addr.to_string(), Some(addr));
     }
-    let inside =
-        |name: &str| names.iter().find(|it| it.name == name).and_then(|name| name.inside().first().copied());
-    add("its hostname", container.hostname.clone(), inside(&container.hostname));
-    for host_setting in
-        config.endpoints.iter().flat_map(|endpoint| endpoint.bind.iter().chain(&endpoint.advertise))
+    let inside = |name: &str| {
+        names
+            .iter()
+            .find(|it| it.name == name)
+            .and_then(|name| name.inside().first().copied())
+    };
+    add(
+        "its hostname",
+        container.hostname.clone(),
+        inside(&container.hostname),
+    );
+    for host_setting in config
+        .endpoints
+        .iter()
+        .flat_map(|endpoint| endpoint.bind.iter().chain(&endpoint.advertise))
     {
         let is_address = host_setting.host.parse::<IpAddr>().is_ok();
         if !is_address && host_setting.host != "localhost" {
-            add("the host in its settings", host_setting.host.clone(), inside(&host_setting.host));
+            add(
+                "the host in its settings",
+                host_setting.host.clone(),
+                inside(&host_setting.host),
+            );
         }
     }
     // Java takes no `_` in a host: NiFi would write a stack trace to its log.
     if !container.service_name.contains('_') {
-        add("its service's name", container.service_name.clone(), inside(&container.service_name));
+        add(
+            "its service's name",
+            container.service_name.clone(),
+            inside(&container.service_name),
+        );
     }
-    for addr in names.iter().filter(|name| name.name == container.service_name).flat_map(Resolved::vips) {
+    for addr in names
+        .iter()
+        .filter(|name| name.name == container.service_name)
+        .flat_map(Resolved::vips)
+    {
         add("the VIP of its service", addr.to_string(), Some(addr));
     }
-    add("localhost", "localhost".into(), Some(Ipv4Addr::LOCALHOST.into()));
+    add(
+        "localhost",
+        "localhost".into(),
+        Some(Ipv4Addr::LOCALHOST.into()),
+    );
     if let Ok(netns) = container.netns.get() {
         for interface in &netns.interfaces {
             for address in interface
@@ -161,13 +207,24 @@ fn client(name: &str, addr: IpAddr) -> Result<(Client, Arc<tls::Unverified>), Bo
 async fn one(url: String, target: &Target, host: Option<String>) -> HttpProbe {
     let (result, certified_instead) = match target.addr.map(|addr| client(&target.name, addr)) {
         None => (Err("the name is not resolved".to_owned()), Vec::new()),
-        Some(Err(error)) => (Err(format!("set up HTTP: {}", describe_cause(&*error))), Vec::new()),
-        Some(Ok((client, chain))) => {
-            (reply(&client, &url, host.as_deref()).await, chain.names_instead_of(&target.name))
-        }
+        Some(Err(error)) => (
+            Err(format!("set up HTTP: {}", describe_cause(&*error))),
+            Vec::new(),
+        ),
+        Some(Ok((client, chain))) => (
+            reply(&client, &url, host.as_deref()).await,
+            chain.names_instead_of(&target.name),
+        ),
     };
     debug!(addr = ?target.addr, "probe http {}: {:?}", target.what, result.as_ref().map(|reply| reply.status));
-    HttpProbe { url, host, target: target.what.clone(), addr: target.addr, result, certified_instead }
+    HttpProbe {
+        url,
+        host,
+        target: target.what.clone(),
+        addr: target.addr,
+        result,
+        certified_instead,
+    }
 }
 
 async fn reply(client: &Client, url: &str, host: Option<&str>) -> Result<Reply, String> {
@@ -184,7 +241,10 @@ async fn reply(client: &Client, url: &str, host: Option<&str>) -> Result<Reply, 
             break;
         }
     }
-    Ok(Reply { status: response.status().as_u16(), body: String::from_utf8_lossy(&body).into_owned() })
+    Ok(Reply {
+        status: response.status().as_u16(),
+        body: String::from_utf8_lossy(&body).into_owned(),
+    })
 }
 
 fn words(error: &reqwest::Error) -> String {
@@ -197,7 +257,10 @@ fn words(error: &reqwest::Error) -> String {
 /// The innermost error, without the number of an errno.
 fn describe_cause(error: &(dyn Error + 'static)) -> String {
     let innermost = swarm_os::error_chain::innermost(error);
-    match innermost.downcast_ref::<io::Error>().and_then(io::Error::raw_os_error) {
+    match innermost
+        .downcast_ref::<io::Error>()
+        .and_then(io::Error::raw_os_error)
+    {
         Some(code) => nix::Error::from_raw(code).desc().to_owned(),
         None => innermost.to_string(),
     }

@@ -118,12 +118,20 @@ pub(super) async fn inspected(
     let mut found = Vec::new();
     // The first one is the list, or the reason why there is none.
     let containers = session.artifacts(FactGroup::Containers).await;
-    if let Some(ArtifactStatus::Failed { why }) = containers.first().map(|list| &list.entry.status) {
+    if let Some(ArtifactStatus::Failed { why }) = containers.first().map(|list| &list.entry.status)
+    {
         return Err(why.clone());
     }
-    let details = containers.iter().skip(1).filter_map(|container| container.content.as_ref());
+    let details = containers
+        .iter()
+        .skip(1)
+        .filter_map(|container| container.content.as_ref());
     found.extend(details.filter_map(|it| serde_json::from_slice::<Inspected>(it).ok()));
-    found.extend(exited.into_iter().filter(|it| it.failed_lately(session.taken, named)));
+    found.extend(
+        exited
+            .into_iter()
+            .filter(|it| it.failed_lately(session.taken, named)),
+    );
     let of = |inspected: Inspected| Some((inspected.program(named)?, inspected));
     let mut known: Vec<_> = found.into_iter().filter_map(of).collect();
     known.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name));
@@ -141,9 +149,14 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReaso
         #[serde(default)]
         labels: BTreeMap<String, String>,
     }
-    let ended = filters(&[("label", &["com.docker.swarm.task.id"]), ("status", &["exited", "dead"])]);
+    let ended = filters(&[
+        ("label", &["com.docker.swarm.task.id"]),
+        ("status", &["exited", "dead"]),
+    ]);
     let engine = session.engine().await?;
-    let mut listed: Vec<ExitedContainer> = engine.read(&format!("/containers/json?all=true&{ended}")).await?;
+    let mut listed: Vec<ExitedContainer> = engine
+        .read(&format!("/containers/json?all=true&{ended}"))
+        .await?;
     listed.sort_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
     let mut services = BTreeSet::new();
     listed.retain(|it| services.insert(it.labels.get("com.docker.swarm.service.id").cloned()));
@@ -153,7 +166,10 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReaso
             Err(why) if is_removed(&why) => continue,
             inspected => inspected?,
         };
-        if inspected.seconds_since_exit(session.taken).is_some_and(|age| age < MAX_EXIT_AGE.as_secs()) {
+        if inspected
+            .seconds_since_exit(session.taken)
+            .is_some_and(|age| age < MAX_EXIT_AGE.as_secs())
+        {
             ended.push(inspected);
         }
     }
@@ -163,9 +179,14 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReaso
 impl Health {
     /// The most frequent output of the checks that failed at the end. The last one may have met a container that was stopping.
     fn failure(&self) -> Option<String> {
-        let failed = self.log.as_ref()?.rsplit(|check| check.exit_code == 0).next()?;
-        let usual =
-            failed.iter().max_by_key(|check| failed.iter().filter(|it| it.output == check.output).count())?;
+        let failed = self
+            .log
+            .as_ref()?
+            .rsplit(|check| check.exit_code == 0)
+            .next()?;
+        let usual = failed
+            .iter()
+            .max_by_key(|check| failed.iter().filter(|it| it.output == check.output).count())?;
         Some(usual.output.trim().chars().take(MAX_OUTPUT).collect())
     }
 }
@@ -187,9 +208,14 @@ impl Inspected {
 
     /// Whether it failed just before. NiFi 2.x exits with 0 after a start that failed.
     fn failed_lately(&self, taken: Timestamp, named: &BTreeMap<String, String>) -> bool {
-        let failed =
-            self.state.exit_code != 0 || self.program(named).is_some_and(|program| program.name == "nifi");
-        failed && self.seconds_since_exit(taken).is_some_and(|it| it < MAX_CRASH_AGE.as_secs())
+        let failed = self.state.exit_code != 0
+            || self
+                .program(named)
+                .is_some_and(|program| program.name == "nifi");
+        failed
+            && self
+                .seconds_since_exit(taken)
+                .is_some_and(|it| it < MAX_CRASH_AGE.as_secs())
     }
 
     /// What is kept of it as an exited container.
@@ -201,7 +227,12 @@ impl Inspected {
             exit_code: self.state.exit_code,
             oom_killed: self.state.oom_killed,
             lines,
-            health: self.state.health.as_ref().and_then(Health::failure).unwrap_or_default(),
+            health: self
+                .state
+                .health
+                .as_ref()
+                .and_then(Health::failure)
+                .unwrap_or_default(),
         }
     }
 
@@ -215,41 +246,82 @@ impl Inspected {
     }
 
     fn env(&self) -> impl Iterator<Item = (&str, &str)> + Clone {
-        self.config.env.iter().flatten().map(|variable| variable.split_once('=').unwrap_or((variable, "")))
+        self.config
+            .env
+            .iter()
+            .flatten()
+            .map(|variable| variable.split_once('=').unwrap_or((variable, "")))
     }
 
     fn command_line(&self) -> Vec<String> {
-        std::iter::once(&self.path).chain(self.args.iter().flatten()).cloned().collect()
+        std::iter::once(&self.path)
+            .chain(self.args.iter().flatten())
+            .cloned()
+            .collect()
     }
 
     /// The program it runs: as the user or a label names it, or as its image shows.
     fn program(&self, named: &BTreeMap<String, String>) -> Option<&'static Program> {
-        let named = named.get(self.label("com.docker.swarm.service.name")).map(String::as_str);
+        let named = named
+            .get(self.label("com.docker.swarm.service.name"))
+            .map(String::as_str);
         let named = named.or(Some(self.label(LABEL)).filter(|label| !label.is_empty()));
         if let Some(name) = named {
             return Program::named(name);
         }
-        let targets = self.mounts.iter().flatten().map(|mount| mount.destination.as_str());
+        let targets = self
+            .mounts
+            .iter()
+            .flatten()
+            .map(|mount| mount.destination.as_str());
         let names = setting_names(self.env(), &self.command_line());
-        Program::recognised(&self.config.image, names.iter().map(String::as_str), targets)
+        Program::recognised(
+            &self.config.image,
+            names.iter().map(String::as_str),
+            targets,
+        )
     }
 
     /// The possible paths of the program's configuration.
     pub(super) fn paths(&self, program: &Program) -> Vec<String> {
-        let targets = self.mounts.iter().flatten().map(|mount| mount.destination.as_str());
+        let targets = self
+            .mounts
+            .iter()
+            .flatten()
+            .map(|mount| mount.destination.as_str());
         let args = self.args.iter().flatten().map(String::as_str);
         let is_of = |path: &&str| {
-            path.starts_with('/') && program.file_names().any(|name| path.rsplit('/').next() == Some(name))
+            path.starts_with('/')
+                && program
+                    .file_names()
+                    .any(|name| path.rsplit('/').next() == Some(name))
         };
         let home = self
             .env()
             .find(|(name, _)| *name == "NIFI_HOME")
             .map(|(_, home)| format!("{home}/conf/nifi.properties"));
         // What a server is given to read may be called anything.
-        let ends = [".properties", ".conf", ".cfg", ".cnf", ".yml", ".yaml", ".json"];
-        let is_settings = |arg: &&str| arg.starts_with('/') && ends.iter().any(|end| arg.ends_with(end));
-        let given = args.clone().filter(is_settings).map(str::to_owned).collect::<Vec<_>>();
-        let mut paths: Vec<String> = targets.chain(args).filter(is_of).map(str::to_owned).collect();
+        let ends = [
+            ".properties",
+            ".conf",
+            ".cfg",
+            ".cnf",
+            ".yml",
+            ".yaml",
+            ".json",
+        ];
+        let is_settings =
+            |arg: &&str| arg.starts_with('/') && ends.iter().any(|end| arg.ends_with(end));
+        let given = args
+            .clone()
+            .filter(is_settings)
+            .map(str::to_owned)
+            .collect::<Vec<_>>();
+        let mut paths: Vec<String> = targets
+            .chain(args)
+            .filter(is_of)
+            .map(str::to_owned)
+            .collect();
         paths.extend(given);
         if program.name == "nifi" {
             paths.extend(home);
@@ -262,7 +334,10 @@ impl Inspected {
 
     /// Whether a file is itself a mount, such as a config. A start script cannot replace it.
     pub(super) fn is_mounted(&self, path: &str) -> bool {
-        self.mounts.iter().flatten().any(|mount| mount.destination == path)
+        self.mounts
+            .iter()
+            .flatten()
+            .any(|mount| mount.destination == path)
     }
 
     pub(super) fn log_config(&self) -> &LogConfig {
@@ -271,7 +346,13 @@ impl Inspected {
 
     /// What is kept of it.
     pub(super) fn app(&self, program: &Program) -> App {
-        let networks = || self.network_settings.networks.iter().flatten().map(|(_, settings)| settings);
+        let networks = || {
+            self.network_settings
+                .networks
+                .iter()
+                .flatten()
+                .map(|(_, settings)| settings)
+        };
         App {
             container: self.id.clone(),
             name: self.name.trim_start_matches('/').to_owned(),
@@ -291,7 +372,10 @@ impl Inspected {
                 .flat_map(|(_, bindings)| bindings.iter().flatten())
                 .filter_map(|binding| binding.port.parse().ok())
                 .collect(),
-            aliases: networks().flat_map(|it| it.aliases.iter().flatten()).cloned().collect(),
+            aliases: networks()
+                .flat_map(|it| it.aliases.iter().flatten())
+                .cloned()
+                .collect(),
             settings: Settings::from_env_and_args(self.env(), &self.command_line(), &|name| {
                 program.wants(name)
             }),

@@ -29,15 +29,32 @@ pub(super) async fn lines(
     program: &Program,
 ) -> Result<Vec<String>, GapReason> {
     let repeats = program.name == "nifi";
-    let text = text(session, inspected, if repeats { TAIL_OF_NIFI } else { TAIL }).await?;
+    let text = text(
+        session,
+        inspected,
+        if repeats { TAIL_OF_NIFI } else { TAIL },
+    )
+    .await?;
     let about_peer = |line: &str| names_address(line) && shows(Kind::PeerUnreached, line);
-    let last_about_peer = text.lines().rev().find(|line| about_peer(line) && !is_about_member(line));
+    let last_about_peer = text
+        .lines()
+        .rev()
+        .find(|line| about_peer(line) && !is_about_member(line));
     let matters = |line: &&str| is_about_member(line) || last_about_peer == Some(*line);
     // Of lines that differ only in their numbers, the newest is enough.
     let mut seen = BTreeSet::new();
-    let is_new = |line: &&str| !repeats || seen.insert(line.replace(|char: char| char.is_ascii_digit(), ""));
-    let newest = text.lines().rev().filter(|line| says_something(line)).filter(matters);
-    let mut lines: Vec<String> = newest.filter(is_new).map(shortened).take(MAX_KEPT_LINES).collect();
+    let is_new =
+        |line: &&str| !repeats || seen.insert(line.replace(|char: char| char.is_ascii_digit(), ""));
+    let newest = text
+        .lines()
+        .rev()
+        .filter(|line| says_something(line))
+        .filter(matters);
+    let mut lines: Vec<String> = newest
+        .filter(is_new)
+        .map(shortened)
+        .take(MAX_KEPT_LINES)
+        .collect();
     lines.reverse();
     Ok(lines)
 }
@@ -50,13 +67,21 @@ fn names_address(line: &str) -> bool {
 
 /// The last lines, the oldest first; none where the log cannot be read back.
 pub(super) async fn last(session: &Session, inspected: &Inspected) -> Vec<String> {
-    last_of(&text(session, inspected, LAST_READ).await.unwrap_or_default())
+    last_of(
+        &text(session, inspected, LAST_READ)
+            .await
+            .unwrap_or_default(),
+    )
 }
 
 /// The last lines of an output that say something, the oldest first.
 pub(super) fn last_of(text: &str) -> Vec<String> {
     let cut = |line: &str| line.trim().chars().take(MAX_CHARS_OF_LAST).collect();
-    let mut lines: Vec<String> = text.lines().filter(|line| says_something(line)).map(cut).collect();
+    let mut lines: Vec<String> = text
+        .lines()
+        .filter(|line| says_something(line))
+        .map(cut)
+        .collect();
     lines.drain(..lines.len().saturating_sub(LAST));
     lines
 }
@@ -64,8 +89,8 @@ pub(super) fn last_of(text: &str) -> Vec<String> {
 /// Whether a line is neither blank nor a frame of a stack trace (Java, glibc, Go), which would take the place of the error.
 fn says_something(line: &str) -> bool {
     let line = line.trim();
-    let is_frame =
-        (line.starts_with("at ") && line.ends_with(')')) || (line.contains(")[0x") && line.ends_with(']'));
+    let is_frame = (line.starts_with("at ") && line.ends_with(')'))
+        || (line.contains(")[0x") && line.ends_with(']'));
     let is_of_go = line.contains(" +0x") && (line.contains(".go:") || line.contains(".s:"))
         || line.starts_with("runtime.")
         || line.starts_with("goroutine ");
@@ -74,7 +99,11 @@ fn says_something(line: &str) -> bool {
 
 async fn text(session: &Session, inspected: &Inspected, tail: u32) -> Result<String, GapReason> {
     inspected.log_config().ensure_readable()?;
-    let output = session.engine().await?.container_log(inspected.id.as_str(), Some(tail)).await?;
+    let output = session
+        .engine()
+        .await?
+        .container_log(inspected.id.as_str(), Some(tail))
+        .await?;
     Ok(session.secrets.mask(inspected.id.as_str(), &output))
 }
 

@@ -50,19 +50,35 @@ pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
         Err(why) => return vec![place.unavailable(why)],
     };
     let containers = containers(session).await;
-    let known = inspected.into_iter().take(MAX_CONTAINERS).map(|(program, it)| {
-        let container = containers.iter().find(|container| container.id == it.id).cloned();
-        examine(session, program, it, container)
-    });
+    let known = inspected
+        .into_iter()
+        .take(MAX_CONTAINERS)
+        .map(|(program, it)| {
+            let container = containers
+                .iter()
+                .find(|container| container.id == it.id)
+                .cloned();
+            examine(session, program, it, container)
+        });
     let apps: Vec<App> = join_at_most(AT_ONCE, known).await;
     let configured = configs::elsewhere(session, &apps).await;
-    vec![place.collected_as_json(&Apps { named, apps, exited: crashed, configured })]
+    vec![place.collected_as_json(&Apps {
+        named,
+        apps,
+        exited: crashed,
+        configured,
+    })]
 }
 
 /// The containers that run, as the checks see them.
 async fn containers(session: &Session) -> Vec<Container> {
-    let bundle = session.partial(&[FactGroup::Containers, FactGroup::TaskNetns]).await;
-    artifact::Containers::read(&bundle).get().map(|containers| containers.value.clone()).unwrap_or_default()
+    let bundle = session
+        .partial(&[FactGroup::Containers, FactGroup::TaskNetns])
+        .await;
+    artifact::Containers::read(&bundle)
+        .get()
+        .map(|containers| containers.value.clone())
+        .unwrap_or_default()
 }
 
 async fn examine(
@@ -75,9 +91,14 @@ async fn examine(
     app.running_seconds = inspected.running_seconds(session.taken);
     let mut paths = inspected.paths(program);
     // The start script of NiFi writes the variables into the file of the image, line by line.
-    if program.name == "nifi" && app.running_seconds.is_some_and(|it| it < START_SCRIPT_GRACE.as_secs()) {
+    if program.name == "nifi"
+        && app
+            .running_seconds
+            .is_some_and(|it| it < START_SCRIPT_GRACE.as_secs())
+    {
         let unwritten = paths.extract_if(.., |path| !inspected.is_mounted(path));
-        app.unread.extend(unwritten.map(|path| format!("{path}: the start script may still change it")));
+        app.unread
+            .extend(unwritten.map(|path| format!("{path}: the start script may still change it")));
     }
     let (files, container) = files(session, &inspected, container, paths).await;
     for (path, mut read) in files {
@@ -85,7 +106,9 @@ async fn examine(
             read = configs::unmounted(session, &app, &path).await;
         }
         match read {
-            Ok(Some(text)) => app.settings.add_file(&path, &text, &|name| program.wants(name)),
+            Ok(Some(text)) => app
+                .settings
+                .add_file(&path, &text, &|name| program.wants(name)),
             Ok(None) => {}
             Err(why) => note_unread(&mut app, &path, why),
         }
@@ -98,10 +121,15 @@ async fn examine(
     if !app.running {
         return app;
     }
-    let Some(container) = container else { return app };
+    let Some(container) = container else {
+        return app;
+    };
     if let Ok(netns) = container.netns.get() {
-        app.addresses =
-            netns.interfaces.iter().flat_map(|interface| interface.addresses.iter().copied()).collect();
+        app.addresses = netns
+            .interfaces
+            .iter()
+            .flat_map(|interface| interface.addresses.iter().copied())
+            .collect();
     }
     let config = program.config(&app.settings, version(&app.image), &app.service_name);
     let published = published(session, &app).await;
@@ -170,12 +198,18 @@ async fn files(
 
 /// What callers from outside send in the `Host` header: this node's address and the published ports.
 async fn published(session: &Session, app: &App) -> Vec<http::Published> {
-    let (info, services) =
-        tokio::join!(session.fact::<artifact::Info>(), session.fact::<artifact::Services>());
+    let (info, services) = tokio::join!(
+        session.fact::<artifact::Info>(),
+        session.fact::<artifact::Services>()
+    );
     let node = info.get().ok().and_then(|info| info.swarm.node_addr);
-    let service =
-        services.get().ok().and_then(|services| services.iter().find(|service| service.id == app.service));
-    let Some((node, service)) = node.zip(service) else { return Vec::new() };
+    let service = services
+        .get()
+        .ok()
+        .and_then(|services| services.iter().find(|service| service.id == app.service));
+    let Some((node, service)) = node.zip(service) else {
+        return Vec::new();
+    };
     let port = |port: &swarm_facts::service::PublishedPort| http::Published {
         node,
         published: port.published,
@@ -231,11 +265,22 @@ fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Gap
         .into_iter()
         .map(|answer| (answer.name, answer.result))
         .collect();
-    let hosts = container.hosts.get().map(|hosts| hosts.value.clone()).unwrap_or_default();
+    let hosts = container
+        .hosts
+        .get()
+        .map(|hosts| hosts.value.clone())
+        .unwrap_or_default();
     let one = |name: String| Resolved {
         hosts: pinned(&hosts, &name),
-        dns: answers.get(&name).cloned().unwrap_or_else(|| Err("not asked".into())),
-        tasks: answers.get(&format!("tasks.{name}")).cloned().and_then(Result::ok).unwrap_or_default(),
+        dns: answers
+            .get(&name)
+            .cloned()
+            .unwrap_or_else(|| Err("not asked".into())),
+        tasks: answers
+            .get(&format!("tasks.{name}"))
+            .cloned()
+            .and_then(Result::ok)
+            .unwrap_or_default(),
         name,
     };
     Ok(names.into_iter().map(one).collect())

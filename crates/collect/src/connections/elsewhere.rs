@@ -18,7 +18,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use swarm_facts::connection::{
-    self, Client, Line, Proxy, ServerSetting, add_failures, announced, errors, loopback_line, of_files,
+    self, Client, Line, Proxy, ServerSetting, add_failures, announced, errors, loopback_line,
+    of_files,
 };
 use swarm_facts::container::{Connect, HostsFile};
 use swarm_facts::link::Outcome;
@@ -59,13 +60,25 @@ pub(super) async fn clients(
         session.fact::<artifact::Nodes>(),
         session.fact::<artifact::Info>()
     );
-    let (Ok(tasks), Ok(nodes), Ok(info)) = (tasks.get(), nodes.get(), info.get()) else { return Vec::new() };
-    let ready: BTreeSet<&NodeId> =
-        nodes.iter().filter(|node| node.state == NodeState::Ready).map(|node| &node.id).collect();
-    let mut chosen: Vec<&Task> =
-        tasks.iter().filter(|task| task.node.as_ref().is_some_and(|node| ready.contains(node))).collect();
+    let (Ok(tasks), Ok(nodes), Ok(info)) = (tasks.get(), nodes.get(), info.get()) else {
+        return Vec::new();
+    };
+    let ready: BTreeSet<&NodeId> = nodes
+        .iter()
+        .filter(|node| node.state == NodeState::Ready)
+        .map(|node| &node.id)
+        .collect();
+    let mut chosen: Vec<&Task> = tasks
+        .iter()
+        .filter(|task| task.node.as_ref().is_some_and(|node| ready.contains(node)))
+        .collect();
     chosen.retain(|task| others.contains_key(&task.service) && rank(task, session.taken).is_some());
-    chosen.sort_by_cached_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
+    chosen.sort_by_cached_key(|task| {
+        (
+            &task.service,
+            Reverse((rank(task, session.taken), task.since)),
+        )
+    });
     let (mut first, mut further) = (Vec::new(), Vec::new());
     for same in chosen.chunk_by(|one, next| one.service == next.service) {
         let mut replicas = same.iter().copied();
@@ -77,20 +90,39 @@ pub(super) async fn clients(
             let runs_elsewhere = |task: &&Task| {
                 task.state == TaskState::Running && task.node.as_ref() != Some(&info.swarm.node_id)
             };
-            further.extend(replicas.filter(runs_elsewhere).take(super::MAX_REPLICAS - 1));
+            further.extend(
+                replicas
+                    .filter(runs_elsewhere)
+                    .take(super::MAX_REPLICAS - 1),
+            );
         }
     }
     first.sort_by_cached_key(|task| {
         Reverse((
-            others.get(&task.service).is_some_and(|service| session.is_in_focus(&service.name)),
-            others.get(&task.service).is_some_and(|service| !service.ports.is_empty()),
+            others
+                .get(&task.service)
+                .is_some_and(|service| session.is_in_focus(&service.name)),
+            others
+                .get(&task.service)
+                .is_some_and(|service| !service.ports.is_empty()),
             task.since,
         ))
     });
-    let read = first.into_iter().chain(further).take(MAX_SERVICES).filter_map(|task| {
-        let is_here = task.node.as_ref() == Some(&info.swarm.node_id);
-        Some(client(session, directory, tasks, others.get(&task.service)?, task, is_here))
-    });
+    let read = first
+        .into_iter()
+        .chain(further)
+        .take(MAX_SERVICES)
+        .filter_map(|task| {
+            let is_here = task.node.as_ref() == Some(&info.swarm.node_id);
+            Some(client(
+                session,
+                directory,
+                tasks,
+                others.get(&task.service)?,
+                task,
+                is_here,
+            ))
+        });
     join_all(read).await.into_iter().flatten().collect()
 }
 
@@ -106,11 +138,14 @@ pub(super) async fn probe_routes(
         let networks = &directory.service(&proxy.service)?.networks;
         let shared = |client: &Client| {
             let mut attachments = client.attachments.clone();
-            attachments.retain(|attachment| networks.iter().any(|id| id == attachment.network.as_str()));
+            attachments
+                .retain(|attachment| networks.iter().any(|id| id == attachment.network.as_str()));
             attachments
         };
-        let neighbour =
-            here.iter().filter(|client| client.unseen.is_none()).max_by_key(|client| shared(client).len())?;
+        let neighbour = here
+            .iter()
+            .filter(|client| client.unseen.is_none())
+            .max_by_key(|client| shared(client).len())?;
         let (id, attachments) = (neighbour.container.clone(), shared(neighbour));
         let pid = inspected(session, &id).await.ok()?.state.pid;
         let (mut dependencies, directory) = (proxy.dependencies.clone(), Arc::clone(directory));
@@ -131,11 +166,12 @@ pub(super) async fn probe_routes(
         proxy.dependencies = probed.await.ok()?;
         // A refusal comes from the server. Any other failure may be the neighbour's own.
         for dependency in &mut proxy.dependencies {
-            let is_answered =
-                |connect: &Connect| matches!(connect.outcome, Outcome::Open | Outcome::Refused { .. });
-            dependency
-                .probe
-                .take_if(|probe| probe.resolved.is_err() || !probe.connects.iter().all(is_answered));
+            let is_answered = |connect: &Connect| {
+                matches!(connect.outcome, Outcome::Open | Outcome::Refused { .. })
+            };
+            dependency.probe.take_if(|probe| {
+                probe.resolved.is_err() || !probe.connects.iter().all(is_answered)
+            });
         }
         Some(())
     };
@@ -143,15 +179,24 @@ pub(super) async fn probe_routes(
 }
 
 /// Looks for the setting that an error of the client names, in the configs of its servers.
-pub(super) async fn note_server_setting(session: &Session, client: &mut Client, directory: &Directory) {
-    let Some(own) = client.present_errors().next().and_then(|_| directory.service(&client.service)) else {
+pub(super) async fn note_server_setting(
+    session: &Session,
+    client: &mut Client,
+    directory: &Directory,
+) {
+    let Some(own) = client
+        .present_errors()
+        .next()
+        .and_then(|_| directory.service(&client.service))
+    else {
         return;
     };
     let is_used = |server: &&Service| {
-        client
-            .dependencies
-            .iter()
-            .any(|known| own.networks.iter().any(|network| server.goes_by(&known.host, network)))
+        client.dependencies.iter().any(|known| {
+            own.networks
+                .iter()
+                .any(|network| server.goes_by(&known.host, network))
+        })
     };
     let files = directory
         .services()
@@ -161,7 +206,10 @@ pub(super) async fn note_server_setting(session: &Session, client: &mut Client, 
     for (server, file) in Vec::from_iter(files.take(MAX_CONFIGS)) {
         let text = config(session, file).await;
         if let Some(at) = connection::named_setting(client.present_errors(), text.as_slice()) {
-            client.server_setting = Some(ServerSetting { service: server.name.clone(), at });
+            client.server_setting = Some(ServerSetting {
+                service: server.name.clone(),
+                at,
+            });
             return;
         }
     }
@@ -172,9 +220,15 @@ fn rank(task: &Task, now: Timestamp) -> Option<u8> {
     let age = now.duration_since(task.since?).as_secs();
     match task.state {
         TaskState::Running if task.desired == TaskState::Running => {
-            Some(if age > MIN_STABLE_UPTIME.as_secs() { 2 } else { 0 })
+            Some(if age > MIN_STABLE_UPTIME.as_secs() {
+                2
+            } else {
+                0
+            })
         }
-        TaskState::Failed if age <= MIN_STABLE_UPTIME.as_secs() && task.container.is_some() => Some(1),
+        TaskState::Failed if age <= MIN_STABLE_UPTIME.as_secs() && task.container.is_some() => {
+            Some(1)
+        }
         _ => None,
     }
 }
@@ -223,7 +277,13 @@ async fn client(
         note_requests(&mut client, &output, session);
         client.long_messages = connection::long_messages(client.present_errors(), &output);
     } else {
-        last_errors.extend(logged.into_iter().chain(repeated).rev().take(MAX_LAST_ERRORS));
+        last_errors.extend(
+            logged
+                .into_iter()
+                .chain(repeated)
+                .rev()
+                .take(MAX_LAST_ERRORS),
+        );
     }
     let local = loopback_ports(&client.announced);
     let fails = failures(&output, session.taken).next().is_some()
@@ -234,11 +294,20 @@ async fn client(
             || Proxy::of_path(path).is_some()
             || Proxy::in_image(&service.image).is_some()
     };
-    let configs = service.configs.iter().filter(|config| is_wanted(&config.path)).take(MAX_CONFIGS);
-    let mut texts: Vec<_> =
-        join_all(configs.map(|it| config(session, it))).await.into_iter().flatten().collect();
-    let binds =
-        service.mounts.iter().filter(|mount| is_here && mount.kind == "bind" && is_wanted(&mount.target));
+    let configs = service
+        .configs
+        .iter()
+        .filter(|config| is_wanted(&config.path))
+        .take(MAX_CONFIGS);
+    let mut texts: Vec<_> = join_all(configs.map(|it| config(session, it)))
+        .await
+        .into_iter()
+        .flatten()
+        .collect();
+    let binds = service
+        .mounts
+        .iter()
+        .filter(|mount| is_here && mount.kind == "bind" && is_wanted(&mount.target));
     let binds: Vec<_> = binds
         .map(|it| Mount {
             r#type: it.kind.clone(),
@@ -246,17 +315,30 @@ async fn client(
             destination: it.target.clone(),
         })
         .collect();
-    let paths: Vec<_> = binds.iter().map(|it| (it.source.clone(), it.destination.clone())).collect();
+    let paths: Vec<_> = binds
+        .iter()
+        .map(|it| (it.source.clone(), it.destination.clone()))
+        .collect();
     if !paths.is_empty() {
         let mounts = binds.clone();
-        let read =
-            move || Ok((Vec::from_iter(paths.into_iter().filter_map(bound)), files::last_edited(&mounts)));
+        let read = move || {
+            Ok((
+                Vec::from_iter(paths.into_iter().filter_map(bound)),
+                files::last_edited(&mounts),
+            ))
+        };
         let (mounted, edited) = spawn_detached(read).await.ok()?;
         texts.extend(mounted);
         client.edited_file = edited;
     }
-    client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_errors), &texts)
-        .or_else(|| last_errors.first().and_then(|_| connection::echoed_setting(&output, &texts)));
+    client.quoted_setting =
+        connection::quoted_setting(client.present_errors().chain(&last_errors), &texts).or_else(
+            || {
+                last_errors
+                    .first()
+                    .and_then(|_| connection::echoed_setting(&output, &texts))
+            },
+        );
     let mut proxy = Configuration::of_service(service, &texts, &directory.labelled_services());
     proxy.add_upstreams(&mut client.dependencies);
     if proxy.files.is_empty() {
@@ -268,22 +350,31 @@ async fn client(
         client.routing = Some(table);
     }
     connection::access::note_log_filter(&mut client.requests, |path| proxy.text(path));
-    client.loopback = if local.is_empty() { None } else { loopback_line(&texts, &local) };
+    client.loopback = if local.is_empty() {
+        None
+    } else {
+        loopback_line(&texts, &local)
+    };
     files::add_sources(&mut client, &binds, |path| Some(path.into()));
-    add_failures(&mut client.dependencies, failures(&output, session.taken), |host| {
-        let called = directory
-            .services()
-            .iter()
-            .filter(|service| service.is_called(host.trim_start_matches("tasks.")));
-        let of_tasks = |service: &Service| {
-            let own = tasks
+    add_failures(
+        &mut client.dependencies,
+        failures(&output, session.taken),
+        |host| {
+            let called = directory
+                .services()
                 .iter()
-                .filter(|task| task.service == service.id)
-                .flat_map(|task| task.addresses.iter().copied());
-            own.chain(service.vips.iter().map(|(_, vip)| *vip)).collect::<Vec<_>>()
-        };
-        called.flat_map(of_tasks).collect()
-    });
+                .filter(|service| service.is_called(host.trim_start_matches("tasks.")));
+            let of_tasks = |service: &Service| {
+                let own = tasks
+                    .iter()
+                    .filter(|task| task.service == service.id)
+                    .flat_map(|task| task.addresses.iter().copied());
+                own.chain(service.vips.iter().map(|(_, vip)| *vip))
+                    .collect::<Vec<_>>()
+            };
+            called.flat_map(of_tasks).collect()
+        },
+    );
     proxy.remove_unused(&mut client.dependencies);
     // What only looks like a host may be a secret.
     client.dependencies.retain(|dependency| {
@@ -298,7 +389,8 @@ async fn client(
 
 /// The path and the text of a file of this node that a container had mounted.
 fn bound((source, target): (String, String)) -> Option<(String, String)> {
-    let is_small = |metadata: &std::fs::Metadata| metadata.is_file() && metadata.len() <= MAX_BYTES as u64;
+    let is_small =
+        |metadata: &std::fs::Metadata| metadata.is_file() && metadata.len() <= MAX_BYTES as u64;
     Path::new(&source).metadata().ok().filter(is_small)?;
     Some((target, std::fs::read_to_string(source).ok()?))
 }

@@ -29,7 +29,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(600);
 fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
     const SYN_SENT: &str = "02";
     let waits = |line: &str| {
-        let [_, _, remote, SYN_SENT, _, _, repeated, ..] = line.split_whitespace().collect::<Vec<_>>()[..]
+        let [_, _, remote, SYN_SENT, _, _, repeated, ..] =
+            line.split_whitespace().collect::<Vec<_>>()[..]
         else {
             return None;
         };
@@ -38,7 +39,10 @@ fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
             return None;
         }
         let addr = Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes());
-        Some(SocketAddr::from((addr, u16::from_str_radix(port, 16).ok()?)))
+        Some(SocketAddr::from((
+            addr,
+            u16::from_str_radix(port, 16).ok()?,
+        )))
     };
     table.lines().filter_map(waits).collect()
 }
@@ -51,7 +55,8 @@ pub(super) fn text(process: &Process, path: &str) -> String {
 /// The listening sockets of the container.
 pub(super) fn listeners(process: &Process) -> Result<Vec<Listener>, GapReason> {
     process.enter()?;
-    sockets::listeners_of(process.pid()).map_err(|error| why(&error, "list the sockets of the container"))
+    sockets::listeners_of(process.pid())
+        .map_err(|error| why(&error, "list the sockets of the container"))
 }
 
 /// The address from which the namespace of this thread reaches other hosts. Connecting a UDP socket sends nothing.
@@ -80,7 +85,10 @@ pub(super) fn addresses(
     directory: &Directory,
     own: &[Attachment],
 ) -> Vec<IpAddr> {
-    let fixed = hosts.lines_for(host).map(|line| line.addr).filter(|addr| !addr.is_loopback());
+    let fixed = hosts
+        .lines_for(host)
+        .map(|line| line.addr)
+        .filter(|addr| !addr.is_loopback());
     fixed.chain(directory.addresses(host, own)).collect()
 }
 
@@ -91,9 +99,17 @@ pub(super) fn probe(
     hosts: &HostsFile,
     directory: &Directory,
 ) -> Result<(), GapReason> {
-    let Client { dependencies, attachments, routing, .. } = client;
+    let Client {
+        dependencies,
+        attachments,
+        routing,
+        ..
+    } = client;
     let addresses = |host: &str| addresses(host, hosts, directory, attachments);
-    for addr in unanswered(&process.tcp_table()).into_iter().take(MAX_ADDRESSES) {
+    for addr in unanswered(&process.tcp_table())
+        .into_iter()
+        .take(MAX_ADDRESSES)
+    {
         let failure = Failure::new(Error::Unanswered, format!("a socket in SYN_SENT to {addr}"));
         let is_it = |dependency: &&mut Dependency| {
             dependency.port == Some(addr.port())
@@ -111,13 +127,17 @@ pub(super) fn probe(
     let is_tried = |dependency: &Dependency| {
         dependency.failure.is_some() || dependency.origin == Origin::Asked || dependency.is_polled()
     };
-    dependencies.sort_by_cached_key(|dependency| (dependency.origin != Origin::Asked, !is_tried(dependency)));
+    dependencies.sort_by_cached_key(|dependency| {
+        (dependency.origin != Origin::Asked, !is_tried(dependency))
+    });
     // What only looks like a host may be a secret, such as `admin:1234`.
     let is_backend = |dependency: &Dependency| {
         is_inner_backend(dependency, routing.as_ref()) || dependency.is_inner_database()
     };
     dependencies.retain(|dependency| {
-        is_tried(dependency) || is_backend(dependency) || directory.knows(&dependency.host, attachments)
+        is_tried(dependency)
+            || is_backend(dependency)
+            || directory.knows(&dependency.host, attachments)
     });
     let is_probed = |dependency: &&mut Dependency| {
         // The name of a service without tasks would be passed on to the DNS servers of the node.
@@ -132,7 +152,10 @@ pub(super) fn probe(
         .collect();
     match routing {
         Some(table) if probed.len() > MAX_BACKENDS => {
-            let what = format!("the proxy has {} backends, and a run tries {MAX_BACKENDS}", probed.len());
+            let what = format!(
+                "the proxy has {} backends, and a run tries {MAX_BACKENDS}",
+                probed.len()
+            );
             table.unread = Some(GapReason::Undecidable { what });
             probed.truncate(MAX_BACKENDS);
         }
@@ -161,40 +184,74 @@ pub(super) fn connect_to(
     let failed = |error: io::Error| why(&error, "probe from the network namespace");
     let fixed = |host: &str| match host.parse() {
         Ok(addr) => vec![addr],
-        Err(_) => hosts.lines_for(host).map(|line| line.addr).collect::<Vec<IpAddr>>(),
+        Err(_) => hosts
+            .lines_for(host)
+            .map(|line| line.addr)
+            .collect::<Vec<IpAddr>>(),
     };
-    let names: BTreeSet<String> =
-        probed.iter().map(|it| it.host.clone()).filter(|host| fixed(host).is_empty()).collect();
+    let names: BTreeSet<String> = probed
+        .iter()
+        .map(|it| it.host.clone())
+        .filter(|host| fixed(host).is_empty())
+        .collect();
     let mut answers = BTreeMap::new();
     // Other DNS servers are not asked, and know no service.
     if has_embedded_dns {
         for names in Vec::from_iter(names).chunks(MAX_WAITING) {
-            answers
-                .extend(ask(names).map_err(failed)?.into_iter().map(|answer| (answer.name, answer.result)));
+            answers.extend(
+                ask(names)
+                    .map_err(failed)?
+                    .into_iter()
+                    .map(|answer| (answer.name, answer.result)),
+            );
         }
     }
     let mut planned = Vec::new();
     for dependency in probed {
         let in_file = Some(fixed(&dependency.host)).filter(|addrs| !addrs.is_empty());
-        let Some(resolved) = in_file.map(Ok).or_else(|| answers.get(&dependency.host).cloned()) else {
+        let Some(resolved) = in_file
+            .map(Ok)
+            .or_else(|| answers.get(&dependency.host).cloned())
+        else {
             continue;
         };
         let own = resolved.iter().flatten().copied().take(MAX_ADDRESSES);
-        let tasks = directory.tasks(&dependency.host, attachments).into_iter().take(MAX_ADDRESSES);
-        let targets: BTreeSet<SocketAddr> =
-            own.chain(tasks).filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?))).collect();
+        let tasks = directory
+            .tasks(&dependency.host, attachments)
+            .into_iter()
+            .take(MAX_ADDRESSES);
+        let targets: BTreeSet<SocketAddr> = own
+            .chain(tasks)
+            .filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?)))
+            .collect();
         planned.push((dependency, resolved, targets));
     }
 
     // Many routes may lead to one server.
-    let all: BTreeSet<SocketAddr> = planned.iter().flat_map(|(.., targets)| targets).copied().collect();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
-    let connects = all.into_iter().map(async |target| (target, connect(target).await));
+    let all: BTreeSet<SocketAddr> = planned
+        .iter()
+        .flat_map(|(.., targets)| targets)
+        .copied()
+        .collect();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(failed)?;
+    let connects = all
+        .into_iter()
+        .map(async |target| (target, connect(target).await));
     let outcomes = BTreeMap::from_iter(runtime.block_on(join_at_most(MAX_WAITING, connects)));
     for (dependency, resolved, targets) in planned {
-        let connects = targets.iter().filter_map(|target| outcomes.get(target).cloned()).collect();
+        let connects = targets
+            .iter()
+            .filter_map(|target| outcomes.get(target).cloned())
+            .collect();
         let from_hosts_file = hosts.lines_for(&dependency.host).next().is_some();
-        dependency.probe = Some(Probe { connects, resolved, from_hosts_file });
+        dependency.probe = Some(Probe {
+            connects,
+            resolved,
+            from_hosts_file,
+        });
     }
     Ok(())
 }
@@ -203,7 +260,12 @@ async fn connect(target: SocketAddr) -> Connect {
     let began = Instant::now();
     let outcome = tcp::connect_despite_loss(target, CONNECT_TIMEOUT).await;
     let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
-    Connect { addr: target.ip(), port: target.port(), outcome, took_us }
+    Connect {
+        addr: target.ip(),
+        port: target.port(),
+        outcome,
+        took_us,
+    }
 }
 
 #[cfg(test)]
@@ -215,6 +277,9 @@ mod tests {
             0: 0501000A:A001 0201000A:1538 02 00000001:00000000 01:00000120 00000002 0\n\
             1: 0501000A:A002 0301000A:0050 02 00000001:00000000 01:00000020 00000000 0\n\
             2: 0501000A:A003 0401000A:0050 01 00000001:00000000 01:00000020 00000003 0\n";
-        assert_eq!(super::unanswered(table), ["10.0.1.2:5432".parse().unwrap()].into());
+        assert_eq!(
+            super::unanswered(table),
+            ["10.0.1.2:5432".parse().unwrap()].into()
+        );
     }
 }

@@ -27,7 +27,12 @@ impl Inspected {
             addr: endpoint.addr.parse().ok(),
             aliases: Vec::new(),
         };
-        self.network_settings.networks.iter().flatten().map(attachment).collect()
+        self.network_settings
+            .networks
+            .iter()
+            .flatten()
+            .map(attachment)
+            .collect()
     }
 }
 
@@ -48,7 +53,10 @@ pub(super) struct State {
 impl State {
     /// What the last health check wrote, if the container is unhealthy.
     pub(super) fn failed_health_check(&self) -> Option<&str> {
-        let health = self.health.as_ref().filter(|health| health.status == "unhealthy")?;
+        let health = self
+            .health
+            .as_ref()
+            .filter(|health| health.status == "unhealthy")?;
         Some(&health.log.as_ref()?.last()?.output)
     }
 }
@@ -141,7 +149,11 @@ pub(super) struct Mount {
 pub(super) async fn inspected(session: &Session, id: &ContainerId) -> Result<Inspected, GapReason> {
     use artifact::Artifact as _;
     let path = artifact::member(artifact::Containers::PATH, id.as_str());
-    let known = session.artifacts(FactGroup::Containers).await.iter().find(|it| it.entry.artifact == path);
+    let known = session
+        .artifacts(FactGroup::Containers)
+        .await
+        .iter()
+        .find(|it| it.entry.artifact == path);
     match known.and_then(|it| serde_json::from_slice(it.content.as_deref()?).ok()) {
         Some(inspected) => Ok(inspected),
         None => session.inspect_as(id.as_str()).await,
@@ -155,6 +167,14 @@ pub(super) fn is_image_id(image: &str) -> bool {
 
 /// The name, if it has no digest and this node has an image with it.
 pub(super) async fn existing_tag(session: &Session, image: &str) -> Option<String> {
-    let path = (!image.contains('@') && !is_image_id(image)).then(|| format!("/images/{image}/json"))?;
-    session.engine().await.ok()?.read::<serde::de::IgnoredAny>(&path).await.ok().map(|_| image.to_owned())
+    let path =
+        (!image.contains('@') && !is_image_id(image)).then(|| format!("/images/{image}/json"))?;
+    session
+        .engine()
+        .await
+        .ok()?
+        .read::<serde::de::IgnoredAny>(&path)
+        .await
+        .ok()
+        .map(|_| image.to_owned())
 }

@@ -34,12 +34,19 @@ struct Port {
 
 impl RunningContainer {
     pub(crate) fn name(&self) -> &str {
-        self.names.iter().flatten().next().map_or("", |name| name.trim_start_matches('/'))
+        self.names
+            .iter()
+            .flatten()
+            .next()
+            .map_or("", |name| name.trim_start_matches('/'))
     }
 
     /// The name of its service; `None` for a plain container.
     pub(crate) fn service(&self) -> Option<&str> {
-        self.labels.as_ref()?.get("com.docker.swarm.service.name").map(String::as_str)
+        self.labels
+            .as_ref()?
+            .get("com.docker.swarm.service.name")
+            .map(String::as_str)
     }
 
     /// The name of its service, else its own.
@@ -49,8 +56,14 @@ impl RunningContainer {
 
     /// Its addresses, each with the id of its network.
     pub(super) fn addresses(&self) -> impl Iterator<Item = (&str, IpAddr)> {
-        let endpoints = self.network_settings.iter().flat_map(|settings| &settings.networks).flatten();
-        endpoints.filter_map(|(_, endpoint)| Some((endpoint.network.as_str(), endpoint.addr.parse().ok()?)))
+        let endpoints = self
+            .network_settings
+            .iter()
+            .flat_map(|settings| &settings.networks)
+            .flatten();
+        endpoints.filter_map(|(_, endpoint)| {
+            Some((endpoint.network.as_str(), endpoint.addr.parse().ok()?))
+        })
     }
 
     pub(super) fn created(&self) -> Option<Timestamp> {
@@ -68,7 +81,12 @@ impl RunningContainer {
 
     /// The TCP ports that other hosts reach it at, each with the port inside.
     pub(super) fn public_ports(&self) -> BTreeMap<u16, u16> {
-        self.tcp_ports(|port| !port.addr.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()))
+        self.tcp_ports(|port| {
+            !port
+                .addr
+                .parse()
+                .is_ok_and(|addr: IpAddr| addr.is_loopback())
+        })
     }
 
     /// Those of them that are bound to every IPv4 address of the host.
@@ -77,8 +95,14 @@ impl RunningContainer {
     }
 
     fn tcp_ports(&self, is_wanted: fn(&Port) -> bool) -> BTreeMap<u16, u16> {
-        let ports = self.ports.iter().flatten().filter(|port| port.r#type == "tcp" && is_wanted(port));
-        ports.filter_map(|port| Some((port.public_port?, port.private_port))).collect()
+        let ports = self
+            .ports
+            .iter()
+            .flatten()
+            .filter(|port| port.r#type == "tcp" && is_wanted(port));
+        ports
+            .filter_map(|port| Some((port.public_port?, port.private_port)))
+            .collect()
     }
 
     pub(super) fn client(&self) -> Client {
@@ -86,7 +110,11 @@ impl RunningContainer {
             container: self.id.clone(),
             name: self.name().to_owned(),
             service: self.service().unwrap_or_default().to_owned(),
-            published: if self.service().is_none() { self.tcp_ports(|_| true) } else { BTreeMap::new() },
+            published: if self.service().is_none() {
+                self.tcp_ports(|_| true)
+            } else {
+                BTreeMap::new()
+            },
             replaced_image: is_image_id(&self.image).then(|| self.image.clone()),
             ..Client::default()
         }

@@ -21,18 +21,35 @@ pub(super) async fn files(
     container: Option<&Container>,
     is_asked: bool,
 ) -> Vec<File> {
-    let names = Directory::of(session).await.services().iter().flat_map(Service::names).map(str::to_owned);
+    let names = Directory::of(session)
+        .await
+        .services()
+        .iter()
+        .flat_map(Service::names)
+        .map(str::to_owned);
     let mut harmless = Harmless::new(names, |_| false);
-    let read = async |file| config(session, file).await.filter(|(_, text)| text.len() <= MAX_BYTES);
+    let read = async |file| {
+        config(session, file)
+            .await
+            .filter(|(_, text)| text.len() <= MAX_BYTES)
+    };
     let mut files = Vec::new();
     for file in service.iter().flat_map(|service| &service.configs) {
-        let replaced =
-            service.iter().flat_map(|service| &service.replaced_configs).find(|old| old.path == file.path);
+        let replaced = service
+            .iter()
+            .flat_map(|service| &service.replaced_configs)
+            .find(|old| old.path == file.path);
         if files.len() == MAX_FILES || !is_asked && replaced.is_none() {
             continue;
         }
-        let Some((path, new)) = read(file).await else { continue };
-        let mut file = File { path, text: harmless.file(&new), ..File::default() };
+        let Some((path, new)) = read(file).await else {
+            continue;
+        };
+        let mut file = File {
+            path,
+            text: harmless.file(&new),
+            ..File::default()
+        };
         if let Some(replaced) = replaced
             && let Some((_, old)) = read(replaced).await
         {
@@ -46,8 +63,9 @@ pub(super) async fn files(
     if let Some(container) = container.cloned()
         && session.elsewhere().is_none()
     {
-        let mounted =
-            spawn_detached(move || Ok(mounted(&Process::open(&container)?))).await.unwrap_or_default();
+        let mounted = spawn_detached(move || Ok(mounted(&Process::open(&container)?)))
+            .await
+            .unwrap_or_default();
         files.extend(mounted.into_iter().map(|(path, text)| File {
             path,
             text: harmless.file(&text),
@@ -59,12 +77,21 @@ pub(super) async fn files(
 
 /// Compares the whole texts, and keeps the lines of the harmless ones, which have the same numbers.
 fn note_changes(file: &mut File, old: &str, new: &str, harmless_old: &str) {
-    let difference = TextDiff::configure().timeout(Duration::from_millis(100)).diff_lines(old, new);
+    let difference = TextDiff::configure()
+        .timeout(Duration::from_millis(100))
+        .diff_lines(old, new);
     let changes = difference
         .iter_all_changes()
         .filter(|change| change.tag() != ChangeTag::Equal && !change.value().trim().is_empty());
     let line = |text: &str, index: Option<usize>| {
-        Some(text.lines().nth(index?)?.trim().chars().take(160).collect::<String>())
+        Some(
+            text.lines()
+                .nth(index?)?
+                .trim()
+                .chars()
+                .take(160)
+                .collect::<String>(),
+        )
     };
     for change in changes.take(MAX_CHANGED_LINES) {
         file.removed.extend(line(harmless_old, change.old_index()));
@@ -76,7 +103,8 @@ fn note_changes(file: &mut File, old: &str, new: &str, harmless_old: &str) {
 fn mounted(process: &Process) -> Vec<(String, String)> {
     let of_swarm = process.swarm_files();
     let paths = process.local_mounts().into_iter().map(|(path, _)| path);
-    let paths = paths.filter(|path| swarm_facts::app::is_settings(path) && !of_swarm.contains(path));
+    let paths =
+        paths.filter(|path| swarm_facts::app::is_settings(path) && !of_swarm.contains(path));
     let read = |path: String| {
         let text = String::from_utf8(process.file(path.trim_start_matches('/')).ok()??).ok()?;
         (text.len() <= MAX_BYTES).then_some((path, text))

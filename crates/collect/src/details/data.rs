@@ -10,8 +10,20 @@ use swarm_facts::container::Container;
 use swarm_facts::detail::Unmounted;
 
 /// A folder with one of these in its path holds nothing that is meant to last.
-const TRANSIENT: [&str; 12] =
-    [".cache", ".npm", "__pycache__", "cache", "dev", "etc", "log", "logs", "run", "sessions", "temp", "tmp"];
+const TRANSIENT: [&str; 12] = [
+    ".cache",
+    ".npm",
+    "__pycache__",
+    "cache",
+    "dev",
+    "etc",
+    "log",
+    "logs",
+    "run",
+    "sessions",
+    "temp",
+    "tmp",
+];
 const MAX_FOLDERS: usize = 5;
 const MAX_ENTRIES: usize = 2_000;
 
@@ -21,14 +33,22 @@ pub(super) async fn unmounted(session: &Session, running: &[&Container]) -> Opti
     let present = created(session, container.id.as_str()).await?;
     let label = format!("com.docker.swarm.service.id={}", container.service);
     let query = filters(&[("label", &[&label]), ("status", &["exited"])]);
-    let ended: Vec<Value> =
-        session.engine().await.ok()?.read(&format!("/containers/json?limit=1&{query}")).await.ok()?;
+    let ended: Vec<Value> = session
+        .engine()
+        .await
+        .ok()?
+        .read(&format!("/containers/json?limit=1&{query}"))
+        .await
+        .ok()?;
     let mut found = Vec::new();
     if let Some(id) = ended.first().and_then(|ended| ended["Id"].as_str()) {
         let mounts = mounts(session, container.id.as_str()).await;
         let mut lost = created(session, id).await.unwrap_or_default();
         lost.retain(|path| {
-            !present.contains(path) && !mounts.iter().any(|mount| path.starts_with(&mount.destination))
+            !present.contains(path)
+                && !mounts
+                    .iter()
+                    .any(|mount| path.starts_with(&mount.destination))
         });
         found.extend(by_folder(&lost, id, true));
     }
@@ -47,7 +67,10 @@ struct Mount {
 }
 
 async fn mounts(session: &Session, container: &str) -> Vec<Mount> {
-    let inspected = session.inspect_as::<Value>(container).await.unwrap_or_default();
+    let inspected = session
+        .inspect_as::<Value>(container)
+        .await
+        .unwrap_or_default();
     Vec::deserialize(&inspected["Mounts"]).unwrap_or_default()
 }
 
@@ -60,21 +83,44 @@ async fn created(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>
         path: PathBuf,
         kind: u8,
     }
-    let changes: Option<Vec<Change>> =
-        session.engine().await.ok()?.read(&format!("/containers/{container}/changes")).await.ok()?;
-    let (changes, mounts) = (changes.unwrap_or_default(), mounts(session, container).await);
-    let mut folders: BTreeSet<&Path> = changes.iter().filter_map(|change| change.path.parent()).collect();
+    let changes: Option<Vec<Change>> = session
+        .engine()
+        .await
+        .ok()?
+        .read(&format!("/containers/{container}/changes"))
+        .await
+        .ok()?;
+    let (changes, mounts) = (
+        changes.unwrap_or_default(),
+        mounts(session, container).await,
+    );
+    let mut folders: BTreeSet<&Path> = changes
+        .iter()
+        .filter_map(|change| change.path.parent())
+        .collect();
     folders.extend(mounts.iter().map(|mount| mount.destination.as_path()));
-    let lasts = |path: &Path| !path.iter().any(|part| TRANSIENT.iter().any(|name| part == *name));
+    let lasts = |path: &Path| {
+        !path
+            .iter()
+            .any(|part| TRANSIENT.iter().any(|name| part == *name))
+    };
     let added = changes.iter().filter(|change| {
         change.kind == ADDED && !folders.contains(change.path.as_path()) && lasts(&change.path)
     });
-    Some(added.map(|change| change.path.clone()).collect::<BTreeSet<_>>())
+    Some(
+        added
+            .map(|change| change.path.clone())
+            .collect::<BTreeSet<_>>(),
+    )
 }
 
 fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<Unmounted> {
     let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
-    for folder in paths.iter().filter_map(|path| path.parent()).filter(|folder| folder.parent().is_some()) {
+    for folder in paths
+        .iter()
+        .filter_map(|path| path.parent())
+        .filter(|folder| folder.parent().is_some())
+    {
         *counts.entry(folder).or_default() += 1;
     }
     let container: String = container.chars().take(12).collect();
@@ -103,17 +149,25 @@ pub(super) async fn covered(session: &Session, running: &[&Container]) -> Option
         volumes.retain(|mount| {
             mount.r#type == "volume"
                 && mount.driver == "local"
-                && local.iter().any(|(point, _)| mount.destination == Path::new(point))
+                && local
+                    .iter()
+                    .any(|(point, _)| mount.destination == Path::new(point))
         });
         let table = process.table("mountinfo");
-        let layers =
-            table.split([',', '\n']).find_map(|option| option.strip_prefix("lowerdir=")).unwrap_or_default();
+        let layers = table
+            .split([',', '\n'])
+            .find_map(|option| option.strip_prefix("lowerdir="))
+            .unwrap_or_default();
         let layers: Vec<PathBuf> = layers
             .split(':')
             .filter(|layer| layer.starts_with('/'))
             .filter_map(|layer| Path::new(layer).canonicalize().ok())
             .collect();
-        Ok(volumes.iter().flat_map(|volume| newer_in_image(volume, &layers)).take(MAX_FOLDERS).collect())
+        Ok(volumes
+            .iter()
+            .flat_map(|volume| newer_in_image(volume, &layers))
+            .take(MAX_FOLDERS)
+            .collect())
     })
     .await
     .ok()
@@ -123,14 +177,28 @@ pub(super) async fn covered(session: &Session, running: &[&Container]) -> Option
 fn newer_in_image(volume: &Mount, layers: &[PathBuf]) -> Vec<String> {
     let (mut seen, mut newer) = (BTreeSet::new(), Vec::new());
     for layer in layers {
-        let folder = layer.join(volume.destination.strip_prefix("/").unwrap_or(&volume.destination));
+        let folder = layer.join(
+            volume
+                .destination
+                .strip_prefix("/")
+                .unwrap_or(&volume.destination),
+        );
         // A link in an image must not lead to the files of the node.
         if !folder.canonicalize().is_ok_and(|real| real == folder) {
             continue;
         }
-        for entry in walkdir::WalkDir::new(&folder).into_iter().take(MAX_ENTRIES).flatten() {
-            let Ok(path) = entry.path().strip_prefix(&folder) else { continue };
-            let (Ok(own), Ok(above)) = (entry.metadata(), volume.source.join(path).symlink_metadata()) else {
+        for entry in walkdir::WalkDir::new(&folder)
+            .into_iter()
+            .take(MAX_ENTRIES)
+            .flatten()
+        {
+            let Ok(path) = entry.path().strip_prefix(&folder) else {
+                continue;
+            };
+            let (Ok(own), Ok(above)) = (
+                entry.metadata(),
+                volume.source.join(path).symlink_metadata(),
+            ) else {
                 continue;
             };
             if seen.insert(path.to_owned())

@@ -30,15 +30,19 @@ pub(super) async fn output(
         .filter(|task| service.is_some_and(|service| service.id == task.service))
         .collect();
     others.retain(|task| {
-        matches!(task.state, TaskState::Running | TaskState::Failed | TaskState::Complete)
-            && task.container.is_some()
+        matches!(
+            task.state,
+            TaskState::Running | TaskState::Failed | TaskState::Complete
+        ) && task.container.is_some()
     });
     others.retain(|task| here.iter().all(|container| container.task != task.id));
     others.sort_by_key(|task| std::cmp::Reverse(task.since));
-    let local = here
-        .iter()
-        .take(MAX_TASKS)
-        .map(async |container| engine.timed_log(container.id.as_str(), LAST_LINES, LOG_TIMEOUT).await.ok());
+    let local = here.iter().take(MAX_TASKS).map(async |container| {
+        engine
+            .timed_log(container.id.as_str(), LAST_LINES, LOG_TIMEOUT)
+            .await
+            .ok()
+    });
     let remote = others.into_iter().take(MAX_TASKS).map(async |task| {
         if is_container_gone(session, task).await {
             return None;
@@ -46,12 +50,19 @@ pub(super) async fn output(
         session
             .mask_output_of(
                 task,
-                &engine.timed_task_log(task.id.as_str(), LAST_LINES, LOG_TIMEOUT).await.ok()?,
+                &engine
+                    .timed_task_log(task.id.as_str(), LAST_LINES, LOG_TIMEOUT)
+                    .await
+                    .ok()?,
             )
             .await
     });
     let (local, remote) = tokio::join!(join_all(local), join_all(remote));
-    let mut text = local.into_iter().chain(remote).flatten().reduce(|all, next| all + "\n" + &next)?;
+    let mut text = local
+        .into_iter()
+        .chain(remote)
+        .flatten()
+        .reduce(|all, next| all + "\n" + &next)?;
     // All tasks have the secret files of those that run here.
     for container in here.iter().take(MAX_TASKS) {
         text = session.secrets.mask(container.id.as_str(), &text);
@@ -64,6 +75,12 @@ pub(super) async fn output(
 pub(super) async fn of_plain_container(session: &Session, id: &str) -> Option<Vec<Folded>> {
     // Inspecting it teaches the session its secrets.
     session.inspect_as::<serde::de::IgnoredAny>(id).await.ok()?;
-    let text = session.engine().await.ok()?.timed_log(id, LAST_LINES, LOG_TIMEOUT).await.ok()?;
+    let text = session
+        .engine()
+        .await
+        .ok()?
+        .timed_log(id, LAST_LINES, LOG_TIMEOUT)
+        .await
+        .ok()?;
     Some(folded(Line::all(&session.secrets.mask(id, &text))))
 }

@@ -13,7 +13,8 @@ use swarm_facts::detail::Detail;
 const MAX_SERVICES: usize = 8;
 
 pub(super) async fn details(session: &Session) -> Vec<Artifact> {
-    let place = ArtifactLocation::of::<artifact::Details>("the logs, configs and files of services");
+    let place =
+        ArtifactLocation::of::<artifact::Details>("the logs, configs and files of services");
     let services = Directory::of(session).await.services();
     let focus = session.options.focus.as_deref();
     let containers = match focus {
@@ -25,20 +26,29 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
         is_asked(&service.name)
             || !service.replaced_configs.is_empty() && service.was_just_updated(session.taken)
     });
-    let here =
-        containers.iter().map(|container| container.service_name.as_str()).filter(|name| is_asked(name));
-    let mut names: Vec<&str> = wanted.map(|service| service.name.as_str()).chain(here).collect();
+    let here = containers
+        .iter()
+        .map(|container| container.service_name.as_str())
+        .filter(|name| is_asked(name));
+    let mut names: Vec<&str> = wanted
+        .map(|service| service.name.as_str())
+        .chain(here)
+        .collect();
     names.sort_by_cached_key(|name| (Some(*name) != focus, !is_asked(name), *name));
     names.dedup();
     let read = async |name: &str| {
         let service = services.iter().find(|service| service.name == name);
-        let own = containers
-            .iter()
-            .filter(|container| container.service_name == name && container.pid != 0 && is_asked(name));
+        let own = containers.iter().filter(|container| {
+            container.service_name == name && container.pid != 0 && is_asked(name)
+        });
         let own: Vec<_> = own.collect();
         let files = configs::files(session, service, own.first().copied(), is_asked(name));
         if !is_asked(name) {
-            return Detail { service: name.to_owned(), files: files.await, ..Detail::default() };
+            return Detail {
+                service: name.to_owned(),
+                files: files.await,
+                ..Detail::default()
+            };
         }
         let (files, output, unmounted, covered) = tokio::join!(
             files,
@@ -56,9 +66,19 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
     };
     let mut details = join_all(names.into_iter().take(MAX_SERVICES).map(read)).await;
     let mut running = Directory::of(session).await.containers().iter();
-    if let Some(plain) = running.find(|listed| listed.service().is_none() && Some(listed.name()) == focus) {
+    if let Some(plain) =
+        running.find(|listed| listed.service().is_none() && Some(listed.name()) == focus)
+    {
         let output = log::of_plain_container(session, plain.id.as_str()).await;
-        details.push(Detail { service: plain.name().to_owned(), output, ..Detail::default() });
+        details.push(Detail {
+            service: plain.name().to_owned(),
+            output,
+            ..Detail::default()
+        });
     }
-    if details.is_empty() { Vec::new() } else { vec![place.collected_as_json(&details)] }
+    if details.is_empty() {
+        Vec::new()
+    } else {
+        vec![place.collected_as_json(&details)]
+    }
 }

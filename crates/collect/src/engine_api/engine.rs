@@ -5,7 +5,9 @@ use crate::engine_process::awaits_activation;
 use crate::{Options, millis, spawn_detached};
 use bollard::container::LogOutput;
 use bollard::errors::Error;
-use bollard::query_parameters::{DownloadFromContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder};
+use bollard::query_parameters::{
+    DownloadFromContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder,
+};
 use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -57,18 +59,33 @@ impl Engine {
     /// answer to the ping, also an error, counts as a running engine.
     pub fn connect(options: &Options) -> BoxFuture<'_, Result<Self, GapReason>> {
         Box::pin(async move {
-            let deadline = options.request_deadline.min(CONNECT_DEADLINE.mul_f64(load_factor()));
+            let deadline = options
+                .request_deadline
+                .min(CONNECT_DEADLINE.mul_f64(load_factor()));
             within(deadline, ensure_no_activation(options)).await?;
-            let transport = Arc::new(within(deadline, Transport::to(options.endpoint.clone())).await?);
+            let transport =
+                Arc::new(within(deadline, Transport::to(options.endpoint.clone())).await?);
             let ping = within(deadline, get(&transport, "", "/_ping")).await?;
             let newest = match ping.header("Api-Version") {
                 Some(version) => Some(version),
                 None => version_of_old_engine(&transport, deadline).await,
             };
-            let ours = (API_DEFAULT_VERSION.major_version, API_DEFAULT_VERSION.minor_version);
-            let version = newest.as_deref().and_then(api_version).map(|theirs| theirs.min(ours));
+            let ours = (
+                API_DEFAULT_VERSION.major_version,
+                API_DEFAULT_VERSION.minor_version,
+            );
+            let version = newest
+                .as_deref()
+                .and_then(api_version)
+                .map(|theirs| theirs.min(ours));
             let client = client(transport.clone(), prefix(version))?;
-            Ok(Self { transport, client, deadline: options.request_deadline, version, ping })
+            Ok(Self {
+                transport,
+                client,
+                deadline: options.request_deadline,
+                version,
+                ping,
+            })
         })
     }
 
@@ -93,7 +110,11 @@ impl Engine {
     /// The answer to a GET, whatever it is.
     pub(super) fn body<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Vec<u8>, GapReason>> {
         Box::pin(async move {
-            let answer = within(self.deadline, get(&self.transport, &prefix(self.version), path)).await?;
+            let answer = within(
+                self.deadline,
+                get(&self.transport, &prefix(self.version), path),
+            )
+            .await?;
             Ok(answer.good()?.to_vec())
         })
     }
@@ -101,8 +122,10 @@ impl Engine {
     /// The answer to a GET, read with a type that has only the fields in use.
     pub async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, GapReason> {
         let body = self.json(path).await?;
-        serde_json::from_slice(&body)
-            .map_err(|error| GapReason::Malformed { line: 0, what: format!("GET {path}: {error}") })
+        serde_json::from_slice(&body).map_err(|error| GapReason::Malformed {
+            line: 0,
+            what: format!("GET {path}: {error}"),
+        })
     }
 
     /// A typed request, within a time limit.
@@ -119,19 +142,33 @@ impl Engine {
 
     /// The content of a file in a container.
     pub(crate) async fn archive(&self, container: &str, path: &str) -> Result<Vec<u8>, GapReason> {
-        let options = DownloadFromContainerOptionsBuilder::new().path(path).build();
+        let options = DownloadFromContainerOptionsBuilder::new()
+            .path(path)
+            .build();
         let most = MAX_FILE + ARCHIVE_FRAME;
         let download = self.call(self.deadline, |client| {
-            whole(client.download_from_container(container, Some(options)), most)
+            whole(
+                client.download_from_container(container, Some(options)),
+                most,
+            )
         });
         let archive = download.await?;
-        only_file(&archive).map_err(|what| GapReason::Malformed { line: 0, what: format!("{path}: {what}") })
+        only_file(&archive).map_err(|what| GapReason::Malformed {
+            line: 0,
+            what: format!("{path}: {what}"),
+        })
     }
 
     /// The last lines that a container wrote, or all.
-    pub async fn container_log(&self, container: &str, last: Option<u32>) -> Result<String, GapReason> {
-        self.call(self.deadline, |client| text(client.logs(container, Some(log_options(last))), MAX_ANSWER))
-            .await
+    pub async fn container_log(
+        &self,
+        container: &str,
+        last: Option<u32>,
+    ) -> Result<String, GapReason> {
+        self.call(self.deadline, |client| {
+            text(client.logs(container, Some(log_options(last))), MAX_ANSWER)
+        })
+        .await
     }
 
     /// The last lines that a container wrote, each after its time.
@@ -141,7 +178,10 @@ impl Engine {
         last: u32,
         limit: Duration,
     ) -> Result<String, GapReason> {
-        self.call(limit, |client| last_lines(client.logs(container, Some(timed(last))))).await
+        self.call(limit, |client| {
+            last_lines(client.logs(container, Some(timed(last))))
+        })
+        .await
     }
 
     /// The same up to a time, in seconds since 1970.
@@ -152,8 +192,15 @@ impl Engine {
         limit: Duration,
     ) -> Result<String, GapReason> {
         let until = i32::try_from(until).unwrap_or(i32::MAX);
-        let options = || LogsOptions { until, timestamps: true, ..log_options(None) };
-        self.call(limit, |client| text(client.logs(container, Some(options())), MAX_OUTPUT / 8)).await
+        let options = || LogsOptions {
+            until,
+            timestamps: true,
+            ..log_options(None)
+        };
+        self.call(limit, |client| {
+            text(client.logs(container, Some(options())), MAX_OUTPUT / 8)
+        })
+        .await
     }
 
     /// The last lines of a task on any node, each after its time.
@@ -163,7 +210,10 @@ impl Engine {
         last: u32,
         limit: Duration,
     ) -> Result<String, GapReason> {
-        self.call(limit, |client| last_lines(client.task_logs(task, Some(timed(last))))).await
+        self.call(limit, |client| {
+            last_lines(client.task_logs(task, Some(timed(last))))
+        })
+        .await
     }
 
     /// The last lines that the container of a task wrote on any node, or all.
@@ -173,7 +223,10 @@ impl Engine {
         last: Option<u32>,
         limit: Duration,
     ) -> Result<String, GapReason> {
-        self.call(limit, |client| text(client.task_logs(task, Some(log_options(last))), MAX_ANSWER)).await
+        self.call(limit, |client| {
+            text(client.task_logs(task, Some(log_options(last))), MAX_ANSWER)
+        })
+        .await
     }
 
     /// A request of a fix, with the body as it stands in the journal.
@@ -184,7 +237,11 @@ impl Engine {
         body: &serde_json::Value,
         deadline: Duration,
     ) -> Result<Vec<u8>, GapReason> {
-        let text = if body.is_null() { String::new() } else { body.to_string() };
+        let text = if body.is_null() {
+            String::new()
+        } else {
+            body.to_string()
+        };
         let prefix = prefix(self.version);
         let answer = ask(&self.transport, &prefix, method, path, text);
         Ok(within(deadline, answer).await?.good()?.to_vec())
@@ -193,7 +250,9 @@ impl Engine {
 
 /// Fails where a connection would start a stopped engine.
 async fn ensure_no_activation(options: &Options) -> Result<(), GapReason> {
-    let Some(socket) = options.endpoint.local_socket().map(Path::to_owned) else { return Ok(()) };
+    let Some(socket) = options.endpoint.local_socket().map(Path::to_owned) else {
+        return Ok(());
+    };
     if !spawn_detached(move || Ok(awaits_activation(Path::new("/"), &socket))).await? {
         return Ok(());
     }
@@ -206,7 +265,8 @@ fn load_factor() -> f64 {
     let load = std::fs::read_to_string("/proc/loadavg").ok();
     let load: Option<f64> = load.and_then(|load| load.split_whitespace().next()?.parse().ok());
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    load.map_or(1.0, |load| load / processors as f64).clamp(1.0, MAX_LOAD_FACTOR)
+    load.map_or(1.0, |load| load / processors as f64)
+        .clamp(1.0, MAX_LOAD_FACTOR)
 }
 
 async fn version_of_old_engine(transport: &Transport, deadline: Duration) -> Option<String> {
@@ -215,13 +275,19 @@ async fn version_of_old_engine(transport: &Transport, deadline: Duration) -> Opt
     struct Version {
         api_version: String,
     }
-    let answer = within(deadline, get(transport, "", "/version")).await.ok()?;
-    serde_json::from_slice(&answer.good().ok()?).ok().map(|Version { api_version }| api_version)
+    let answer = within(deadline, get(transport, "", "/version"))
+        .await
+        .ok()?;
+    serde_json::from_slice(&answer.good().ok()?)
+        .ok()
+        .map(|Version { api_version }| api_version)
 }
 
 /// The beginning of each path. Without a version in the path, an engine uses its own.
 fn prefix(version: Option<ApiVersion>) -> String {
-    version.map(|(major, minor)| format!("/v{major}.{minor}")).unwrap_or_default()
+    version
+        .map(|(major, minor)| format!("/v{major}.{minor}"))
+        .unwrap_or_default()
 }
 
 async fn get(transport: &Transport, prefix: &str, path: &str) -> Result<EngineResponse, GapReason> {
@@ -241,7 +307,10 @@ async fn ask(
         .uri(path)
         .header("Content-Type", "application/json")
         .body(bollard::body_full(body.into()))
-        .map_err(|error| GapReason::Malformed { line: 0, what: format!("{path}: {error}") })?;
+        .map_err(|error| GapReason::Malformed {
+            line: 0,
+            what: format!("{path}: {error}"),
+        })?;
     EngineResponse::read(asked, transport.send(request, prefix).await?, MAX_ANSWER).await
 }
 
@@ -259,25 +328,42 @@ fn client(transport: Arc<Transport>, prefix: String) -> Result<Docker, GapReason
             answer.map_err(|why| io::Error::other(Unanswered(why)).into())
         }
     };
-    Docker::connect_with_custom_transport(send, Some("http://docker"), CLIENT_TIMEOUT, API_DEFAULT_VERSION)
-        .map_err(reason)
+    Docker::connect_with_custom_transport(
+        send,
+        Some("http://docker"),
+        CLIENT_TIMEOUT,
+        API_DEFAULT_VERSION,
+    )
+    .map_err(reason)
 }
 
 /// The gap that an error of the client leaves.
 fn reason(error: Error) -> GapReason {
     match error {
-        Error::DockerResponseServerError { status_code: 401 | 403, message } => {
-            GapReason::Denied { what: message }
-        }
-        Error::DockerResponseServerError { status_code, message } => {
-            GapReason::Refused { status: status_code, what: message }
-        }
+        Error::DockerResponseServerError {
+            status_code: 401 | 403,
+            message,
+        } => GapReason::Denied { what: message },
+        Error::DockerResponseServerError {
+            status_code,
+            message,
+        } => GapReason::Refused {
+            status: status_code,
+            what: message,
+        },
         Error::IOError { err } => match err.downcast::<Unanswered>() {
             Ok(Unanswered(why)) => why,
-            Err(error) => GapReason::Unreachable { what: error.to_string() },
+            Err(error) => GapReason::Unreachable {
+                what: error.to_string(),
+            },
         },
-        Error::JsonDataError { message, .. } => GapReason::Malformed { line: 0, what: message },
-        error => GapReason::Unreachable { what: error.to_string() },
+        Error::JsonDataError { message, .. } => GapReason::Malformed {
+            line: 0,
+            what: message,
+        },
+        error => GapReason::Unreachable {
+            what: error.to_string(),
+        },
     }
 }
 
@@ -290,11 +376,17 @@ fn log_options(last: Option<u32>) -> LogsOptions {
 }
 
 fn timed(last: u32) -> LogsOptions {
-    LogsOptions { timestamps: true, ..log_options(Some(last)) }
+    LogsOptions {
+        timestamps: true,
+        ..log_options(Some(last))
+    }
 }
 
 /// What a program wrote, up to an error of the engine.
-async fn text(log: impl Stream<Item = Result<LogOutput, Error>>, most: usize) -> Result<String, Error> {
+async fn text(
+    log: impl Stream<Item = Result<LogOutput, Error>>,
+    most: usize,
+) -> Result<String, Error> {
     let output = log.try_take_while(|piece| ready(Ok(!is_engine_error(piece))));
     let log = whole(output.map_ok(LogOutput::into_bytes), most).await?;
     Ok(swarm_facts::parse::log::without_colours(&String::from_utf8_lossy(&log)).into_owned())
@@ -308,9 +400,13 @@ async fn last_lines(log: impl Stream<Item = Result<LogOutput, Error>>) -> Result
             return Ok(piece);
         }
         let frame = piece.into_bytes();
-        let message =
-            String::from_utf8_lossy(frame.get(HEADER_BYTES..).unwrap_or_default()).trim().to_owned();
-        Err(Error::DockerResponseServerError { status_code: 500, message })
+        let message = String::from_utf8_lossy(frame.get(HEADER_BYTES..).unwrap_or_default())
+            .trim()
+            .to_owned();
+        Err(Error::DockerResponseServerError {
+            status_code: 500,
+            message,
+        })
     };
     text(log.map(|piece| piece.and_then(checked)), MAX_OUTPUT).await
 }
@@ -322,7 +418,10 @@ fn is_engine_error(piece: &LogOutput) -> bool {
 }
 
 /// The bytes of a stream. Beyond `most` bytes the rest is left out.
-async fn whole(pieces: impl Stream<Item = Result<Bytes, Error>>, most: usize) -> Result<Vec<u8>, Error> {
+async fn whole(
+    pieces: impl Stream<Item = Result<Bytes, Error>>,
+    most: usize,
+) -> Result<Vec<u8>, Error> {
     let mut pieces = pin!(pieces);
     let mut all = Vec::new();
     while all.len() < most
@@ -337,12 +436,21 @@ async fn within<T>(
     deadline: Duration,
     work: impl Future<Output = Result<T, GapReason>>,
 ) -> Result<T, GapReason> {
-    let timed_out = |_| Err(GapReason::TimedOut { after_ms: millis(deadline) });
-    tokio::time::timeout(deadline, work).await.unwrap_or_else(timed_out)
+    let timed_out = |_| {
+        Err(GapReason::TimedOut {
+            after_ms: millis(deadline),
+        })
+    };
+    tokio::time::timeout(deadline, work)
+        .await
+        .unwrap_or_else(timed_out)
 }
 
 fn malformed(error: &serde_json::Error) -> GapReason {
-    GapReason::Malformed { line: u32::try_from(error.line()).unwrap_or(0), what: error.to_string() }
+    GapReason::Malformed {
+        line: u32::try_from(error.line()).unwrap_or(0),
+        what: error.to_string(),
+    }
 }
 
 fn api_version(text: &str) -> Option<ApiVersion> {
@@ -354,13 +462,23 @@ fn api_version(text: &str) -> Option<ApiVersion> {
 fn only_file(archive: &[u8]) -> Result<Vec<u8>, String> {
     let mut archive = tar::Archive::new(archive);
     let mut entries = archive.entries().map_err(|error| error.to_string())?;
-    let mut file = entries.next().ok_or("the archive is empty")?.map_err(|error| error.to_string())?;
+    let mut file = entries
+        .next()
+        .ok_or("the archive is empty")?
+        .map_err(|error| error.to_string())?;
     if !file.header().entry_type().is_file() {
         return Err("it is not a regular file".into());
     }
     let mut content = Vec::new();
-    file.by_ref().take(MAX_FILE as u64 + 1).read_to_end(&mut content).map_err(|error| error.to_string())?;
-    if content.len() > MAX_FILE { Err("it is larger than 1 MiB".into()) } else { Ok(content) }
+    file.by_ref()
+        .take(MAX_FILE as u64 + 1)
+        .read_to_end(&mut content)
+        .map_err(|error| error.to_string())?;
+    if content.len() > MAX_FILE {
+        Err("it is larger than 1 MiB".into())
+    } else {
+        Ok(content)
+    }
 }
 
 #[cfg(test)]
@@ -372,14 +490,22 @@ mod tests {
         header.set_entry_type(kind);
         header.set_size(size as u64);
         let mut builder = tar::Builder::new(Vec::new());
-        builder.append_data(&mut header, "hosts", vec![b'a'; size].as_slice()).unwrap();
+        builder
+            .append_data(&mut header, "hosts", vec![b'a'; size].as_slice())
+            .unwrap();
         builder.into_inner().unwrap()
     }
 
     #[test]
     fn unpacks_one_file() {
-        assert_eq!(only_file(&archive(5, tar::EntryType::Regular)), Ok(b"aaaaa".to_vec()));
-        assert_eq!(only_file(&archive(0, tar::EntryType::Directory)), Err("it is not a regular file".into()));
+        assert_eq!(
+            only_file(&archive(5, tar::EntryType::Regular)),
+            Ok(b"aaaaa".to_vec())
+        );
+        assert_eq!(
+            only_file(&archive(0, tar::EntryType::Directory)),
+            Err("it is not a regular file".into())
+        );
         let large = archive(MAX_FILE + 1, tar::EntryType::Regular);
         assert_eq!(only_file(&large), Err("it is larger than 1 MiB".into()));
         assert!(only_file(&[7; 512]).is_err());
@@ -395,11 +521,19 @@ mod tests {
     #[tokio::test]
     async fn an_error_of_the_engine_is_no_output_of_the_program() {
         let log = [
-            LogOutput::StdErr { message: "starting\n".into() },
-            LogOutput::Console { message: "on a terminal\n".into() },
-            LogOutput::Console { message: "\x03\0\0\0\0\0\0\x24Error grabbing logs: not available\n".into() },
+            LogOutput::StdErr {
+                message: "starting\n".into(),
+            },
+            LogOutput::Console {
+                message: "on a terminal\n".into(),
+            },
+            LogOutput::Console {
+                message: "\x03\0\0\0\0\0\0\x24Error grabbing logs: not available\n".into(),
+            },
         ];
-        let text = text(futures_util::stream::iter(log.map(Ok)), MAX_ANSWER).await.unwrap();
+        let text = text(futures_util::stream::iter(log.map(Ok)), MAX_ANSWER)
+            .await
+            .unwrap();
         assert_eq!(text, "starting\non a terminal\n");
     }
 }

@@ -43,16 +43,24 @@ pub(crate) async fn events(session: &Session) -> Vec<Artifact> {
     vec![match answer.await {
         Ok(body) => place.collected_as_json(&kept(&body)),
         // No check reads them, so they leave nothing open.
-        Err(why) => place.unavailable(GapReason::NotAsked { reason: why.to_string() }),
+        Err(why) => place.unavailable(GapReason::NotAsked {
+            reason: why.to_string(),
+        }),
     }]
 }
 
 fn kept(body: &[u8]) -> Events {
-    let messages: Vec<Message> =
-        serde_json::Deserializer::from_slice(body).into_iter().map_while(Result::ok).collect();
+    let messages: Vec<Message> = serde_json::Deserializer::from_slice(body)
+        .into_iter()
+        .map_while(Result::ok)
+        .collect();
     let time = |message: &Message| Timestamp::from_nanosecond(message.nanoseconds.into()).ok();
     // The doctor's own requests may have pushed some out.
-    let from = if messages.len() >= KEPT - 16 { messages.first().and_then(time) } else { None };
+    let from = if messages.len() >= KEPT - 16 {
+        messages.first().and_then(time)
+    } else {
+        None
+    };
     let event = |message: Message| {
         let at = time(&message)?;
         let mut changes = message.actor.attributes.unwrap_or_default();
@@ -62,10 +70,21 @@ fn kept(body: &[u8]) -> Events {
             _ => return None,
         };
         let is_change = |name: &str| {
-            name.strip_suffix(".new").or(name.strip_suffix(".old")).is_some_and(|it| CHANGES.contains(&it))
+            name.strip_suffix(".new")
+                .or(name.strip_suffix(".old"))
+                .is_some_and(|it| CHANGES.contains(&it))
         };
         changes.retain(|name, _| message.r#type != "container" && is_change(name));
-        Some(Event { at, kind: message.r#type, action: message.action, id, changes })
+        Some(Event {
+            at,
+            kind: message.r#type,
+            action: message.action,
+            id,
+            changes,
+        })
     };
-    Events { from, events: messages.into_iter().filter_map(event).collect() }
+    Events {
+        from,
+        events: messages.into_iter().filter_map(event).collect(),
+    }
 }

@@ -54,10 +54,22 @@ pub(super) async fn info(session: &Session) -> Vec<Artifact> {
 /// For `GET /version` the engine starts runc and docker-init, which takes a quarter of a run. The answer to the ping has all that
 /// checks read but the oldest API version, and that matters only to services that use the API.
 pub(super) async fn version(session: &Session) -> Vec<Artifact> {
-    let pinged = session.engine().await.and_then(Engine::ping).ok().and_then(|ping| {
-        let engine = ping.header("Server")?.strip_prefix("Docker/")?.split(' ').next()?.to_owned();
-        Some(serde_json::json!({ "Version": engine, "ApiVersion": ping.header("Api-Version")? }))
-    });
+    let pinged = session
+        .engine()
+        .await
+        .and_then(Engine::ping)
+        .ok()
+        .and_then(|ping| {
+            let engine = ping
+                .header("Server")?
+                .strip_prefix("Docker/")?
+                .split(' ')
+                .next()?
+                .to_owned();
+            Some(
+                serde_json::json!({ "Version": engine, "ApiVersion": ping.header("Api-Version")? }),
+            )
+        });
     vec![match pinged {
         Some(version) if !may_refuse_a_service(session).await => {
             ArtifactLocation::of::<artifact::Version>("GET /_ping").collected_as_json(&version)
@@ -68,10 +80,17 @@ pub(super) async fn version(session: &Session) -> Vec<Artifact> {
 
 /// Whether a service may use an API version that the engine refuses. Engines before 25 (API 1.44) accept all.
 async fn may_refuse_a_service(session: &Session) -> bool {
-    if !session.engine().await.is_ok_and(|engine| engine.supports((1, 44))) {
+    if !session
+        .engine()
+        .await
+        .is_ok_and(|engine| engine.supports((1, 44)))
+    {
         return false;
     }
-    let services = tokio::time::timeout(session.options.deadline / 4, session.fact::<artifact::Services>());
+    let services = tokio::time::timeout(
+        session.options.deadline / 4,
+        session.fact::<artifact::Services>(),
+    );
     match services.await {
         Ok(Fact::Seen(services)) => services.iter().any(Service::mounts_engine_socket),
         Ok(Fact::Unseen(gap)) => gap.why.is_inconclusive(),
@@ -91,8 +110,12 @@ pub(super) async fn nodes(session: &Session) -> Vec<Artifact> {
 
 /// The services, with the number of their tasks if the engine reports it.
 pub(super) async fn services(session: &Session) -> Vec<Artifact> {
-    let counted = session.engine().await.is_ok_and(|engine| engine.supports((1, 41)));
-    let list = |path| get_from_manager::<artifact::Services>(session, path, "managers list services");
+    let counted = session
+        .engine()
+        .await
+        .is_ok_and(|engine| engine.supports((1, 41)));
+    let list =
+        |path| get_from_manager::<artifact::Services>(session, path, "managers list services");
     if !counted {
         return vec![list("/services").await];
     }
@@ -102,7 +125,11 @@ pub(super) async fn services(session: &Session) -> Vec<Artifact> {
         &listed.entry.status,
         ArtifactStatus::Failed { why: GapReason::Refused { what, .. } } if what.contains("ListServiceStatuses")
     );
-    vec![if uncounted { list("/services").await } else { listed }]
+    vec![if uncounted {
+        list("/services").await
+    } else {
+        listed
+    }]
 }
 
 /// All tasks, including those that ended.
@@ -127,12 +154,22 @@ pub(super) async fn secrets_and_configs(
         data: String,
     }
     let list = async |path: &str| -> Option<BTreeMap<String, String>> {
-        manages(session, "managers list secrets and configs").await.ok()?;
+        manages(session, "managers list secrets and configs")
+            .await
+            .ok()?;
         let listed: Vec<SecretOrConfig> = session.engine().await.ok()?.read(path).await.ok()?;
-        Some(listed.into_iter().map(|one| (one.spec.name, one.spec.data)).collect::<BTreeMap<_, _>>())
+        Some(
+            listed
+                .into_iter()
+                .map(|one| (one.spec.name, one.spec.data))
+                .collect::<BTreeMap<_, _>>(),
+        )
     };
     let (secrets, configs) = tokio::join!(list("/secrets"), list("/configs"));
-    (secrets.map(|secrets| secrets.into_keys().collect()), configs)
+    (
+        secrets.map(|secrets| secrets.into_keys().collect()),
+        configs,
+    )
 }
 
 /// All networks, and details of the ingress network and of the swarm networks to which a local container is attached.
@@ -146,7 +183,10 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
         #[serde(default)]
         ingress: bool,
     }
-    let (list, attached) = tokio::join!(get::<artifact::Networks>(session, "/networks"), attached(session));
+    let (list, attached) = tokio::join!(
+        get::<artifact::Networks>(session, "/networks"),
+        attached(session)
+    );
     let mut listed: Vec<ListedNetwork> = read(&list).unwrap_or_default();
     // The engine's order is arbitrary; the ingress network comes first, so the limit never cuts it off.
     listed.sort_by(|a, b| (b.ingress, &a.id).cmp(&(a.ingress, &b.id)));
@@ -156,16 +196,32 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
         Err(_) => false,
     };
     // A manager lists a macvlan network without the range of this node, and engine 29 lists its config-only network without one, too.
-    let has_details =
-        |network: &ListedNetwork| matches!(network.driver.as_str(), "overlay" | "macvlan" | "ipvlan");
-    let wanted = listed.into_iter().filter(|it| has_details(it) && (it.ingress || is_attached(it)));
+    let has_details = |network: &ListedNetwork| {
+        matches!(network.driver.as_str(), "overlay" | "macvlan" | "ipvlan")
+    };
+    let wanted = listed
+        .into_iter()
+        .filter(|it| has_details(it) && (it.ingress || is_attached(it)));
     let inspect = async |id: String| {
         let path = format!("/networks/{id}?verbose=true");
-        answer(session, ArtifactLocation::member::<artifact::Networks>(&id, format!("GET {path}")), &path)
-            .await
+        answer(
+            session,
+            ArtifactLocation::member::<artifact::Networks>(&id, format!("GET {path}")),
+            &path,
+        )
+        .await
     };
-    let rest = ArtifactLocation::member::<artifact::Networks>("rest", "GET /networks/ID?verbose=true");
-    artifacts.extend(each(wanted.map(|network| network.id), MAX_NETWORKS, rest.clone(), inspect).await);
+    let rest =
+        ArtifactLocation::member::<artifact::Networks>("rest", "GET /networks/ID?verbose=true");
+    artifacts.extend(
+        each(
+            wanted.map(|network| network.id),
+            MAX_NETWORKS,
+            rest.clone(),
+            inspect,
+        )
+        .await,
+    );
     // If the list failed as well, its artifact already has the reason.
     if let (Err(why), ArtifactStatus::Collected) = (attached, &artifacts[0].entry.status) {
         artifacts.push(rest.unavailable(why));
@@ -188,8 +244,10 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
     let mut listed: Vec<ListedContainer> = read(&list).unwrap_or_default();
     listed.sort_by(|a, b| a.id.cmp(&b.id));
     let inspect = async |id: String| {
-        let place =
-            ArtifactLocation::member::<artifact::Containers>(&id, format!("GET /containers/{id}/json"));
+        let place = ArtifactLocation::member::<artifact::Containers>(
+            &id,
+            format!("GET /containers/{id}/json"),
+        );
         match session.inspect(&id).await {
             Ok(body) => place.collected(body),
             Err(why) => place.unavailable(why),
@@ -197,19 +255,34 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
     };
     let rest = ArtifactLocation::member::<artifact::Containers>("rest", "GET /containers/ID/json");
     let mut artifacts = vec![list];
-    artifacts.extend(each(listed.into_iter().map(|it| it.id), MAX_CONTAINERS, rest, inspect).await);
+    artifacts.extend(
+        each(
+            listed.into_iter().map(|it| it.id),
+            MAX_CONTAINERS,
+            rest,
+            inspect,
+        )
+        .await,
+    );
     artifacts
 }
 
 /// Whether a task ran on this node and its container was removed. A request for its output would leave an error in the engine's log.
 pub(super) async fn is_container_gone(session: &Session, task: &Task) -> bool {
     let info = session.fact::<artifact::Info>().await;
-    let is_here = info.get().is_ok_and(|info| task.node.as_ref() == Some(&info.swarm.node_id));
+    let is_here = info
+        .get()
+        .is_ok_and(|info| task.node.as_ref() == Some(&info.swarm.node_id));
     if !is_here {
         return false;
     }
-    let Some(container) = task.container.as_ref() else { return false };
-    matches!(session.inspect(container.as_str()).await, Err(GapReason::Refused { status: 404, .. }))
+    let Some(container) = task.container.as_ref() else {
+        return false;
+    };
+    matches!(
+        session.inspect(container.as_str()).await,
+        Err(GapReason::Refused { status: 404, .. })
+    )
 }
 
 /// The ids of the networks to which local running containers are attached.
@@ -230,8 +303,13 @@ async fn attached(session: &Session) -> Result<BTreeSet<String>, GapReason> {
         network: String,
     }
     let running: Vec<Running> = running::all(session).await?;
-    let networks = running.into_iter().filter_map(|it| it.network_settings?.networks).flatten();
-    Ok(networks.filter_map(|(_, attachment)| Some(attachment?.network)).collect())
+    let networks = running
+        .into_iter()
+        .filter_map(|it| it.network_settings?.networks)
+        .flatten();
+    Ok(networks
+        .filter_map(|(_, attachment)| Some(attachment?.network))
+        .collect())
 }
 
 /// Inspects up to `most` objects; the rest becomes one gap.
@@ -242,19 +320,28 @@ async fn each<F: Future<Output = Artifact>>(
     inspect: impl Fn(String) -> F,
 ) -> Vec<Artifact> {
     // An id becomes part of a path in the bundle and must not traverse directories.
-    let ids: Vec<_> =
-        ids.filter(|id| !id.is_empty() && id.bytes().all(|b| b.is_ascii_alphanumeric())).collect();
+    let ids: Vec<_> = ids
+        .filter(|id| !id.is_empty() && id.bytes().all(|b| b.is_ascii_alphanumeric()))
+        .collect();
     let left = ids.len().saturating_sub(most);
-    let mut artifacts: Vec<_> = join_at_most(AT_ONCE, ids.into_iter().take(most).map(inspect)).await;
+    let mut artifacts: Vec<_> =
+        join_at_most(AT_ONCE, ids.into_iter().take(most).map(inspect)).await;
     if left > 0 {
-        let reason = format!("{left} of {} are left out; this run inspects no more than {most}", left + most);
+        let reason = format!(
+            "{left} of {} are left out; this run inspects no more than {most}",
+            left + most
+        );
         artifacts.push(rest.unavailable(GapReason::NotAsked { reason }));
     }
     artifacts
 }
 
 /// The answer of a manager; `only` is the reason why a worker is not asked.
-async fn get_from_manager<A: artifact::Artifact>(session: &Session, path: &str, only: &str) -> Artifact {
+async fn get_from_manager<A: artifact::Artifact>(
+    session: &Session,
+    path: &str,
+    only: &str,
+) -> Artifact {
     match manages(session, only).await {
         Ok(()) => get::<A>(session, path).await,
         Err(why) => ArtifactLocation::of::<A>(format!("GET {path}")).unavailable(why),
@@ -277,14 +364,23 @@ async fn manages(session: &Session, only: &str) -> Result<(), GapReason> {
         error: Option<String>,
     }
     let artifacts = session.artifacts(FactGroup::Info).await;
-    if let Some(ArtifactStatus::Failed { why }) = artifacts.first().map(|artifact| &artifact.entry.status) {
+    if let Some(ArtifactStatus::Failed { why }) =
+        artifacts.first().map(|artifact| &artifact.entry.status)
+    {
         return Err(why.clone());
     }
     let info: Option<Info> = artifacts.first().and_then(read);
     let Some(Info { swarm }) = info else {
-        return Err(GapReason::Malformed { line: 0, what: "GET /info: it does not tell of a swarm".into() });
+        return Err(GapReason::Malformed {
+            line: 0,
+            what: "GET /info: it does not tell of a swarm".into(),
+        });
     };
-    let reason = |reason: &str| Err(GapReason::NotApplicable { reason: reason.to_owned() });
+    let reason = |reason: &str| {
+        Err(GapReason::NotApplicable {
+            reason: reason.to_owned(),
+        })
+    };
     let stuck = |what: String| Err(GapReason::Unreachable { what });
     match swarm.local_node_state.as_str() {
         _ if swarm.control_available => Ok(()),
@@ -292,13 +388,21 @@ async fn manages(session: &Session, only: &str) -> Result<(), GapReason> {
         "active" => reason(&format!("this node is a worker; only {only}")),
         "locked" => stuck("the swarm component is locked".into()),
         "pending" => stuck("this node is still joining the swarm".into()),
-        "error" => stuck(format!("the swarm component has stopped: {}", swarm.error.unwrap_or_default())),
+        "error" => stuck(format!(
+            "the swarm component has stopped: {}",
+            swarm.error.unwrap_or_default()
+        )),
         state => stuck(format!("the swarm component is in the state {state}")),
     }
 }
 
 async fn get<A: artifact::Artifact>(session: &Session, path: &str) -> Artifact {
-    answer(session, ArtifactLocation::of::<A>(format!("GET {path}")), path).await
+    answer(
+        session,
+        ArtifactLocation::of::<A>(format!("GET {path}")),
+        path,
+    )
+    .await
 }
 
 async fn answer(session: &Session, place: ArtifactLocation, path: &str) -> Artifact {
@@ -309,7 +413,9 @@ async fn answer(session: &Session, place: ArtifactLocation, path: &str) -> Artif
     match answer {
         Ok(body) if place.need == FactGroup::Services => {
             let kept = place.collected(body.clone());
-            session.secrets.learn_services(&body, kept.content.as_deref().unwrap_or_default());
+            session
+                .secrets
+                .learn_services(&body, kept.content.as_deref().unwrap_or_default());
             kept
         }
         Ok(body) => place.collected(body),

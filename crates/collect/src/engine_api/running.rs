@@ -11,9 +11,16 @@ const TASK_LABEL: &str = "com.docker.swarm.task.id";
 
 /// All of them, read with a type that has only the fields in use.
 pub(crate) async fn all<T: DeserializeOwned>(session: &Session) -> Result<Vec<T>, GapReason> {
-    let answer = session.running.get_or_init(|| async { session.engine().await?.json(PATH).await }).await;
-    serde_json::from_slice(answer.as_ref().map_err(GapReason::clone)?)
-        .map_err(|error| GapReason::Malformed { line: 0, what: format!("GET {PATH}: {error}") })
+    let answer = session
+        .running
+        .get_or_init(|| async { session.engine().await?.json(PATH).await })
+        .await;
+    serde_json::from_slice(answer.as_ref().map_err(GapReason::clone)?).map_err(|error| {
+        GapReason::Malformed {
+            line: 0,
+            what: format!("GET {PATH}: {error}"),
+        }
+    })
 }
 
 /// Those that run tasks, as JSON.
@@ -21,7 +28,11 @@ pub(super) async fn of_tasks(session: &Session) -> Result<Vec<u8>, GapReason> {
     // With hundreds of plain containers, only the shorter list may come in time.
     let filtered = async {
         tokio::time::sleep(session.options.request_deadline / 2).await;
-        session.engine().await?.json(&format!("{PATH}?{}", filters(&[("label", &[TASK_LABEL])]))).await
+        session
+            .engine()
+            .await?
+            .json(&format!("{PATH}?{}", filters(&[("label", &[TASK_LABEL])])))
+            .await
     };
     let mut listed = tokio::select! {
         listed = all::<Value>(session) => listed?,

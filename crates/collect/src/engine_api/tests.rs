@@ -64,13 +64,23 @@ fn fake(answers: Answers) -> Fake {
                 if body == "hang" {
                     tokio::time::sleep(Duration::from_secs(60)).await;
                 }
-                let head = format!("HTTP/1.1 {status}\r\n{headers}Content-Length: {}\r\n\r\n", body.len());
-                stream.write_all(format!("{head}{body}").as_bytes()).await.unwrap();
+                let head = format!(
+                    "HTTP/1.1 {status}\r\n{headers}Content-Length: {}\r\n\r\n",
+                    body.len()
+                );
+                stream
+                    .write_all(format!("{head}{body}").as_bytes())
+                    .await
+                    .unwrap();
             });
         }
     });
     let session = session(&format!("unix://{}", socket.display()), 300);
-    Fake { session, asked, directory }
+    Fake {
+        session,
+        asked,
+        directory,
+    }
 }
 
 impl Fake {
@@ -102,12 +112,18 @@ const INFO_OF_MANAGER: &str =
 
 fn manager(path: &str) -> (&'static str, &'static str, &'static str) {
     match path {
-        "/_ping" => ("200 OK", "Api-Version: 1.41\r\nSwarm: active/manager\r\n", "OK"),
+        "/_ping" => (
+            "200 OK",
+            "Api-Version: 1.41\r\nSwarm: active/manager\r\n",
+            "OK",
+        ),
         "/v1.41/info" => ("200 OK", "", INFO_OF_MANAGER),
         "/v1.41/nodes" => ("200 OK", "", "hang"),
-        "/v1.41/tasks" => {
-            ("500 Internal Server Error", "", r#"{"message":"The swarm does not have a leader."}"#)
-        }
+        "/v1.41/tasks" => (
+            "500 Internal Server Error",
+            "",
+            r#"{"message":"The swarm does not have a leader."}"#,
+        ),
         "/v1.41/services?status=true" => ("200 OK", "", "[]"),
         "/v1.41/swarm" => ("403 Forbidden", "", r#"{"message":"no plugin allows it"}"#),
         "/v1.41/version" => ("200 OK", "", "{\"ApiVersion\":\n!}"),
@@ -125,8 +141,16 @@ fn manager(path: &str) -> (&'static str, &'static str, &'static str) {
                 "NetworkSettings":{"Networks":{"x":{"NetworkID":"b2"},"y":{"NetworkID":"c3"},"z":null}}},
                {"Id":"f7","Labels":{"com.docker.swarm.task.id":"t7"},"NetworkSettings":null}]"#,
         ),
-        "/v1.41/containers/f6/json" => ("200 OK", "", r#"{"Id":"f6","State":{"Status":"unheard-of"}}"#),
-        "/v1.41/containers/f7/json" => ("404 Not Found", "", r#"{"message":"No such container: f7"}"#),
+        "/v1.41/containers/f6/json" => (
+            "200 OK",
+            "",
+            r#"{"Id":"f6","State":{"Status":"unheard-of"}}"#,
+        ),
+        "/v1.41/containers/f7/json" => (
+            "404 Not Found",
+            "",
+            r#"{"message":"No such container: f7"}"#,
+        ),
         path if path.starts_with("/v1.41/networks/") => ("200 OK", "", "{}"),
         _ => ("404 Not Found", "", r#"{"message":"page not found"}"#),
     }
@@ -137,7 +161,13 @@ async fn uses_the_api_version_of_an_older_engine() {
     let fake = fake(manager);
     assert_eq!(fake.text(FactGroup::Info).await, INFO_OF_MANAGER);
     let ping: Ping = serde_json::from_str(&fake.text(FactGroup::Ping).await).unwrap();
-    assert_eq!(ping, Ping { api_version: Some("1.41".into()), swarm: Some("active/manager".into()) });
+    assert_eq!(
+        ping,
+        Ping {
+            api_version: Some("1.41".into()),
+            swarm: Some("active/manager".into())
+        }
+    );
     assert_eq!(fake.asked(), ["/_ping", "/v1.41/info"]);
 }
 
@@ -163,18 +193,35 @@ async fn uses_its_newest_api_version_with_a_newer_engine() {
     });
     fake.look(FactGroup::Info).await;
     let ours = bollard::API_DEFAULT_VERSION;
-    assert_eq!(fake.asked()[1], format!("/v{}.{}/info", ours.major_version, ours.minor_version));
+    assert_eq!(
+        fake.asked()[1],
+        format!("/v{}.{}/info", ours.major_version, ours.minor_version)
+    );
 }
 
 #[tokio::test]
 async fn asks_an_engine_without_the_header_for_its_version() {
     let old = fake(|path| match path {
-        "/version" => ("200 OK", "", r#"{"Version":"17.03.2-ce","ApiVersion":"1.27"}"#),
-        "/v1.27/info" => ("200 OK", "", r#"{"Swarm":{"LocalNodeState":"active","ControlAvailable":true}}"#),
+        "/version" => (
+            "200 OK",
+            "",
+            r#"{"Version":"17.03.2-ce","ApiVersion":"1.27"}"#,
+        ),
+        "/v1.27/info" => (
+            "200 OK",
+            "",
+            r#"{"Swarm":{"LocalNodeState":"active","ControlAvailable":true}}"#,
+        ),
         _ => ("200 OK", "", "[]"),
     });
-    assert_eq!(old.look(FactGroup::Services).await, ArtifactStatus::Collected);
-    assert_eq!(old.asked(), ["/_ping", "/v1.27/info", "/v1.27/services", "/version"]);
+    assert_eq!(
+        old.look(FactGroup::Services).await,
+        ArtifactStatus::Collected
+    );
+    assert_eq!(
+        old.asked(),
+        ["/_ping", "/v1.27/info", "/v1.27/services", "/version"]
+    );
     let proxy = fake(|path| match path {
         "/info" => ("200 OK", "", "{}"),
         _ => ("403 Forbidden", "", "<html>no</html>"),
@@ -182,44 +229,82 @@ async fn asks_an_engine_without_the_header_for_its_version() {
     assert_eq!(proxy.look(FactGroup::Info).await, ArtifactStatus::Collected);
     assert_eq!(
         proxy.why(FactGroup::Ping).await,
-        GapReason::Denied { what: "GET /_ping: <html>no</html>".into() }
+        GapReason::Denied {
+            what: "GET /_ping: <html>no</html>".into()
+        }
     );
 }
 
 #[tokio::test]
 async fn a_failed_request_does_not_affect_the_others() {
     let fake = fake(manager);
-    assert_eq!(fake.look(FactGroup::Services).await, ArtifactStatus::Collected);
-    let no_leader = GapReason::Refused { status: 500, what: "The swarm does not have a leader.".into() };
+    assert_eq!(
+        fake.look(FactGroup::Services).await,
+        ArtifactStatus::Collected
+    );
+    let no_leader = GapReason::Refused {
+        status: 500,
+        what: "The swarm does not have a leader.".into(),
+    };
     assert_eq!(fake.why(FactGroup::Tasks).await, no_leader);
     assert_eq!(
         fake.why(FactGroup::Swarm).await,
-        GapReason::Denied { what: "GET /swarm: no plugin allows it".into() }
+        GapReason::Denied {
+            what: "GET /swarm: no plugin allows it".into()
+        }
     );
-    assert!(matches!(fake.why(FactGroup::Version).await, GapReason::Malformed { line: 2, .. }));
-    assert_eq!(fake.why(FactGroup::Nodes).await, GapReason::TimedOut { after_ms: 300 });
+    assert!(matches!(
+        fake.why(FactGroup::Version).await,
+        GapReason::Malformed { line: 2, .. }
+    ));
+    assert_eq!(
+        fake.why(FactGroup::Nodes).await,
+        GapReason::TimedOut { after_ms: 300 }
+    );
 }
 
 #[tokio::test]
 async fn inspects_what_this_node_is_attached_to() {
     let fake = fake(manager);
-    let paths =
-        |artifacts: &[Artifact]| artifacts.iter().map(|it| it.entry.artifact.clone()).collect::<Vec<_>>();
+    let paths = |artifacts: &[Artifact]| {
+        artifacts
+            .iter()
+            .map(|it| it.entry.artifact.clone())
+            .collect::<Vec<_>>()
+    };
     let networks = paths(fake.session.artifacts(FactGroup::Networks).await);
-    assert_eq!(networks, ["engine/networks.json", "engine/networks/d4.json", "engine/networks/b2.json"]);
+    assert_eq!(
+        networks,
+        [
+            "engine/networks.json",
+            "engine/networks/d4.json",
+            "engine/networks/b2.json"
+        ]
+    );
     let containers = fake.session.artifacts(FactGroup::Containers).await;
     assert_eq!(containers[1].entry.status, ArtifactStatus::Collected);
     assert!(matches!(
         &containers[2].entry.status,
-        ArtifactStatus::Failed { why: GapReason::Refused { status: 404, .. } }
+        ArtifactStatus::Failed {
+            why: GapReason::Refused { status: 404, .. }
+        }
     ));
     let asked = fake.asked();
-    assert!(asked.contains(&"/v1.41/networks/b2?verbose=true".into()), "{asked:?}");
+    assert!(
+        asked.contains(&"/v1.41/networks/b2?verbose=true".into()),
+        "{asked:?}"
+    );
     assert!(
         !String::from_utf8_lossy(containers[0].content.as_ref().unwrap()).contains("f5"),
         "a plain container is stored"
     );
-    assert_eq!(asked.iter().filter(|path| path.starts_with("/v1.41/containers/json")).count(), 1);
+    assert_eq!(
+        asked
+            .iter()
+            .filter(|path| path.starts_with("/v1.41/containers/json"))
+            .count(),
+        1
+    );
 }
 
 #[tokio::test]
@@ -228,8 +313,13 @@ async fn the_gap_has_the_number_of_networks_over_the_limit() {
     let inspect = async |id: String| ArtifactLocation::new(FactGroup::Containers, id, "").absent();
     let artifacts = each((0..7).map(|n| n.to_string()), 5, rest, inspect).await;
     assert_eq!(artifacts.len(), 6);
-    let ArtifactStatus::Failed { why } = &artifacts[5].entry.status else { panic!("{artifacts:?}") };
-    assert_eq!(why.to_string(), "not collected: 2 of 7 are left out; this run inspects no more than 5");
+    let ArtifactStatus::Failed { why } = &artifacts[5].entry.status else {
+        panic!("{artifacts:?}")
+    };
+    assert_eq!(
+        why.to_string(),
+        "not collected: 2 of 7 are left out; this run inspects no more than 5"
+    );
 }
 
 #[tokio::test]
@@ -242,20 +332,38 @@ async fn asks_only_managers_about_the_swarm() {
     }
     let cases: [(Answers, GapReason); 4] = [
         (
-            |path| of_state(path, r#"{"Swarm":{"LocalNodeState":"active","ControlAvailable":false}}"#),
-            GapReason::NotApplicable { reason: "this node is a worker; only managers list nodes".into() },
+            |path| {
+                of_state(
+                    path,
+                    r#"{"Swarm":{"LocalNodeState":"active","ControlAvailable":false}}"#,
+                )
+            },
+            GapReason::NotApplicable {
+                reason: "this node is a worker; only managers list nodes".into(),
+            },
         ),
         (
             |path| of_state(path, r#"{"Swarm":{"LocalNodeState":"inactive"}}"#),
-            GapReason::NotApplicable { reason: "this node is in no swarm".into() },
+            GapReason::NotApplicable {
+                reason: "this node is in no swarm".into(),
+            },
         ),
         (
             |path| of_state(path, r#"{"Swarm":{"LocalNodeState":"locked"}}"#),
-            GapReason::Unreachable { what: "the swarm component is locked".into() },
+            GapReason::Unreachable {
+                what: "the swarm component is locked".into(),
+            },
         ),
         (
-            |path| of_state(path, r#"{"Swarm":{"LocalNodeState":"error","Error":"expired"}}"#),
-            GapReason::Unreachable { what: "the swarm component has stopped: expired".into() },
+            |path| {
+                of_state(
+                    path,
+                    r#"{"Swarm":{"LocalNodeState":"error","Error":"expired"}}"#,
+                )
+            },
+            GapReason::Unreachable {
+                what: "the swarm component has stopped: expired".into(),
+            },
         ),
     ];
     for (answers, why) in cases {
@@ -273,17 +381,26 @@ async fn a_failed_connection_has_its_reason() {
 
     let absent = session(&host, 300);
     let what = format!("connect {host}: No such file or directory");
-    assert_eq!(missed(&absent, FactGroup::Nodes).await, GapReason::Unreachable { what });
+    assert_eq!(
+        missed(&absent, FactGroup::Nodes).await,
+        GapReason::Unreachable { what }
+    );
 
     drop(UnixListener::bind(&path).unwrap());
     let what = format!("connect {host}: Connection refused");
-    assert_eq!(missed(&session(&host, 300), FactGroup::Ping).await, GapReason::Unreachable { what });
+    assert_eq!(
+        missed(&session(&host, 300), FactGroup::Ping).await,
+        GapReason::Unreachable { what }
+    );
 
     // Nothing accepts: the first connections wait in the accept queue, and the kernel refuses later ones with EAGAIN.
     std::fs::remove_file(&path).unwrap();
     let listener = std::os::unix::net::UnixListener::bind(&path).unwrap();
     let began = Instant::now();
-    assert_eq!(missed(&session(&host, 200), FactGroup::Info).await, GapReason::TimedOut { after_ms: 200 });
+    assert_eq!(
+        missed(&session(&host, 200), FactGroup::Info).await,
+        GapReason::TimedOut { after_ms: 200 }
+    );
     let mut waiting = Vec::new();
     let full = loop {
         let socket = nix::sys::socket::socket(
@@ -300,7 +417,10 @@ async fn a_failed_connection_has_its_reason() {
         }
     };
     assert_eq!(full.kind(), ErrorKind::WouldBlock);
-    assert_eq!(missed(&session(&host, 200), FactGroup::Info).await, GapReason::TimedOut { after_ms: 200 });
+    assert_eq!(
+        missed(&session(&host, 200), FactGroup::Info).await,
+        GapReason::TimedOut { after_ms: 200 }
+    );
     assert!(began.elapsed() < Duration::from_secs(2));
     drop(listener);
 }
@@ -316,12 +436,16 @@ async fn missed(session: &Session, need: FactGroup) -> GapReason {
 fn a_forbidden_socket_is_denied() {
     swarm_lab::unprivileged(|| {
         let directory = tempfile::tempdir().unwrap();
-        let _listener = std::os::unix::net::UnixListener::bind(directory.path().join("closed")).unwrap();
+        let _listener =
+            std::os::unix::net::UnixListener::bind(directory.path().join("closed")).unwrap();
         let closed = directory.path().join("closed");
         std::fs::set_permissions(&closed, PermissionsExt::from_mode(0o000)).unwrap();
         let host = format!("unix://{}", closed.display());
         let what = format!("connect {host}");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         assert_eq!(
             runtime.block_on(missed(&session(&host, 5000), FactGroup::Info)),
             GapReason::Denied { what }
@@ -359,11 +483,21 @@ async fn takes_a_file_out_of_a_container() {
     let fake = fake(|path| match path {
         "/_ping" => ("200 OK", "Api-Version: 1.41\r\n", "OK"),
         "/v1.41/containers/f6/archive?path=%2Fetc%2Fhosts" => ("200 OK", "", ""),
-        _ => ("404 Not Found", "", r#"{"message":"Could not find the file /etc/none in container f6"}"#),
+        _ => (
+            "404 Not Found",
+            "",
+            r#"{"message":"Could not find the file /etc/none in container f6"}"#,
+        ),
     });
     let engine = fake.session.engine().await.unwrap();
     let empty = engine.archive("f6", "/etc/hosts").await.unwrap_err();
-    assert_eq!(empty.to_string(), "malformed: /etc/hosts: the archive is empty");
-    assert!(matches!(engine.archive("f6", "/etc/none").await, Err(GapReason::Refused { status: 404, .. })));
+    assert_eq!(
+        empty.to_string(),
+        "malformed: /etc/hosts: the archive is empty"
+    );
+    assert!(matches!(
+        engine.archive("f6", "/etc/none").await,
+        Err(GapReason::Refused { status: 404, .. })
+    ));
     drop(fake.directory);
 }

@@ -63,7 +63,12 @@ impl EngineResponse {
                 });
             }
         };
-        Ok(Self { asked, status: parts.status, headers: parts.headers, body })
+        Ok(Self {
+            asked,
+            status: parts.status,
+            headers: parts.headers,
+            body,
+        })
     }
 
     /// The body of a 2xx answer.
@@ -81,23 +86,39 @@ impl EngineResponse {
         let what = match serde_json::from_slice(&self.body) {
             Ok(Message { message }) => message,
             // A proxy answered, for example with an HTML page; its first 500 characters are enough.
-            Err(_) => String::from_utf8_lossy(&self.body).trim().chars().take(500).collect(),
+            Err(_) => String::from_utf8_lossy(&self.body)
+                .trim()
+                .chars()
+                .take(500)
+                .collect(),
         };
         let what = match what.as_str() {
-            "" => self.status.canonical_reason().unwrap_or("no reason is given").to_owned(),
+            "" => self
+                .status
+                .canonical_reason()
+                .unwrap_or("no reason is given")
+                .to_owned(),
             _ => what,
         };
         Err(match self.status {
-            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-                GapReason::Denied { what: format!("{}: {what}", self.asked) }
-            }
-            status => GapReason::Refused { status: status.as_u16(), what },
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => GapReason::Denied {
+                what: format!("{}: {what}", self.asked),
+            },
+            status => GapReason::Refused {
+                status: status.as_u16(),
+                what,
+            },
         })
     }
 
     /// A non-empty header in ASCII.
     pub(super) fn header(&self, name: &str) -> Option<String> {
-        self.headers.get(name)?.to_str().ok().filter(|value| !value.is_empty()).map(str::to_owned)
+        self.headers
+            .get(name)?
+            .to_str()
+            .ok()
+            .filter(|value| !value.is_empty())
+            .map(str::to_owned)
     }
 }
 
@@ -107,7 +128,9 @@ impl Transport {
         let tls = match &endpoint.address {
             Address::Tcp(Tcp { tls: Some(tls), .. }) => {
                 let tls = tls.clone();
-                Some(TlsConnector::from(Arc::new(spawn_detached(move || configuration(&tls)).await?)))
+                Some(TlsConnector::from(Arc::new(
+                    spawn_detached(move || configuration(&tls)).await?,
+                )))
             }
             Address::Tcp(_) | Address::Unix(_) => None,
         };
@@ -130,12 +153,17 @@ impl Transport {
                     let stream = TcpStream::connect((tcp.host.as_str(), tcp.port)).await;
                     let stream = stream.map_err(|error| self.unconnected(&error))?;
                     let prefix = format!("{}{prefix}", tcp.base);
-                    let host =
-                        HeaderValue::try_from(tcp.authority()).unwrap_or(HeaderValue::from_static("docker"));
-                    let Some(tls) = &self.tls else { return exchange(stream, request, &prefix, host).await };
+                    let host = HeaderValue::try_from(tcp.authority())
+                        .unwrap_or(HeaderValue::from_static("docker"));
+                    let Some(tls) = &self.tls else {
+                        return exchange(stream, request, &prefix, host).await;
+                    };
                     let name = ServerName::try_from(tcp.host.clone());
                     let name = name.map_err(|error| self.unconnected(&io::Error::other(error)))?;
-                    let stream = tls.connect(name, stream).await.map_err(|error| self.unconnected(&error))?;
+                    let stream = tls
+                        .connect(name, stream)
+                        .await
+                        .map_err(|error| self.unconnected(&error))?;
                     exchange(stream, request, &prefix, host).await
                 }
             }
@@ -147,7 +175,9 @@ impl Transport {
         match error.raw_os_error() {
             // The system's message without the error number that std appends.
             Some(code) if error.kind() != io::ErrorKind::PermissionDenied => {
-                GapReason::Unreachable { what: format!("{doing}: {}", nix::Error::from_raw(code).desc()) }
+                GapReason::Unreachable {
+                    what: format!("{doing}: {}", nix::Error::from_raw(code).desc()),
+                }
             }
             _ => why(error, &doing),
         }
@@ -159,7 +189,9 @@ impl Transport {
 async fn unix(path: &Path) -> io::Result<UnixStream> {
     loop {
         match UnixStream::connect(path).await {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => tokio::time::sleep(QUEUE_PAUSE).await,
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                tokio::time::sleep(QUEUE_PAUSE).await
+            }
             connected => return connected,
         }
     }
@@ -171,15 +203,24 @@ async fn exchange(
     prefix: &str,
     host: HeaderValue,
 ) -> Result<Response<Incoming>, GapReason> {
-    let path = request.uri().path_and_query().map_or("/", |path| path.as_str()).to_owned();
+    let path = request
+        .uri()
+        .path_and_query()
+        .map_or("/", |path| path.as_str())
+        .to_owned();
     let asked = format!("{} {path}", request.method());
     request.headers_mut().insert(HOST, host);
-    *request.uri_mut() = format!("{prefix}{path}").parse().map_err(|error| malformed(&asked, &error))?;
+    *request.uri_mut() = format!("{prefix}{path}")
+        .parse()
+        .map_err(|error| malformed(&asked, &error))?;
     let handshake = http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = handshake.map_err(|error| unanswered(&asked, &error))?;
     // It ends with the answer, or once nothing waits for the answer any more.
     drop(tokio::spawn(connection));
-    sender.send_request(request).await.map_err(|error| unanswered(&asked, &error))
+    sender
+        .send_request(request)
+        .await
+        .map_err(|error| unanswered(&asked, &error))
 }
 
 fn unanswered(asked: &str, error: &hyper::Error) -> GapReason {
@@ -187,20 +228,31 @@ fn unanswered(asked: &str, error: &hyper::Error) -> GapReason {
         return malformed(asked, error);
     }
     let what = swarm_os::error_chain::innermost(error);
-    GapReason::Unreachable { what: format!("{asked}: {what}") }
+    GapReason::Unreachable {
+        what: format!("{asked}: {what}"),
+    }
 }
 
 fn malformed(asked: &str, error: &dyn std::fmt::Display) -> GapReason {
-    GapReason::Malformed { line: 0, what: format!("{asked}: {error}") }
+    GapReason::Malformed {
+        line: 0,
+        what: format!("{asked}: {error}"),
+    }
 }
 
 fn configuration(tls: &Tls) -> Result<ClientConfig, GapReason> {
     let provider = Arc::new(ring::default_provider());
-    let wrong = |error: rustls::Error| GapReason::Unreachable { what: format!("set up TLS: {error}") };
+    let wrong = |error: rustls::Error| GapReason::Unreachable {
+        what: format!("set up TLS: {error}"),
+    };
     let builder = ClientConfig::builder_with_provider(provider.clone());
-    let builder = builder.with_safe_default_protocol_versions().map_err(wrong)?;
+    let builder = builder
+        .with_safe_default_protocol_versions()
+        .map_err(wrong)?;
     let builder = if tls.unverified {
-        builder.dangerous().with_custom_certificate_verifier(Unverified::with(provider))
+        builder
+            .dangerous()
+            .with_custom_certificate_verifier(Unverified::with(provider))
     } else {
         builder.with_root_certificates(roots(tls.authority.as_deref())?)
     };
@@ -208,7 +260,9 @@ fn configuration(tls: &Tls) -> Result<ClientConfig, GapReason> {
         None => Ok(builder.with_no_client_auth()),
         Some((certificates, key)) => {
             let key = PrivateKeyDer::from_pem_file(key).map_err(|error| unread(key, error))?;
-            builder.with_client_auth_cert(chain(certificates)?, key).map_err(wrong)
+            builder
+                .with_client_auth_cert(chain(certificates)?, key)
+                .map_err(wrong)
         }
     }
 }
@@ -222,20 +276,27 @@ fn roots(authority: Option<&Path>) -> Result<RootCertStore, GapReason> {
     roots.add_parsable_certificates(certificates);
     if roots.is_empty() {
         let file = authority.map_or_else(|| PathBuf::from("the system's store"), Path::to_owned);
-        Err(GapReason::Unreachable { what: format!("set up TLS: no authority in {}", file.display()) })
+        Err(GapReason::Unreachable {
+            what: format!("set up TLS: no authority in {}", file.display()),
+        })
     } else {
         Ok(roots)
     }
 }
 
 fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, GapReason> {
-    CertificateDer::pem_file_iter(path).and_then(Iterator::collect).map_err(|error| unread(path, error))
+    CertificateDer::pem_file_iter(path)
+        .and_then(Iterator::collect)
+        .map_err(|error| unread(path, error))
 }
 
 fn unread(path: &Path, error: pem::Error) -> GapReason {
     let doing = format!("read {}", path.display());
     match error {
         pem::Error::Io(error) => why(&error, &doing),
-        error => GapReason::Malformed { line: 0, what: format!("{doing}: {error}") },
+        error => GapReason::Malformed {
+            line: 0,
+            what: format!("{doing}: {error}"),
+        },
     }
 }

@@ -28,26 +28,43 @@ struct VolumeSummary {
 
 /// `docker volume ls`, if a task logs errors or waits for a node. It only adds detail to a finding, so a failure leaves no gap.
 pub(crate) async fn volumes(session: &Session, clients: &[Client]) -> Option<Artifact> {
-    let volumes = tokio::time::timeout(session.patience(LIST_TIMEOUT), list_if_needed(session, clients))
-        .await
-        .ok()??;
+    let volumes = tokio::time::timeout(
+        session.patience(LIST_TIMEOUT),
+        list_if_needed(session, clients),
+    )
+    .await
+    .ok()??;
     Some(ArtifactLocation::of::<artifact::Volumes>("GET /volumes").collected_as_json(&volumes))
 }
 
 async fn list_if_needed(session: &Session, clients: &[Client]) -> Option<Vec<Volume>> {
     let has_errors = clients.iter().any(|client| {
-        client.present_errors().next().is_some() || client.silent_since.is_some() && !client.errors.is_empty()
+        client.present_errors().next().is_some()
+            || client.silent_since.is_some() && !client.errors.is_empty()
     });
     if !has_errors
-        && session.fact::<artifact::Tasks>().await.items().iter().all(|task| task.state != TaskState::Pending)
+        && session
+            .fact::<artifact::Tasks>()
+            .await
+            .items()
+            .iter()
+            .all(|task| task.state != TaskState::Pending)
     {
         return None;
     }
     let list: List = session.engine().await.ok()?.read("/volumes").await.ok()?;
     let mut volumes = Vec::new();
-    for VolumeSummary { name, driver, created_at } in list.volumes.unwrap_or_default() {
+    for VolumeSummary {
+        name,
+        driver,
+        created_at,
+    } in list.volumes.unwrap_or_default()
+    {
         if driver == "local" && name.len() != ANONYMOUS_NAME_LENGTH {
-            volumes.push(Volume { name, created: created_at });
+            volumes.push(Volume {
+                name,
+                created: created_at,
+            });
         }
     }
     volumes.sort_by(|one, other| one.name.cmp(&other.name));

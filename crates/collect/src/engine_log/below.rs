@@ -30,7 +30,10 @@ impl Root {
         match file.metadata()?.file_type() {
             kind if kind.is_file() => Ok(file),
             kind if kind.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
-            _ => Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file")),
+            _ => Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "it is not a regular file",
+            )),
         }
     }
 
@@ -42,7 +45,9 @@ impl Root {
             Err(error) => return Err(error),
         };
         let listing = std::fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
-        let mut names = listing.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
+        let mut names = listing
+            .map(|entry| Ok(entry?.file_name()))
+            .collect::<io::Result<Vec<_>>>()?;
         names.sort();
         Ok(names)
     }

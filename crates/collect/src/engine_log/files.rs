@@ -54,10 +54,19 @@ pub(super) fn latest(root: &Root) -> Timestamp {
     let mut logs = Vec::new();
     all(root, &mut logs, &mut Vec::new());
     let of_engine = |log: &Log| {
-        let dates = tail::Dates { since: Timestamp::MIN, written: log.written, offset_seconds: 0 };
+        let dates = tail::Dates {
+            since: Timestamp::MIN,
+            written: log.written,
+            offset_seconds: 0,
+        };
         Some((tail::last_engine_time(&log.file, &dates)?, log.written))
     };
-    match logs.iter().filter(|log| log.packing == Packing::Plain).filter_map(of_engine).max() {
+    match logs
+        .iter()
+        .filter(|log| log.packing == Packing::Plain)
+        .filter_map(of_engine)
+        .max()
+    {
         Some((line, file)) if file.duration_since(line) > HALF_YEAR * 2 => {
             line.checked_add(HALF_YEAR).unwrap_or(Timestamp::MAX)
         }
@@ -69,21 +78,32 @@ pub(super) fn latest(root: &Root) -> Timestamp {
 pub(super) fn end(root: &Root, offset_seconds: i32, latest: Timestamp) -> Option<Timestamp> {
     let mut logs = Vec::new();
     all(root, &mut logs, &mut Vec::new());
-    let (plain, packed): (Vec<_>, Vec<_>) = logs.into_iter().partition(|log| log.packing == Packing::Plain);
+    let (plain, packed): (Vec<_>, Vec<_>) = logs
+        .into_iter()
+        .partition(|log| log.packing == Packing::Plain);
     let end = |log: Log| {
-        let dates = tail::Dates { since: Timestamp::MIN, written: log.written.min(latest), offset_seconds };
+        let dates = tail::Dates {
+            since: Timestamp::MIN,
+            written: log.written.min(latest),
+            offset_seconds,
+        };
         match log.packing {
             Packing::Plain => tail::last_time(&log.file, &dates).ok()?,
             Packing::Gzip => {
                 tail::unpacked(MultiGzDecoder::new(log.file), &dates, tail::MAX_KEPT).end(&dates)
             }
             Packing::Zstd => {
-                tail::unpacked(zstd::Decoder::new(log.file).ok()?, &dates, tail::MAX_KEPT).end(&dates)
+                tail::unpacked(zstd::Decoder::new(log.file).ok()?, &dates, tail::MAX_KEPT)
+                    .end(&dates)
             }
             Packing::Other => None,
         }
     };
-    plain.into_iter().filter_map(end).max().or_else(|| packed.into_iter().filter_map(end).max())
+    plain
+        .into_iter()
+        .filter_map(end)
+        .max()
+        .or_else(|| packed.into_iter().filter_map(end).max())
 }
 
 /// An artifact for each file that holds something of use, and a gap for each that could not be read.
@@ -107,12 +127,17 @@ fn all(root: &Root, logs: &mut Vec<Log>, gaps: &mut Vec<Artifact>) {
         let names = match root.names(directory) {
             Ok(names) => names,
             Err(error) => {
-                gaps.push(gap(directory, why(&error, &format!("list {}", directory.display()))));
+                gaps.push(gap(
+                    directory,
+                    why(&error, &format!("list {}", directory.display())),
+                ));
                 continue;
             }
         };
         for name in &names {
-            let Some(packing) = name.to_str().and_then(packing) else { continue };
+            let Some(packing) = name.to_str().and_then(packing) else {
+                continue;
+            };
             let path = directory.join(name);
             match open(root, &path, packing) {
                 Ok(log) => logs.extend(log),
@@ -131,9 +156,14 @@ fn packing(name: &str) -> Option<Packing> {
         _ => (name, Packing::Plain),
     };
     let rest = STEMS.iter().find_map(|stem| name.strip_prefix(stem))?;
-    let rest = rest.strip_prefix(".log").or_else(|| rest.strip_suffix(".log")).unwrap_or(rest);
+    let rest = rest
+        .strip_prefix(".log")
+        .or_else(|| rest.strip_suffix(".log"))
+        .unwrap_or(rest);
     let rotation = rest.strip_prefix(['-', '.']).unwrap_or("none");
-    let numbered = rotation.bytes().all(|b| b.is_ascii_digit() || b"-._".contains(&b))
+    let numbered = rotation
+        .bytes()
+        .all(|b| b.is_ascii_digit() || b"-._".contains(&b))
         && rotation.starts_with(|first: char| first.is_ascii_digit());
     (rest.is_empty() || numbered).then_some(packing)
 }
@@ -150,15 +180,29 @@ fn open(root: &Root, path: &Path, packing: Packing) -> Result<Option<Log>, GapRe
         Err(error) if is_absent(&error) => return Ok(None),
         Err(error) => return Err(broken(&error, path)),
     };
-    let modified =
-        file.metadata().and_then(|metadata| metadata.modified()).map_err(|error| broken(&error, path))?;
+    let modified = file
+        .metadata()
+        .and_then(|metadata| metadata.modified())
+        .map_err(|error| broken(&error, path))?;
     let written = Timestamp::try_from(modified).unwrap_or(Timestamp::MAX);
-    Ok(Some(Log { place, path: path.to_owned(), file, packing, written }))
+    Ok(Some(Log {
+        place,
+        path: path.to_owned(),
+        file,
+        packing,
+        written,
+    }))
 }
 
 /// Reads one file into what of the room is left.
 fn read(log: Log, span: &Span, room: &mut usize, artifacts: &mut Vec<Artifact>) {
-    let Log { place, path, file, packing, written } = log;
+    let Log {
+        place,
+        path,
+        file,
+        packing,
+        written,
+    } = log;
     let written = written.min(span.latest);
     let not_asked = |reason: String| GapReason::NotAsked { reason };
     let name = path.display();
@@ -167,20 +211,35 @@ fn read(log: Log, span: &Span, room: &mut usize, artifacts: &mut Vec<Artifact>) 
         return artifacts.push(gap(&path, GapReason::Unreachable { what }));
     }
     if Instant::now() >= span.until {
-        return artifacts.push(gap(&path, not_asked(format!("no time was left to read {name}"))));
+        return artifacts.push(gap(
+            &path,
+            not_asked(format!("no time was left to read {name}")),
+        ));
     }
     if *room == 0 {
-        let reason = format!("newer files filled the {} that are kept in all", mebibytes(MAX_IN_ALL));
+        let reason = format!(
+            "newer files filled the {} that are kept in all",
+            mebibytes(MAX_IN_ALL)
+        );
         return artifacts.push(gap(&path, not_asked(reason)));
     }
-    let dates = tail::Dates { since: span.since, written, offset_seconds: span.offset_seconds };
+    let dates = tail::Dates {
+        since: span.since,
+        written,
+        offset_seconds: span.offset_seconds,
+    };
     let most = tail::MAX_KEPT.min(*room);
     let kept = match packing {
         Packing::Gzip => Ok(tail::unpacked(MultiGzDecoder::new(file), &dates, most)),
         Packing::Zstd => zstd::Decoder::new(file).map(|file| tail::unpacked(file, &dates, most)),
         Packing::Plain | Packing::Other => tail::end_of(&file, &dates, most, span.until),
     };
-    let Kept { lines, left_out, error, .. } = kept.unwrap_or_else(Kept::failed);
+    let Kept {
+        lines,
+        left_out,
+        error,
+        ..
+    } = kept.unwrap_or_else(Kept::failed);
     let cut = left_out.map(|left_out| not_asked(left_out.of(&path, most)));
     let failed = error.map(|error| broken(&error, &path));
     if !lines.is_empty() {

@@ -50,21 +50,45 @@ pub(super) async fn engine_log(session: &Session) -> Vec<Artifact> {
     let root = Root(session.options.root.clone());
     let offset_seconds = session.utc_offset_seconds;
     let collect = move || {
-        let latest = if is_copy { files::latest(&root) } else { Timestamp::MAX };
-        let end = if is_copy { end(&root, offset_seconds, latest).unwrap_or(taken) } else { taken };
+        let latest = if is_copy {
+            files::latest(&root)
+        } else {
+            Timestamp::MAX
+        };
+        let end = if is_copy {
+            end(&root, offset_seconds, latest).unwrap_or(taken)
+        } else {
+            taken
+        };
         let since = end.saturating_sub(back).unwrap_or(Timestamp::MIN);
-        Ok(collected(&root, &Span { since, offset_seconds, latest, until }))
+        Ok(collected(
+            &root,
+            &Span {
+                since,
+                offset_seconds,
+                latest,
+                until,
+            },
+        ))
     };
-    spawn_detached(collect).await.unwrap_or_else(|why| vec![place.unavailable(why)])
+    spawn_detached(collect)
+        .await
+        .unwrap_or_else(|why| vec![place.unavailable(why)])
 }
 
 /// What syslog calls the machine, where nothing but its logs is there.
 pub(super) fn host(bundle: &Bundle) -> Option<String> {
-    let reading = Reading { written: bundle.manifest.taken, offset_seconds: 0, since: None };
+    let reading = Reading {
+        written: bundle.manifest.taken,
+        offset_seconds: 0,
+        since: None,
+    };
     let mut entries = bundle.entries(FactGroup::EngineLog);
     entries.find_map(|entry| {
         let text = String::from_utf8_lossy(bundle.artifacts.get(&entry.artifact)?).into_owned();
-        text.lines().rev().find_map(|line| read("", line, &reading).lines.pop()?.host)
+        text.lines()
+            .rev()
+            .find_map(|line| read("", line, &reading).lines.pop()?.host)
     })
 }
 
@@ -84,7 +108,9 @@ fn collected(root: &Root, span: &Span) -> Vec<Artifact> {
         return artifacts;
     }
     let journal = journal::logs(root, span);
-    let is_in_journal = journal.iter().any(|artifact| artifact.entry.status == ArtifactStatus::Collected);
+    let is_in_journal = journal
+        .iter()
+        .any(|artifact| artifact.entry.status == ArtifactStatus::Collected);
     artifacts.extend(journal);
     if is_in_journal {
         return artifacts;
@@ -100,7 +126,9 @@ fn collected(root: &Root, span: &Span) -> Vec<Artifact> {
     }
     // The first of the gaps is taken for the reason.
     artifacts.sort_by_cached_key(|artifact| match &artifact.entry.status {
-        ArtifactStatus::Failed { why: GapReason::Denied { .. } } => 0,
+        ArtifactStatus::Failed {
+            why: GapReason::Denied { .. },
+        } => 0,
         ArtifactStatus::Failed { why } if why.is_inconclusive() => 1,
         _ => 2,
     });
@@ -110,7 +138,9 @@ fn collected(root: &Root, span: &Span) -> Vec<Artifact> {
 /// Whether systemd logged a crash of dockerd and no successful start since. A dockerd that crashes at once writes no line, so
 /// none is missing. The newest file comes first.
 fn ends_with_crash(artifacts: &[Artifact]) -> bool {
-    let contents = artifacts.iter().filter_map(|artifact| artifact.content.as_deref());
+    let contents = artifacts
+        .iter()
+        .filter_map(|artifact| artifact.content.as_deref());
     for line in contents.flat_map(|content| content.rsplit(|b| *b == b'\n')) {
         let text = String::from_utf8_lossy(line);
         if shows(Kind::UnitStarted, &text) {
@@ -125,23 +155,35 @@ fn ends_with_crash(artifacts: &[Artifact]) -> bool {
 
 /// Whether any line is from the engine itself. Starts with the last one, which is faster.
 fn has_engine_lines(artifact: &Artifact) -> bool {
-    let reading = Reading { written: Timestamp::UNIX_EPOCH, offset_seconds: 0, since: None };
+    let reading = Reading {
+        written: Timestamp::UNIX_EPOCH,
+        offset_seconds: 0,
+        since: None,
+    };
     let is_of_engine = |line: &[u8]| {
         let log = read("", &String::from_utf8_lossy(line), &reading);
         log.lines.iter().any(|line| line.program == Program::Engine)
     };
-    artifact.content.as_deref().unwrap_or_default().rsplit(|b| *b == b'\n').any(is_of_engine)
+    artifact
+        .content
+        .as_deref()
+        .unwrap_or_default()
+        .rsplit(|b| *b == b'\n')
+        .any(is_of_engine)
 }
 
 /// A gap for what is wrong with a file, beside what was kept of it.
 fn gap(path: &Path, why: GapReason) -> Artifact {
     let artifact = format!("unseen/{}", artifact(path));
-    ArtifactLocation::new(FactGroup::EngineLog, artifact, path.display().to_string()).unavailable(why)
+    ArtifactLocation::new(FactGroup::EngineLog, artifact, path.display().to_string())
+        .unavailable(why)
 }
 
 /// The artifact of a file. `/var/log/upstart/docker.log` has to stay apart from `/var/log/docker.log`.
 fn artifact(path: &Path) -> String {
-    let below = path.strip_prefix("/var/log").or_else(|_| path.strip_prefix("/"));
+    let below = path
+        .strip_prefix("/var/log")
+        .or_else(|_| path.strip_prefix("/"));
     format!("log/{}", below.unwrap_or(path).display())
 }
 
@@ -150,9 +192,10 @@ fn broken(error: &io::Error, path: &Path) -> GapReason {
     use io::ErrorKind::{InvalidData, InvalidInput, Other, UnexpectedEof};
     match error.kind() {
         // No system call ends like this: it is what we and the unpackers say of a file that is not as it should be.
-        InvalidData | InvalidInput | Other | UnexpectedEof => {
-            GapReason::Malformed { line: 0, what: format!("{}: {error}", path.display()) }
-        }
+        InvalidData | InvalidInput | Other | UnexpectedEof => GapReason::Malformed {
+            line: 0,
+            what: format!("{}: {error}", path.display()),
+        },
         _ => why(error, &format!("read {}", path.display())),
     }
 }

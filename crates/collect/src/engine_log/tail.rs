@@ -78,13 +78,22 @@ impl LeftOut {
         let name = path.display();
         match self {
             Self::Beginning(read) => {
-                format!("there was time to read only the last {} of {name}", mebibytes(read as usize))
+                format!(
+                    "there was time to read only the last {} of {name}",
+                    mebibytes(read as usize)
+                )
             }
             Self::End => {
-                format!("only the first {} of {name} were unpacked", mebibytes(MAX_UNPACKED as usize))
+                format!(
+                    "only the first {} of {name} were unpacked",
+                    mebibytes(MAX_UNPACKED as usize)
+                )
             }
             Self::OlderLines => {
-                format!("only the last {} of engine lines in {name} were kept", mebibytes(most_kept))
+                format!(
+                    "only the last {} of engine lines in {name} were kept",
+                    mebibytes(most_kept)
+                )
             }
         }
     }
@@ -98,15 +107,25 @@ impl Kept {
 
     /// Nothing, for an error.
     pub(super) fn failed(error: io::Error) -> Self {
-        Self { error: Some(error), ..Self::default() }
+        Self {
+            error: Some(error),
+            ..Self::default()
+        }
     }
 
     /// Folds what stands before the part that is kept as it is, once that is worth it.
     fn fold_older(&mut self) {
-        let Some(old) = self.lines.len().checked_sub(WHOLE).filter(|old| *old >= self.folded + WHOLE) else {
+        let Some(old) = self
+            .lines
+            .len()
+            .checked_sub(WHOLE)
+            .filter(|old| *old >= self.folded + WHOLE)
+        else {
             return;
         };
-        let Some(end) = self.lines[..old].iter().rposition(|b| *b == b'\n') else { return };
+        let Some(end) = self.lines[..old].iter().rposition(|b| *b == b'\n') else {
+            return;
+        };
         let rest = self.lines.split_off(end + 1);
         let old = self.lines.split_off(self.folded.min(end + 1));
         fold(&old, &mut self.lines);
@@ -116,7 +135,14 @@ impl Kept {
 
     /// Drops the oldest lines that there is no room for.
     fn keep_last(&mut self, most: usize) {
-        let Some(excess) = self.lines.len().checked_sub(most).filter(|excess| *excess > 0) else { return };
+        let Some(excess) = self
+            .lines
+            .len()
+            .checked_sub(most)
+            .filter(|excess| *excess > 0)
+        else {
+            return;
+        };
         // A line that ends just where the excess does is all of the excess.
         let end = self.lines.iter().skip(excess - 1).position(|b| *b == b'\n');
         let end = end.map_or(self.lines.len(), |end| excess + end);
@@ -159,7 +185,10 @@ fn read_back(mut back: Back<'_>, most: usize, until: Instant) -> io::Result<Kept
         read += pieces.len();
         number = match WHOLE.checked_sub(length).filter(|missing| *missing > 0) {
             // Each line that is not folded is redacted, parsed and judged, so no more of them are read than are likely to be missing.
-            Some(missing) => (missing * read).div_ceil(length.max(1)).min(2 * number).min(AT_ONCE.1),
+            Some(missing) => (missing * read)
+                .div_ceil(length.max(1))
+                .min(2 * number)
+                .min(AT_ONCE.1),
             None => (2 * number).clamp(AT_ONCE.1, FOLDED_AT_ONCE),
         };
     }
@@ -172,13 +201,19 @@ fn read_back(mut back: Back<'_>, most: usize, until: Instant) -> io::Result<Kept
 
 /// The lines that can be used, those of the newest pieces first.
 fn selected(file: &File, pieces: &[Range<u64>], folded: bool) -> Vec<io::Result<Vec<u8>>> {
-    let threads = thread::available_parallelism().map_or(1, usize::from).min(THREADS);
+    let threads = thread::available_parallelism()
+        .map_or(1, usize::from)
+        .min(THREADS);
     thread::scope(|scope| {
         let shares = pieces.chunks(pieces.len().div_ceil(threads));
-        let workers: Vec<_> =
-            shares.map(|share| scope.spawn(move || together(file, share, folded))).collect();
+        let workers: Vec<_> = shares
+            .map(|share| scope.spawn(move || together(file, share, folded)))
+            .collect();
         let died = |_| vec![Err(io::Error::other("the reader failed"))];
-        workers.into_iter().flat_map(|worker| worker.join().unwrap_or_else(died)).collect()
+        workers
+            .into_iter()
+            .flat_map(|worker| worker.join().unwrap_or_else(died))
+            .collect()
     })
 }
 
@@ -198,7 +233,9 @@ fn together(file: &File, newest_first: &[Range<u64>], folded: bool) -> Vec<io::R
         }
     }
     folder.finish(&mut kept.lines);
-    std::iter::once(Ok(kept.lines)).chain(kept.error.map(Err)).collect()
+    std::iter::once(Ok(kept.lines))
+        .chain(kept.error.map(Err))
+        .collect()
 }
 
 fn read_piece<'a>(file: &File, piece: &Range<u64>, bytes: &'a mut [u8]) -> io::Result<&'a [u8]> {
@@ -211,7 +248,10 @@ fn read_piece<'a>(file: &File, piece: &Range<u64>, bytes: &'a mut [u8]) -> io::R
 /// In a text without any line feed, carriage returns end the lines. Elsewhere they are part of a message.
 fn replace_carriage_returns(bytes: &mut [u8]) {
     if !bytes.contains(&b'\n') {
-        bytes.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+        bytes
+            .iter_mut()
+            .filter(|byte| **byte == b'\r')
+            .for_each(|byte| *byte = b'\n');
     }
 }
 
@@ -229,7 +269,11 @@ pub(super) fn unpacked(file: impl Read, dates: &Dates, most: usize) -> Kept {
         let is_end = result.as_ref().is_ok_and(|read| *read == 0 && room > 0);
         kept.error = result.err();
         let is_last = is_end || kept.error.is_some();
-        let cut = if is_last { piece.len() } else { dates.last_start(&piece).unwrap_or(piece.len()) };
+        let cut = if is_last {
+            piece.len()
+        } else {
+            dates.last_start(&piece).unwrap_or(piece.len())
+        };
         let start = kept.lines.len();
         select(&piece[..cut], &mut kept.lines);
         if age != Age::Wanted {
@@ -275,12 +319,17 @@ pub(super) fn last_time(file: &File, dates: &Dates) -> io::Result<Option<Timesta
 /// The last timestamp that the engine itself wrote near the end of a file. It has a year, unlike most stamps of syslog.
 pub(super) fn last_engine_time(file: &File, dates: &Dates) -> Option<Timestamp> {
     let mut bytes = vec![0; PIECE];
-    Back::new(file, file.metadata().ok()?.len(), dates).take(AT_ONCE.1).find_map(|piece| {
-        let mut lines = Vec::new();
-        select(read_piece(file, &piece.ok()?, &mut bytes).ok()?, &mut lines);
-        let text = String::from_utf8_lossy(&lines);
-        text.lines().rev().filter(|line| line.contains("time=\"")).find_map(|line| dates.of(line))
-    })
+    Back::new(file, file.metadata().ok()?.len(), dates)
+        .take(AT_ONCE.1)
+        .find_map(|piece| {
+            let mut lines = Vec::new();
+            select(read_piece(file, &piece.ok()?, &mut bytes).ok()?, &mut lines);
+            let text = String::from_utf8_lossy(&lines);
+            text.lines()
+                .rev()
+                .filter(|line| line.contains("time=\""))
+                .find_map(|line| dates.of(line))
+        })
 }
 
 /// The pieces of a file from its end on. Each begins with a line that has a time, if there is one near.
@@ -313,7 +362,10 @@ impl Iterator for Back<'_> {
             }
         };
         let is_old = |at: Option<Timestamp>| {
-            at.is_some_and(|at| at.checked_add(TIME_ZONE_MARGIN).is_ok_and(|at| at < self.dates.since))
+            at.is_some_and(|at| {
+                at.checked_add(TIME_ZONE_MARGIN)
+                    .is_ok_and(|at| at < self.dates.since)
+            })
         };
         if is_old(at) && is_old(self.next) {
             return None;
@@ -326,7 +378,13 @@ impl Iterator for Back<'_> {
 
 impl<'a> Back<'a> {
     fn new(file: &'a File, size: u64, dates: &'a Dates) -> Self {
-        Self { file, dates, end: size, next: None, length: PIECE as u64 }
+        Self {
+            file,
+            dates,
+            end: size,
+            next: None,
+            length: PIECE as u64,
+        }
     }
 
     /// Where the piece before begins, and when its first line was written.
@@ -340,7 +398,10 @@ impl<'a> Back<'a> {
             return Ok((0, starts(0).map(|(_, at)| at)));
         }
         // First comes the rest of a line; without an end it is longer than any line of use.
-        let end = glance.iter().position(|b| *b == b'\n').filter(|end| end + 1 < glance.len());
+        let end = glance
+            .iter()
+            .position(|b| *b == b'\n')
+            .filter(|end| end + 1 < glance.len());
         let first = end.map_or(0, |end| end + 1);
         Ok(match starts(first) {
             Some((start, at)) => (from + (first + start) as u64, Some(at)),
@@ -383,31 +444,44 @@ impl Age {
 impl Dates {
     /// The timestamp of the last line that has one.
     fn last(&self, lines: &[u8]) -> Option<Timestamp> {
-        lines.rsplit(|b| *b == b'\n').find_map(|line| self.of(&String::from_utf8_lossy(line)))
+        lines
+            .rsplit(|b| *b == b'\n')
+            .find_map(|line| self.of(&String::from_utf8_lossy(line)))
     }
 
     /// The timestamp of a line; `None` if the line is irrelevant or has none.
     fn of(&self, line: &str) -> Option<Timestamp> {
         let log = read("", line, &self.reading());
-        log.lines.first().map(|line| line.at).or_else(|| log.lost.first().map(|lost| lost.at)).flatten()
+        log.lines
+            .first()
+            .map(|line| line.at)
+            .or_else(|| log.lost.first().map(|lost| lost.at))
+            .flatten()
     }
 
     /// The lines of any program that have a time: where they start, and the time.
     fn starts(&self, lines: &[u8]) -> impl Iterator<Item = (usize, Timestamp)> {
         let reading = self.reading();
         let mut end = 0;
-        lines.split_inclusive(|b| *b == b'\n').filter_map(move |line| {
-            let start = end;
-            end += line.len();
-            Some((start, written(&String::from_utf8_lossy(line), &reading)?))
-        })
+        lines
+            .split_inclusive(|b| *b == b'\n')
+            .filter_map(move |line| {
+                let start = end;
+                end += line.len();
+                Some((start, written(&String::from_utf8_lossy(line), &reading)?))
+            })
     }
 
     /// Where the last line starts that has a time, but for the first one.
     fn last_start(&self, lines: &[u8]) -> Option<usize> {
         let mut end = lines.len();
         while let Some(before) = lines[..end].iter().rposition(|b| *b == b'\n') {
-            if written(&String::from_utf8_lossy(&lines[before + 1..end]), &self.reading()).is_some() {
+            if written(
+                &String::from_utf8_lossy(&lines[before + 1..end]),
+                &self.reading(),
+            )
+            .is_some()
+            {
                 return Some(before + 1);
             }
             end = before;
@@ -416,7 +490,11 @@ impl Dates {
     }
 
     fn reading(&self) -> Reading {
-        Reading { written: self.written, offset_seconds: self.offset_seconds, since: None }
+        Reading {
+            written: self.written,
+            offset_seconds: self.offset_seconds,
+            since: None,
+        }
     }
 }
 

@@ -25,7 +25,8 @@ impl Machine {
         let mut file = File::create(self.path(path)).unwrap();
         file.write_all(content).unwrap();
         let now: SystemTime = NOW.parse::<Timestamp>().unwrap().into();
-        file.set_modified(now - Duration::from_secs(hours * 3600)).unwrap();
+        file.set_modified(now - Duration::from_secs(hours * 3600))
+            .unwrap();
     }
 
     fn collected(&self) -> Vec<Artifact> {
@@ -37,11 +38,18 @@ const NOW: &str = "2026-08-02T12:00:00Z";
 
 fn span() -> Span {
     let until = Instant::now() + Duration::from_secs(600);
-    Span { since: "2026-08-01T12:00:00Z".parse().unwrap(), offset_seconds: 0, latest: Timestamp::MAX, until }
+    Span {
+        since: "2026-08-01T12:00:00Z".parse().unwrap(),
+        offset_seconds: 0,
+        latest: Timestamp::MAX,
+        until,
+    }
 }
 
-const OLD: &str = "Aug  1 11:59:59 m1 dockerd[812]: time=\"2026-08-01T11:59:59.5Z\" level=info msg=old\n";
-const NEW: &str = "Aug  2 10:11:12 m1 dockerd[812]: time=\"2026-08-02T10:11:12.5Z\" level=info msg=new\n";
+const OLD: &str =
+    "Aug  1 11:59:59 m1 dockerd[812]: time=\"2026-08-01T11:59:59.5Z\" level=info msg=old\n";
+const NEW: &str =
+    "Aug  2 10:11:12 m1 dockerd[812]: time=\"2026-08-02T10:11:12.5Z\" level=info msg=new\n";
 const OTHER: &str = "Aug  2 10:11:13 m1 sshd[77]: Accepted publickey for root\n";
 const KERNEL: &str = "Aug  2 10:11:14 m1 kernel: [12345.678901] IPVS: [rr] scheduler registered.\n";
 
@@ -58,17 +66,32 @@ fn shown(artifacts: &[Artifact]) -> Vec<(&str, String)> {
         (ArtifactStatus::Failed { why }, None) => why.to_string(),
         other => panic!("{other:?}"),
     };
-    artifacts.iter().map(|artifact| (artifact.entry.artifact.as_str(), one(artifact))).collect()
+    artifacts
+        .iter()
+        .map(|artifact| (artifact.entry.artifact.as_str(), one(artifact)))
+        .collect()
 }
 
 #[test]
 fn keeps_the_lines_of_use_of_every_file_the_newest_first() {
     let machine = Machine::new();
-    machine.file("var/log/messages", 1, [OLD, NEW, OTHER, KERNEL].concat().as_bytes());
+    machine.file(
+        "var/log/messages",
+        1,
+        [OLD, NEW, OTHER, KERNEL].concat().as_bytes(),
+    );
     machine.file("var/log/syslog.1", 2, [OTHER, NEW].concat().as_bytes());
     machine.file("var/log/syslog.2.gz", 3, &gzip(&[OLD, NEW, OTHER].concat()));
-    machine.file("var/log/daemon.log-20260802.zst", 4, &zstd::encode_all(NEW.as_bytes(), 0).unwrap());
-    machine.file("var/log/upstart/docker.log", 5, b"time=\"2026-08-02T10:11:12Z\" level=info msg=new");
+    machine.file(
+        "var/log/daemon.log-20260802.zst",
+        4,
+        &zstd::encode_all(NEW.as_bytes(), 0).unwrap(),
+    );
+    machine.file(
+        "var/log/upstart/docker.log",
+        5,
+        b"time=\"2026-08-02T10:11:12Z\" level=info msg=new",
+    );
     machine.file("var/log/messages-20260731", 25, NEW.as_bytes());
     machine.file("var/log/auth.log", 1, NEW.as_bytes());
     std::fs::create_dir(machine.path("var/log/docker")).unwrap();
@@ -78,11 +101,20 @@ fn keeps_the_lines_of_use_of_every_file_the_newest_first() {
         ("log/syslog.1", NEW.to_owned()),
         ("log/syslog.2.gz", NEW.to_owned()),
         ("log/daemon.log-20260802.zst", NEW.to_owned()),
-        ("log/upstart/docker.log", "time=\"2026-08-02T10:11:12Z\" level=info msg=new\n".to_owned()),
+        (
+            "log/upstart/docker.log",
+            "time=\"2026-08-02T10:11:12Z\" level=info msg=new\n".to_owned(),
+        ),
     ];
     assert_eq!(shown(&artifacts), expected);
-    assert_eq!(artifacts[0].entry.origin, "/var/log/messages (engine lines only)");
-    assert_eq!(artifacts[1].entry.written, "2026-08-02T10:00:00Z".parse().ok());
+    assert_eq!(
+        artifacts[0].entry.origin,
+        "/var/log/messages (engine lines only)"
+    );
+    assert_eq!(
+        artifacts[1].entry.written,
+        "2026-08-02T10:00:00Z".parse().ok()
+    );
 }
 
 #[test]
@@ -94,21 +126,40 @@ fn says_what_it_could_not_read_beside_what_it_kept() {
     machine.file("var/log/syslog.2.gz", 3, &torn[..torn.len() - 4]);
     machine.file("var/log/syslog.3.gz", 4, b"no gzip at all");
     machine.file("var/log/syslog.4.zst", 5, b"no zstd at all");
-    nix::unistd::mkfifo(&machine.path("var/log/syslog"), nix::sys::stat::Mode::S_IRWXU).unwrap();
+    nix::unistd::mkfifo(
+        &machine.path("var/log/syslog"),
+        nix::sys::stat::Mode::S_IRWXU,
+    )
+    .unwrap();
     let artifacts = machine.collected();
     let expected = [
-        ("unseen/log/syslog", "malformed: /var/log/syslog: it is not a regular file"),
+        (
+            "unseen/log/syslog",
+            "malformed: /var/log/syslog: it is not a regular file",
+        ),
         ("log/messages", NEW),
         (
             "unseen/log/messages-20260802.xz",
             "unreachable: /var/log/messages-20260802.xz is packed in a way that this program does not read",
         ),
         ("log/syslog.2.gz", &[NEW; 9].concat()),
-        ("unseen/log/syslog.2.gz", "malformed: /var/log/syslog.2.gz: unexpected end of file"),
-        ("unseen/log/syslog.3.gz", "malformed: /var/log/syslog.3.gz: invalid gzip header"),
-        ("unseen/log/syslog.4.zst", "malformed: /var/log/syslog.4.zst: Unknown frame descriptor"),
+        (
+            "unseen/log/syslog.2.gz",
+            "malformed: /var/log/syslog.2.gz: unexpected end of file",
+        ),
+        (
+            "unseen/log/syslog.3.gz",
+            "malformed: /var/log/syslog.3.gz: invalid gzip header",
+        ),
+        (
+            "unseen/log/syslog.4.zst",
+            "malformed: /var/log/syslog.4.zst: Unknown frame descriptor",
+        ),
     ];
-    assert_eq!(shown(&artifacts), expected.map(|(path, text)| (path, text.to_owned())));
+    assert_eq!(
+        shown(&artifacts),
+        expected.map(|(path, text)| (path, text.to_owned()))
+    );
 }
 
 #[test]
@@ -117,17 +168,29 @@ fn gives_one_reason_where_there_is_no_log() {
     let expected = "unreachable: no log file and no journal has a line of the engine that is recent enough: looked at \
                     messages, syslog, docker.log, daemon.log and kern.log in /var/log and /var/log/upstart and in \
                     /var/log/journal and /run/log/journal";
-    assert_eq!(shown(&machine.collected()), [("unseen/log", expected.to_owned())]);
+    assert_eq!(
+        shown(&machine.collected()),
+        [("unseen/log", expected.to_owned())]
+    );
     machine.file("var/log/syslog", 1, OTHER.as_bytes());
     machine.file("var/log/messages", 25, NEW.as_bytes());
-    assert_eq!(shown(&machine.collected()), [("unseen/log", expected.to_owned())]);
+    assert_eq!(
+        shown(&machine.collected()),
+        [("unseen/log", expected.to_owned())]
+    );
     machine.file("var/log/kern.log", 1, KERNEL.as_bytes());
     assert_eq!(
         shown(&machine.collected()),
-        [("unseen/log", expected.to_owned()), ("log/kern.log", KERNEL.to_owned())]
+        [
+            ("unseen/log", expected.to_owned()),
+            ("log/kern.log", KERNEL.to_owned())
+        ]
     );
     std::fs::remove_dir_all(machine.path("var")).unwrap();
-    assert_eq!(shown(&machine.collected()), [("unseen/log", expected.to_owned())]);
+    assert_eq!(
+        shown(&machine.collected()),
+        [("unseen/log", expected.to_owned())]
+    );
 }
 
 #[test]
@@ -140,7 +203,10 @@ fn puts_what_is_forbidden_before_what_is_not_there() {
         let artifacts = machine.collected();
         assert_eq!(
             shown(&artifacts)[0],
-            ("unseen/log/syslog", "permission denied: read /var/log/syslog".to_owned())
+            (
+                "unseen/log/syslog",
+                "permission denied: read /var/log/syslog".to_owned()
+            )
         );
     });
 }
@@ -150,12 +216,22 @@ fn looks_into_the_journal_where_the_files_hold_nothing_of_the_engine() {
     let machine = Machine::new();
     let home = "var/log/journal/0123456789abcdef0123456789abcdef";
     std::fs::create_dir_all(machine.path(home)).unwrap();
-    let fixture = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/journal/compact-zstd.journal.gz");
+    let fixture = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../fixtures/journal/compact-zstd.journal.gz"
+    );
     let mut journal = File::create(machine.path(&format!("{home}/system.journal"))).unwrap();
-    std::io::copy(&mut flate2::read::GzDecoder::new(File::open(fixture).unwrap()), &mut journal).unwrap();
+    std::io::copy(
+        &mut flate2::read::GzDecoder::new(File::open(fixture).unwrap()),
+        &mut journal,
+    )
+    .unwrap();
     machine.file("var/log/kern.log", 1, KERNEL.as_bytes());
     let paths = |artifacts: Vec<Artifact>| {
-        artifacts.into_iter().map(|artifact| artifact.entry.artifact).collect::<Vec<_>>()
+        artifacts
+            .into_iter()
+            .map(|artifact| artifact.entry.artifact)
+            .collect::<Vec<_>>()
     };
     assert_eq!(paths(machine.collected()), ["log/kern.log", "log/journal"]);
     machine.file("var/log/syslog", 1, [NEW, KERNEL].concat().as_bytes());
@@ -170,7 +246,10 @@ fn follows_links_as_the_machine_would() {
     std::os::unix::fs::symlink("/data/log", machine.path("var/log")).unwrap();
     std::os::unix::fs::symlink("/data/today", machine.path("data/log/messages")).unwrap();
     machine.file("data/today", 1, NEW.as_bytes());
-    assert_eq!(shown(&machine.collected()), [("log/messages", NEW.to_owned())]);
+    assert_eq!(
+        shown(&machine.collected()),
+        [("log/messages", NEW.to_owned())]
+    );
 }
 
 #[test]
@@ -183,8 +262,18 @@ fn an_old_copy_gets_its_year_from_the_lines_of_the_engine() {
     let latest = files::latest(&root);
     assert_eq!(end(&root, 0, latest), "2019-08-02T10:11:14Z".parse().ok());
     let since = "2019-08-01T12:00:00Z".parse().unwrap();
-    let artifacts = collected(&root, &Span { since, latest, ..span() });
-    assert_eq!(shown(&artifacts), [("log/syslog", old), ("log/kern.log", KERNEL.to_owned())]);
+    let artifacts = collected(
+        &root,
+        &Span {
+            since,
+            latest,
+            ..span()
+        },
+    );
+    assert_eq!(
+        shown(&artifacts),
+        [("log/syslog", old), ("log/kern.log", KERNEL.to_owned())]
+    );
     assert_eq!(artifacts[1].entry.written, Some(latest));
     machine.file("var/log/messages", 1, NEW.as_bytes());
     assert_eq!(files::latest(&root), Timestamp::MAX);
@@ -192,12 +281,14 @@ fn an_old_copy_gets_its_year_from_the_lines_of_the_engine() {
 
 #[test]
 fn a_crash_before_the_first_line_is_no_missing_log() {
-    let crash =
-        "Aug  2 10:11:12 m1 systemd[1]: docker.service: Main process exited, code=dumped, status=11/SEGV\n";
+    let crash = "Aug  2 10:11:12 m1 systemd[1]: docker.service: Main process exited, code=dumped, status=11/SEGV\n";
     let started = "Aug  2 10:11:15 m1 systemd[1]: Started Docker Application Container Engine.\n";
     let machine = Machine::new();
     machine.file("var/log/syslog", 1, crash.as_bytes());
-    assert_eq!(shown(&machine.collected()), [("log/syslog", crash.to_owned())]);
+    assert_eq!(
+        shown(&machine.collected()),
+        [("log/syslog", crash.to_owned())]
+    );
     machine.file("var/log/syslog", 1, [crash, started].concat().as_bytes());
     assert_eq!(shown(&machine.collected())[0].0, "unseen/log");
 }

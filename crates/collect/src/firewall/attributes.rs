@@ -16,12 +16,17 @@ impl<'a> Attributes<'a> {
         NlasIterator::new(self.0).map_while(Result::ok).map(|nla| {
             let length = nla.value_length();
             let whole: &'a [u8] = nla.into_inner();
-            (u16::from_ne_bytes([whole[2], whole[3]]) & NUMBER, &whole[4..4 + length])
+            (
+                u16::from_ne_bytes([whole[2], whole[3]]) & NUMBER,
+                &whole[4..4 + length],
+            )
         })
     }
 
     pub(crate) fn get(self, number: u16) -> Option<&'a [u8]> {
-        self.all().find(|(other, _)| *other == number).map(|(_, value)| value)
+        self.all()
+            .find(|(other, _)| *other == number)
+            .map(|(_, value)| value)
     }
 
     pub(crate) fn nested(self, number: u16) -> Option<Self> {
@@ -30,7 +35,9 @@ impl<'a> Attributes<'a> {
 
     /// The items of a nested list. A missing list is empty.
     pub(super) fn list(self, number: u16) -> impl Iterator<Item = Self> {
-        Attributes(self.get(number).unwrap_or_default()).all().map(|(_, item)| Attributes(item))
+        Attributes(self.get(number).unwrap_or_default())
+            .all()
+            .map(|(_, item)| Attributes(item))
     }
 
     pub(crate) fn text(self, number: u16) -> Option<String> {
@@ -63,7 +70,10 @@ pub(super) fn encode_text(number: u16, text: &str) -> Vec<u8> {
 
 /// Text up to the terminating zero.
 pub(super) fn text(bytes: &[u8]) -> String {
-    let end = bytes.iter().position(|byte| *byte == 0).unwrap_or(bytes.len());
+    let end = bytes
+        .iter()
+        .position(|byte| *byte == 0)
+        .unwrap_or(bytes.len());
     String::from_utf8_lossy(&bytes[..end]).into_owned()
 }
 

@@ -22,23 +22,41 @@ const GET: u16 = 1 << 8 | 1;
 /// listed only if the log gives a reason.
 pub(crate) async fn gossip_clients(session: &Session) -> Vec<Artifact> {
     let origin = "netlink: conntrack, connections to 7946/tcp";
-    let missed = |why| vec![ArtifactLocation::of::<artifact::GossipClients>(origin).unavailable(why)];
-    let mut logs =
-        session.artifacts(FactGroup::EngineLog).await.iter().filter_map(|log| log.content.as_deref());
+    let missed =
+        |why| vec![ArtifactLocation::of::<artifact::GossipClients>(origin).unavailable(why)];
+    let mut logs = session
+        .artifacts(FactGroup::EngineLog)
+        .await
+        .iter()
+        .filter_map(|log| log.content.as_deref());
     if !logs.any(|log| memchr::memmem::find(log, BULK_SYNC.as_bytes()).is_some()) {
-        return missed(GapReason::NotAsked { reason: "no table exchange of gossip timed out".into() });
+        return missed(GapReason::NotAsked {
+            reason: "no table exchange of gossip timed out".into(),
+        });
     }
     if modules::is_unloaded(session, "nf_conntrack_netlink").await {
-        return missed(GapReason::NotApplicable { reason: "nf_conntrack_netlink is not loaded".into() });
+        return missed(GapReason::NotApplicable {
+            reason: "nf_conntrack_netlink is not loaded".into(),
+        });
     }
     let read = || clients().map_err(|error| netlink::gap(&error));
-    session.read_here::<artifact::GossipClients>(origin, read).await
+    session
+        .read_here::<artifact::GossipClients>(origin, read)
+        .await
 }
 
 fn clients() -> io::Result<BTreeSet<IpAddr>> {
-    let question = Message { kind: GET, family: 0, generation: 0, attributes: Vec::new() };
+    let question = Message {
+        kind: GET,
+        family: 0,
+        generation: 0,
+        attributes: Vec::new(),
+    };
     let connections: Vec<Client> = netlink::dump_as(NETLINK_NETFILTER, question)?;
-    Ok(connections.into_iter().filter_map(|client| client.0).collect())
+    Ok(connections
+        .into_iter()
+        .filter_map(|client| client.0)
+        .collect())
 }
 
 /// The source of a tracked connection, if it is a completed one to the gossip port. Nothing else of a message is kept.
@@ -48,7 +66,9 @@ impl NetlinkDeserializable for Client {
     type Error = TooShort;
 
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, TooShort> {
-        Ok(Self(client(Attributes(&Message::deserialize(header, payload)?.attributes))))
+        Ok(Self(client(Attributes(
+            &Message::deserialize(header, payload)?.attributes,
+        ))))
     }
 }
 
@@ -67,8 +87,13 @@ fn client(connection: Attributes<'_>) -> Option<IpAddr> {
     const TIME_WAIT: u8 = 7;
     let tuple = connection.nested(TUPLE_ORIG)?;
     let port = tuple.nested(TUPLE_PROTO)?.get(PROTO_DST_PORT)?;
-    let state = connection.nested(PROTOINFO)?.nested(PROTOINFO_TCP)?.get(TCP_STATE)?;
+    let state = connection
+        .nested(PROTOINFO)?
+        .nested(PROTOINFO_TCP)?
+        .get(TCP_STATE)?;
     let addresses = tuple.nested(TUPLE_IP)?;
-    let source = ip(addresses.get(IP_V4_SRC).or_else(|| addresses.get(IP_V6_SRC))?)?;
+    let source = ip(addresses
+        .get(IP_V4_SRC)
+        .or_else(|| addresses.get(IP_V6_SRC))?)?;
     (port == GOSSIP_PORT.to_be_bytes() && state == [TIME_WAIT]).then_some(source)
 }

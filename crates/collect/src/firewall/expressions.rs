@@ -7,7 +7,9 @@ use swarm_facts::firewall::{Bytes, Expr, Fib, Load, Op, Verdict};
 
 /// The expressions of a rule. An iptables match becomes one expression for each of its tests.
 pub(super) fn expressions(list: Attributes<'_>, v6: bool) -> Vec<Expr> {
-    list.all().flat_map(|(_, one)| expression(Attributes(one), v6)).collect()
+    list.all()
+        .flat_map(|(_, one)| expression(Attributes(one), v6))
+        .collect()
 }
 
 fn expression(one: Attributes<'_>, v6: bool) -> Vec<Expr> {
@@ -36,27 +38,45 @@ fn expression(one: Attributes<'_>, v6: bool) -> Vec<Expr> {
 fn unknown(name: &str, data: Attributes<'_>) -> Expr {
     // Most expressions that write a register name it in their first attribute.
     const FIRST_ATTRIBUTE: u16 = 1;
-    let writes =
-        ["exthdr", "hash", "numgen", "osf", "payload", "meta", "ct", "rt", "socket", "tunnel", "xfrm", "fib"];
-    let to = if writes.contains(&name) { data.u32(FIRST_ATTRIBUTE) } else { None };
-    Expr::Unknown { name: name.to_owned(), to }
+    let writes = [
+        "exthdr", "hash", "numgen", "osf", "payload", "meta", "ct", "rt", "socket", "tunnel",
+        "xfrm", "fib",
+    ];
+    let to = if writes.contains(&name) {
+        data.u32(FIRST_ATTRIBUTE)
+    } else {
+        None
+    };
+    Expr::Unknown {
+        name: name.to_owned(),
+        to,
+    }
 }
 
 fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
     let constant = |number| {
-        data.nested(number).and_then(|value| value.get(NFTA_DATA_VALUE)).map(|bytes| Bytes(bytes.to_vec()))
+        data.nested(number)
+            .and_then(|value| value.get(NFTA_DATA_VALUE))
+            .map(|bytes| Bytes(bytes.to_vec()))
     };
     Some(match name {
         "immediate" => match data.nested(NFTA_IMMEDIATE_DATA)?.nested(NFTA_DATA_VERDICT) {
-            Some(attributes) => Expr::Verdict { verdict: verdict(attributes)? },
-            None => {
-                Expr::Constant { to: data.u32(NFTA_IMMEDIATE_DREG)?, data: constant(NFTA_IMMEDIATE_DATA)? }
-            }
+            Some(attributes) => Expr::Verdict {
+                verdict: verdict(attributes)?,
+            },
+            None => Expr::Constant {
+                to: data.u32(NFTA_IMMEDIATE_DREG)?,
+                data: constant(NFTA_IMMEDIATE_DATA)?,
+            },
         },
         "cmp" => {
             let ops = [Op::Eq, Op::Neq, Op::Lt, Op::Lte, Op::Gt, Op::Gte];
             let op = *ops.get(data.u32(NFTA_CMP_OP)? as usize)?;
-            Expr::Compare { op, reg: data.u32(NFTA_CMP_SREG)?, data: constant(NFTA_CMP_DATA)? }
+            Expr::Compare {
+                op,
+                reg: data.u32(NFTA_CMP_SREG)?,
+                data: constant(NFTA_CMP_DATA)?,
+            }
         }
         "range" => Expr::Range {
             reg: data.u32(NFTA_RANGE_SREG)?,
@@ -90,22 +110,39 @@ fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
                 NFT_PAYLOAD_TRANSPORT_HEADER => Load::Transport { offset, length },
                 _ => return None,
             };
-            Expr::Load { what, to: data.u32(NFTA_PAYLOAD_DREG)? }
+            Expr::Load {
+                what,
+                to: data.u32(NFTA_PAYLOAD_DREG)?,
+            }
         }
         "meta" => return meta(data),
         "ct" => return ct(data),
-        "dynset" if data.get(NFTA_DYNSET_EXPR).is_none() && data.get(NFTA_DYNSET_EXPRESSIONS).is_none() => {
-            Expr::Remember { set: data.text(NFTA_DYNSET_SET_NAME)? }
+        "dynset"
+            if data.get(NFTA_DYNSET_EXPR).is_none()
+                && data.get(NFTA_DYNSET_EXPRESSIONS).is_none() =>
+        {
+            Expr::Remember {
+                set: data.text(NFTA_DYNSET_SET_NAME)?,
+            }
         }
         "fib" => {
-            match (data.u32(NFTA_FIB_RESULT)?, data.u32(NFTA_FIB_FLAGS)? & !NFTA_FIB_F_MARK) {
+            match (
+                data.u32(NFTA_FIB_RESULT)?,
+                data.u32(NFTA_FIB_FLAGS)? & !NFTA_FIB_F_MARK,
+            ) {
                 (NFT_FIB_RESULT_OIF, flags)
                     if flags == NFTA_FIB_F_SADDR | NFTA_FIB_F_IIF | NFTA_FIB_F_PRESENT =>
                 {
-                    return Some(Expr::Load { what: Load::ComesBack, to: data.u32(NFTA_FIB_DREG)? });
+                    return Some(Expr::Load {
+                        what: Load::ComesBack,
+                        to: data.u32(NFTA_FIB_DREG)?,
+                    });
                 }
                 (NFT_FIB_RESULT_OIF, flags) if flags & !NFTA_FIB_F_IIF == NFTA_FIB_F_SADDR => {
-                    return Some(Expr::Load { what: Load::WayBack, to: data.u32(NFTA_FIB_DREG)? });
+                    return Some(Expr::Load {
+                        what: Load::WayBack,
+                        to: data.u32(NFTA_FIB_DREG)?,
+                    });
                 }
                 _ => {}
             }
@@ -115,22 +152,41 @@ fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
                 _ => return None,
             };
             (data.u32(NFTA_FIB_RESULT)? == NFT_FIB_RESULT_ADDRTYPE).then_some(())?;
-            Expr::Load { what: Load::AddressType(which), to: data.u32(NFTA_FIB_DREG)? }
+            Expr::Load {
+                what: Load::AddressType(which),
+                to: data.u32(NFTA_FIB_DREG)?,
+            }
         }
-        "reject" => {
-            Expr::Reject { with: reject(data.u32(NFTA_REJECT_TYPE)?, data.get(NFTA_REJECT_ICMP_CODE)) }
-        }
-        "counter" | "log" | "last" | "flow_offload" | "dup" => Expr::Aside { name: name.to_owned() },
+        "reject" => Expr::Reject {
+            with: reject(data.u32(NFTA_REJECT_TYPE)?, data.get(NFTA_REJECT_ICMP_CODE)),
+        },
+        "counter" | "log" | "last" | "flow_offload" | "dup" => Expr::Aside {
+            name: name.to_owned(),
+        },
         "objref" => [NFT_OBJECT_COUNTER, NFT_OBJECT_CT_HELPER]
             .contains(&data.u32(NFTA_OBJREF_IMM_TYPE)?)
-            .then(|| Expr::Aside { name: "object".to_owned() })?,
+            .then(|| Expr::Aside {
+                name: "object".to_owned(),
+            })?,
         "notrack" => Expr::Notrack,
-        "masq" => Expr::Masquerade { name: "masquerade".to_owned() },
-        "nat" if data.u32(NFTA_NAT_TYPE)? == NFT_NAT_SNAT => Expr::Masquerade { name: "snat".to_owned() },
-        "nat" => Expr::Redirect { name: "dnat".to_owned() },
-        "redir" => Expr::Redirect { name: "redirect".to_owned() },
-        "tproxy" | "synproxy" | "fwd" => Expr::Redirect { name: name.to_owned() },
-        "queue" => Expr::Verdict { verdict: Verdict::Queue },
+        "masq" => Expr::Masquerade {
+            name: "masquerade".to_owned(),
+        },
+        "nat" if data.u32(NFTA_NAT_TYPE)? == NFT_NAT_SNAT => Expr::Masquerade {
+            name: "snat".to_owned(),
+        },
+        "nat" => Expr::Redirect {
+            name: "dnat".to_owned(),
+        },
+        "redir" => Expr::Redirect {
+            name: "redirect".to_owned(),
+        },
+        "tproxy" | "synproxy" | "fwd" => Expr::Redirect {
+            name: name.to_owned(),
+        },
+        "queue" => Expr::Verdict {
+            verdict: Verdict::Queue,
+        },
         _ => return None,
     })
 }
@@ -139,8 +195,14 @@ fn meta(data: Attributes<'_>) -> Option<Expr> {
     let key = data.u32(NFTA_META_KEY)?;
     if let Some(from) = data.u32(NFTA_META_SREG) {
         // Priorities and traces have no effect on verdicts.
-        let aside = || Expr::Aside { name: "meta".to_owned() };
-        return Some(if key == NFT_META_MARK { Expr::SetMark { from: Some(from) } } else { aside() });
+        let aside = || Expr::Aside {
+            name: "meta".to_owned(),
+        };
+        return Some(if key == NFT_META_MARK {
+            Expr::SetMark { from: Some(from) }
+        } else {
+            aside()
+        });
     }
     let what = match key {
         NFT_META_PROTOCOL => Load::EtherType,
@@ -156,7 +218,10 @@ fn meta(data: Attributes<'_>) -> Option<Expr> {
         NFT_META_PKTTYPE => Load::PacketType,
         _ => return None,
     };
-    Some(Expr::Load { what, to: data.u32(NFTA_META_DREG)? })
+    Some(Expr::Load {
+        what,
+        to: data.u32(NFTA_META_DREG)?,
+    })
 }
 
 fn ct(data: Attributes<'_>) -> Option<Expr> {
@@ -170,7 +235,10 @@ fn ct(data: Attributes<'_>) -> Option<Expr> {
         NFT_CT_MARK => Load::CtMark,
         _ => return None,
     };
-    Some(Expr::Load { what, to: data.u32(NFTA_CT_DREG)? })
+    Some(Expr::Load {
+        what,
+        to: data.u32(NFTA_CT_DREG)?,
+    })
 }
 
 /// Decodes a verdict.
@@ -193,11 +261,27 @@ fn reject(kind: u32, code: Option<&[u8]>) -> String {
     match (kind, code) {
         (NFT_REJECT_TCP_RST, _) => "tcp reset".to_owned(),
         (NFT_REJECT_ICMPX_UNREACH, code) => {
-            let names = ["no-route", "port-unreachable", "host-unreachable", "admin-prohibited"];
-            format!("icmpx {}", names.get(usize::from(code)).copied().unwrap_or("unreachable"))
+            let names = [
+                "no-route",
+                "port-unreachable",
+                "host-unreachable",
+                "admin-prohibited",
+            ];
+            format!(
+                "icmpx {}",
+                names
+                    .get(usize::from(code))
+                    .copied()
+                    .unwrap_or("unreachable")
+            )
         }
         (_, code) => {
-            let names = ["net-unreachable", "host-unreachable", "prot-unreachable", "port-unreachable"];
+            let names = [
+                "net-unreachable",
+                "host-unreachable",
+                "prot-unreachable",
+                "port-unreachable",
+            ];
             let name = names.get(usize::from(code)).copied();
             format!(
                 "icmp {}",

@@ -19,28 +19,46 @@ const MAX_MEMBERS: usize = 20_000;
 /// The ipsets, if any rule refers to one; their names are put into the rules. Without such a rule nothing is requested,
 /// because a request loads the module.
 pub(super) fn ipsets(tables: &mut [Table]) -> io::Result<Vec<IpSet>> {
-    let rules = tables.iter_mut().flat_map(|table| &mut table.chains).flat_map(|chain| &mut chain.rules);
+    let rules = tables
+        .iter_mut()
+        .flat_map(|table| &mut table.chains)
+        .flat_map(|chain| &mut chain.rules);
     let mut asked: Vec<&mut Xt> = rules
         .flat_map(|rule| &mut rule.exprs)
         .filter_map(|expr| match expr {
-            Expr::Match { ask: ask @ Xt::Set { .. }, .. } => Some(ask),
+            Expr::Match {
+                ask: ask @ Xt::Set { .. },
+                ..
+            } => Some(ask),
             _ => None,
         })
         .collect();
     if asked.is_empty() {
         return Ok(Vec::new());
     }
-    let question = Message { kind: LIST, family: 0, generation: 0, attributes: PROTOCOL.to_vec() };
+    let question = Message {
+        kind: LIST,
+        family: 0,
+        generation: 0,
+        attributes: PROTOCOL.to_vec(),
+    };
     let mut sets: Vec<IpSet> = Vec::new();
     for message in dump(NETLINK_NETFILTER, question)? {
         let attributes = Attributes(&message.attributes);
-        let Some(name) = attributes.text(IPSET_ATTR_SETNAME) else { continue };
+        let Some(name) = attributes.text(IPSET_ATTR_SETNAME) else {
+            continue;
+        };
         // The first message of a set has its type, and the next ones have more members.
         if let Some(set) = head(&name, attributes) {
             sets.push(set);
         }
-        let Some(set) = sets.iter_mut().rfind(|set| set.name == name) else { continue };
-        let members = attributes.nested(IPSET_ATTR_ADT).into_iter().flat_map(Attributes::all);
+        let Some(set) = sets.iter_mut().rfind(|set| set.name == name) else {
+            continue;
+        };
+        let members = attributes
+            .nested(IPSET_ATTR_ADT)
+            .into_iter()
+            .flat_map(Attributes::all);
         for (_, one) in members {
             match member(&set.parts, Attributes(one)) {
                 Some(member) if set.members.len() < MAX_MEMBERS => set.members.push(member),
@@ -68,8 +86,10 @@ fn byte(attributes: Attributes<'_>, number: u16) -> Option<u8> {
 
 /// The type of a set, such as `hash:net,port`.
 fn head(name: &str, attributes: Attributes<'_>) -> Option<IpSet> {
-    let (method, parts) =
-        attributes.text(IPSET_ATTR_TYPENAME)?.split_once(':').map(|(a, b)| (a.to_owned(), b.to_owned()))?;
+    let (method, parts) = attributes
+        .text(IPSET_ATTR_TYPENAME)?
+        .split_once(':')
+        .map(|(a, b)| (a.to_owned(), b.to_owned()))?;
     let part = |word: &str| match word {
         "ip" | "net" => Part::Addr,
         "port" if method == "bitmap" => Part::AnyPort,
@@ -88,7 +108,9 @@ fn head(name: &str, attributes: Attributes<'_>) -> Option<IpSet> {
         },
         parts: parts.split(',').map(part).collect(),
         // The address of a packet is masked before the lookup.
-        cut: attributes.nested(IPSET_ATTR_DATA).is_some_and(|data| data.get(IPSET_ATTR_NETMASK).is_some()),
+        cut: attributes
+            .nested(IPSET_ATTR_DATA)
+            .is_some_and(|data| data.get(IPSET_ATTR_NETMASK).is_some()),
         members: Vec::new(),
     })
 }
@@ -106,7 +128,10 @@ fn member(parts: &[Part], one: Attributes<'_>) -> Option<Member> {
                 let (from, to, prefix) = addrs.next()?;
                 span(one, from, to, prefix)?
             }
-            Part::Port => Reach::Port(u16_of(one, IPSET_ATTR_PORT)?, Some(byte(one, IPSET_ATTR_PROTO)?)),
+            Part::Port => Reach::Port(
+                u16_of(one, IPSET_ATTR_PORT)?,
+                Some(byte(one, IPSET_ATTR_PROTO)?),
+            ),
             Part::AnyPort => Reach::Port(u16_of(one, IPSET_ATTR_PORT)?, None),
             Part::Link if flags & IPSET_FLAG_PHYSDEV != 0 => Reach::Other,
             Part::Link if flags & IPSET_FLAG_IFACE_WILDCARD != 0 => {
@@ -117,7 +142,10 @@ fn member(parts: &[Part], one: Attributes<'_>) -> Option<Member> {
             Part::Other => Reach::Other,
         })
     });
-    Some(Member { reach: reach.collect::<Option<_>>()?, except: flags & IPSET_FLAG_NOMATCH != 0 })
+    Some(Member {
+        reach: reach.collect::<Option<_>>()?,
+        except: flags & IPSET_FLAG_NOMATCH != 0,
+    })
 }
 
 /// One address, a prefix, or a range.

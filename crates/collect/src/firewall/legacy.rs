@@ -90,25 +90,53 @@ fn table(version: &Version, name: &str) -> io::Result<Table> {
     get(&socket, level, GET_ENTRIES, &mut entries)?;
     let hooks = number(32)?;
     let starts = (0..5).filter(|hook| hooks & (1 << hook) != 0);
-    let starts =
-        starts.map(|hook| Ok((number(36 + 4 * hook)? as usize, hook))).collect::<io::Result<Vec<_>>>()?;
-    let chains =
-        Reading { version, name, entries: &entries[ENTRIES..], starts }.chains().ok_or_else(malformed)?;
+    let starts = starts
+        .map(|hook| Ok((number(36 + 4 * hook)? as usize, hook)))
+        .collect::<io::Result<Vec<_>>>()?;
+    let chains = Reading {
+        version,
+        name,
+        entries: &entries[ENTRIES..],
+        starts,
+    }
+    .chains()
+    .ok_or_else(malformed)?;
     let name = name.to_owned();
-    Ok(Table { family: version.family, name, legacy: true, dormant: false, chains, sets: Vec::new() })
+    Ok(Table {
+        family: version.family,
+        name,
+        legacy: true,
+        dormant: false,
+        chains,
+        sets: Vec::new(),
+    })
 }
 
 fn malformed() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "a table of iptables that does not hold together")
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        "a table of iptables that does not hold together",
+    )
 }
 
 /// Reads a table; the answer overwrites the request.
 #[expect(unsafe_code, reason = "no crate asks for options of this shape")]
-fn get(socket: &Socket, level: libc::c_int, option: libc::c_int, buffer: &mut [u8]) -> io::Result<()> {
+fn get(
+    socket: &Socket,
+    level: libc::c_int,
+    option: libc::c_int,
+    buffer: &mut [u8],
+) -> io::Result<()> {
     let mut length = libc::socklen_t::try_from(buffer.len()).map_err(io::Error::other)?;
     // SAFETY: the kernel writes at most `length` bytes to the buffer, which has as many and lives through the call.
     match unsafe {
-        libc::getsockopt(socket.as_raw_fd(), level, option, buffer.as_mut_ptr().cast(), &raw mut length)
+        libc::getsockopt(
+            socket.as_raw_fd(),
+            level,
+            option,
+            buffer.as_mut_ptr().cast(),
+            &raw mut length,
+        )
     } {
         -1 => Err(io::Error::last_os_error()),
         _ => Ok(()),
@@ -120,7 +148,9 @@ fn u32_at(bytes: &[u8], at: usize) -> Option<u32> {
 }
 
 fn u16_at(bytes: &[u8], at: usize) -> Option<usize> {
-    Some(usize::from(u16::from_ne_bytes(bytes.get(at..at + 2)?.try_into().ok()?)))
+    Some(usize::from(u16::from_ne_bytes(
+        bytes.get(at..at + 2)?.try_into().ok()?,
+    )))
 }
 
 /// One table's entries.
@@ -168,7 +198,11 @@ impl Reading<'_> {
         let mut chains: Vec<Chain> = Vec::new();
         for entry in &entries {
             if let Some(name) = names.get(&entry.at) {
-                let hook = self.starts.iter().find(|(at, _)| *at == entry.at).map(|(_, hook)| *hook);
+                let hook = self
+                    .starts
+                    .iter()
+                    .find(|(at, _)| *at == entry.at)
+                    .map(|(_, hook)| *hook);
                 chains.push(Chain {
                     name: name.clone(),
                     base: hook.map(|hook| self.base(hook)),
@@ -184,7 +218,10 @@ impl Reading<'_> {
         for chain in &mut chains {
             let last = chain.rules.pop()?;
             if let Some(base) = &mut chain.base {
-                base.drops = last.exprs.last() == Some(&Expr::Verdict { verdict: Verdict::Drop });
+                base.drops = last.exprs.last()
+                    == Some(&Expr::Verdict {
+                        verdict: Verdict::Drop,
+                    });
             }
         }
         Some(chains)
@@ -200,7 +237,13 @@ impl Reading<'_> {
             ("nat", _) => 100,
             _ => 0,
         };
-        Base { hook: hook_of(hook).0, priority, nat, drops: false, devices: Vec::new() }
+        Base {
+            hook: hook_of(hook).0,
+            priority,
+            nat,
+            drops: false,
+            devices: Vec::new(),
+        }
     }
 
     fn entry(&self, at: usize) -> Option<(Entry<'_>, usize)> {
@@ -214,15 +257,22 @@ impl Reading<'_> {
         let whole = whole.get(..length)?;
         let v6 = addr == 16;
         let net = |from: usize, mask: usize| {
-            Some(Net { addr: ip(whole.get(from..from + addr)?)?, mask: ip(whole.get(mask..mask + addr)?)? })
+            Some(Net {
+                addr: ip(whole.get(from..from + addr)?)?,
+                mask: ip(whole.get(mask..mask + addr)?)?,
+            })
         };
         let interface = |at: usize| xt::interface(&whole[at..at + 16], &whole[at + 32..at + 48]);
         let protocol = *whole.get(names + 64)?;
         let flags = *whole.get(if v6 { names + 67 } else { names + 66 })?;
         let negated = *whole.get(if v6 { names + 68 } else { names + 67 })?;
         let mut asked = Vec::new();
-        let mut ask =
-            |question: Xt, bit: u8| asked.push(Expr::Match { ask: question, negated: negated & bit != 0 });
+        let mut ask = |question: Xt, bit: u8| {
+            asked.push(Expr::Match {
+                ask: question,
+                negated: negated & bit != 0,
+            })
+        };
         for (net, bit) in [(net(0, 2 * addr)?, 0x08), (net(addr, 3 * addr)?, 0x10)] {
             let all = net.mask.is_unspecified() && negated & bit == 0;
             match bit {
@@ -250,7 +300,12 @@ impl Reading<'_> {
                 return None;
             }
             let one = whole.get(at_match..at_match + size)?;
-            asked.extend(xt::matched(&text(&one[2..31]), one[31].into(), &one[NAME..], v6));
+            asked.extend(xt::matched(
+                &text(&one[2..31]),
+                one[31].into(),
+                &one[NAME..],
+                v6,
+            ));
             at_match += size;
         }
         let size = u16_at(whole, target)?;
@@ -275,8 +330,16 @@ impl Reading<'_> {
     fn rule(&self, entry: &Entry<'_>, names: &BTreeMap<usize, String>) -> Option<Rule> {
         let mut exprs = entry.asked.clone();
         if !entry.target.is_empty() {
-            exprs.extend(xt::target(&entry.target, entry.revision, entry.info, self.version.addr == 16));
-            return Some(Rule { exprs, ..Rule::default() });
+            exprs.extend(xt::target(
+                &entry.target,
+                entry.revision,
+                entry.info,
+                self.version.addr == 16,
+            ));
+            return Some(Rule {
+                exprs,
+                ..Rule::default()
+            });
         }
         // A negative number is a verdict; any other is the offset to jump to, which may be the next rule.
         let verdict = match u32_at(entry.info, 0)?.cast_signed() {
@@ -291,7 +354,10 @@ impl Reading<'_> {
             },
         };
         exprs.push(Expr::Verdict { verdict });
-        Some(Rule { exprs, ..Rule::default() })
+        Some(Rule {
+            exprs,
+            ..Rule::default()
+        })
     }
 }
 

@@ -25,9 +25,16 @@ impl std::error::Error for TooShort {}
 impl NetlinkDeserializable for Message {
     type Error = TooShort;
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, TooShort> {
-        let [family, _, high, low, attributes @ ..] = payload else { return Err(TooShort) };
+        let [family, _, high, low, attributes @ ..] = payload else {
+            return Err(TooShort);
+        };
         let generation = u16::from_be_bytes([*high, *low]);
-        Ok(Self { kind: header.message_type, family: *family, generation, attributes: attributes.to_vec() })
+        Ok(Self {
+            kind: header.message_type,
+            family: *family,
+            generation,
+            attributes: attributes.to_vec(),
+        })
     }
 }
 

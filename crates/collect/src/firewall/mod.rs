@@ -44,7 +44,9 @@ pub(super) struct Reader {
 
 impl Reader {
     pub(super) async fn of(session: &Session) -> Self {
-        Self { nf_tables: !modules::is_unloaded(session, "nf_tables").await }
+        Self {
+            nf_tables: !modules::is_unloaded(session, "nf_tables").await,
+        }
     }
 
     /// All tables, where they can be read.
@@ -75,12 +77,20 @@ fn settled(nf_tables: bool) -> io::Result<Ruleset> {
 fn is_moving(rules: &Ruleset) -> bool {
     let leads = |table: &Table, to: &str| {
         let jump = |expr: &Expr| matches!(expr, Expr::Verdict { verdict: Verdict::Jump(chain) | Verdict::Goto(chain) } if chain == to);
-        table.chains.iter().flat_map(|chain| &chain.rules).any(|rule| rule.exprs.iter().any(jump))
+        table
+            .chains
+            .iter()
+            .flat_map(|chain| &chain.rules)
+            .any(|rule| rule.exprs.iter().any(jump))
     };
-    rules.tables.iter().filter(|table| table.family == Family::Ip).any(|table| {
-        let mut chains = table.chains.iter().map(|chain| chain.name.as_str());
-        chains.any(|chain| IN_FRONT.contains(&chain) && !leads(table, chain))
-    })
+    rules
+        .tables
+        .iter()
+        .filter(|table| table.family == Family::Ip)
+        .any(|table| {
+            let mut chains = table.chains.iter().map(|chain| chain.name.as_str());
+            chains.any(|chain| IN_FRONT.contains(&chain) && !leads(table, chain))
+        })
 }
 
 /// The rules of the network namespace of this thread.
@@ -91,7 +101,11 @@ fn ruleset(nf_tables: bool) -> io::Result<Ruleset> {
             "rules are read on little-endian machines alone",
         ));
     }
-    let mut tables = if nf_tables { tables::tables()? } else { Vec::new() };
+    let mut tables = if nf_tables {
+        tables::tables()?
+    } else {
+        Vec::new()
+    };
     tables.extend(legacy::tables()?);
     // Without the ipsets, rules that refer to them are undetermined.
     let ipsets = ipsets::ipsets(&mut tables).unwrap_or_default();
@@ -100,8 +114,13 @@ fn ruleset(nf_tables: bool) -> io::Result<Ruleset> {
 
 fn gap(error: &io::Error) -> GapReason {
     match error.kind() {
-        io::ErrorKind::InvalidData => GapReason::Malformed { line: 0, what: error.to_string() },
-        io::ErrorKind::Unsupported => GapReason::NotApplicable { reason: error.to_string() },
+        io::ErrorKind::InvalidData => GapReason::Malformed {
+            line: 0,
+            what: error.to_string(),
+        },
+        io::ErrorKind::Unsupported => GapReason::NotApplicable {
+            reason: error.to_string(),
+        },
         _ => why(error, "read the packet filter's rules"),
     }
 }

@@ -20,7 +20,11 @@ pub(super) fn decode_set(name: String, attributes: Attributes<'_>, messages: &[M
     let flags = attributes.u32(NFTA_SET_FLAGS).unwrap_or(0);
     let mut listed = Vec::new();
     for message in messages {
-        listed.extend(Attributes(&message.attributes).list(NFTA_SET_ELEM_LIST_ELEMENTS).map(decode_element));
+        listed.extend(
+            Attributes(&message.attributes)
+                .list(NFTA_SET_ELEM_LIST_ELEMENTS)
+                .map(decode_element),
+        );
     }
     let is_filled_by_rules = flags & NFT_SET_EVAL != 0;
     let cut = listed.len() > MAX_ELEMENTS || is_filled_by_rules;
@@ -33,17 +37,32 @@ pub(super) fn decode_set(name: String, attributes: Attributes<'_>, messages: &[M
         listed.into_iter().map(|item| item.element).collect()
     };
     elements.truncate(MAX_ELEMENTS);
-    Set { name, anonymous: flags & NFT_SET_ANONYMOUS != 0, fields: field_lengths(attributes), cut, elements }
+    Set {
+        name,
+        anonymous: flags & NFT_SET_ANONYMOUS != 0,
+        fields: field_lengths(attributes),
+        cut,
+        elements,
+    }
 }
 
 /// The length of each part of a concatenated key, such as `ipv4_addr . inet_service`.
 fn field_lengths(set: Attributes<'_>) -> Vec<u32> {
-    let Some(description) = set.nested(NFTA_SET_DESC) else { return Vec::new() };
-    description.list(NFTA_SET_DESC_CONCAT).filter_map(|field| field.u32(NFTA_SET_FIELD_LEN)).collect()
+    let Some(description) = set.nested(NFTA_SET_DESC) else {
+        return Vec::new();
+    };
+    description
+        .list(NFTA_SET_DESC_CONCAT)
+        .filter_map(|field| field.u32(NFTA_SET_FIELD_LEN))
+        .collect()
 }
 
 fn decode_element(attributes: Attributes<'_>) -> ListedElement {
-    let value = |number| Some(Bytes(attributes.nested(number)?.get(NFTA_DATA_VALUE)?.to_vec()));
+    let value = |number| {
+        Some(Bytes(
+            attributes.nested(number)?.get(NFTA_DATA_VALUE)?.to_vec(),
+        ))
+    };
     let element = Element {
         key: value(NFTA_SET_ELEM_KEY),
         last: value(NFTA_SET_ELEM_KEY_END),
@@ -54,12 +73,17 @@ fn decode_element(attributes: Attributes<'_>) -> ListedElement {
         conditional: has_condition(attributes),
     };
     let flags = attributes.u32(NFTA_SET_ELEM_FLAGS).unwrap_or(0);
-    ListedElement { element, ends_interval: flags & NFT_SET_ELEM_INTERVAL_END != 0 }
+    ListedElement {
+        element,
+        ends_interval: flags & NFT_SET_ELEM_INTERVAL_END != 0,
+    }
 }
 
 /// Whether an element has an expression that can keep it from matching, such as a rate limit.
 fn has_condition(element: Attributes<'_>) -> bool {
-    let expressions = element.list(NFTA_SET_ELEM_EXPRESSIONS).chain(element.nested(NFTA_SET_ELEM_EXPR));
+    let expressions = element
+        .list(NFTA_SET_ELEM_EXPRESSIONS)
+        .chain(element.nested(NFTA_SET_ELEM_EXPR));
     let mut names = expressions.filter_map(|expression| expression.text(NFTA_EXPR_NAME));
     names.any(|name| name != "counter" && name != "last")
 }
@@ -67,10 +91,19 @@ fn has_condition(element: Attributes<'_>) -> bool {
 /// Joins each start with the end that follows it.
 fn join_intervals(mut listed: Vec<ListedElement>) -> Vec<Element> {
     // If one interval ends where the next starts, the end has to come first.
-    listed.sort_by_cached_key(|item| (item.element.key.clone().map(|key| key.0), !item.ends_interval));
+    listed.sort_by_cached_key(|item| {
+        (
+            item.element.key.clone().map(|key| key.0),
+            !item.ends_interval,
+        )
+    });
     let mut intervals: Vec<Element> = Vec::new();
     let mut awaits_end = false;
-    for ListedElement { element, ends_interval } in listed {
+    for ListedElement {
+        element,
+        ends_interval,
+    } in listed
+    {
         if !ends_interval {
             awaits_end = element.key.is_some();
             intervals.push(element);
@@ -81,7 +114,10 @@ fn join_intervals(mut listed: Vec<ListedElement>) -> Vec<Element> {
     }
     // An interval that reaches the highest key has no end.
     if awaits_end && let Some(interval) = intervals.last_mut() {
-        interval.last = interval.key.as_ref().map(|key| Bytes(vec![u8::MAX; key.0.len()]));
+        interval.last = interval
+            .key
+            .as_ref()
+            .map(|key| Bytes(vec![u8::MAX; key.0.len()]));
     }
     intervals
 }

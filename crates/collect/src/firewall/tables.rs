@@ -26,7 +26,9 @@ pub(super) fn tables() -> io::Result<Vec<Table>> {
             result => return result,
         }
     }
-    Err(io::Error::other(format!("the rules changed {MAX_ATTEMPTS} times while they were read")))
+    Err(io::Error::other(format!(
+        "the rules changed {MAX_ATTEMPTS} times while they were read"
+    )))
 }
 
 /// Sends the requests of one attempt, and notices if the rules change between them.
@@ -38,20 +40,36 @@ struct Reader {
 
 impl Reader {
     fn read_tables(&mut self) -> io::Result<Vec<Table>> {
-        let mut tables: Vec<Table> = self.list(NFT_MSG_GETTABLE)?.iter().filter_map(decode_table).collect();
+        let mut tables: Vec<Table> = self
+            .list(NFT_MSG_GETTABLE)?
+            .iter()
+            .filter_map(decode_table)
+            .collect();
         for message in self.list(NFT_MSG_GETCHAIN)? {
-            let Some(table) = owning_table(&mut tables, &message, NFTA_CHAIN_TABLE) else { continue };
+            let Some(table) = owning_table(&mut tables, &message, NFTA_CHAIN_TABLE) else {
+                continue;
+            };
             table.chains.extend(decode_chain(&message));
         }
         for message in self.list(NFT_MSG_GETRULE)? {
-            let Some(table) = owning_table(&mut tables, &message, NFTA_RULE_TABLE) else { continue };
-            let chain_name = Attributes(&message.attributes).text(NFTA_RULE_CHAIN).unwrap_or_default();
-            if let Some(chain) = table.chains.iter_mut().find(|chain| chain.name == chain_name) {
+            let Some(table) = owning_table(&mut tables, &message, NFTA_RULE_TABLE) else {
+                continue;
+            };
+            let chain_name = Attributes(&message.attributes)
+                .text(NFTA_RULE_CHAIN)
+                .unwrap_or_default();
+            if let Some(chain) = table
+                .chains
+                .iter_mut()
+                .find(|chain| chain.name == chain_name)
+            {
                 chain.rules.push(decode_rule(&message));
             }
         }
         for message in self.list(NFT_MSG_GETSET)? {
-            let Some(table) = owning_table(&mut tables, &message, NFTA_SET_TABLE) else { continue };
+            let Some(table) = owning_table(&mut tables, &message, NFTA_SET_TABLE) else {
+                continue;
+            };
             let attributes = Attributes(&message.attributes);
             let name = attributes.text(NFTA_SET_NAME).unwrap_or_default();
             let mut selector = encode_text(NFTA_SET_ELEM_LIST_TABLE, &table.name);
@@ -67,9 +85,22 @@ impl Reader {
         self.request(command, NFPROTO_UNSPEC, Vec::new())
     }
 
-    fn request(&mut self, command: u16, family: u8, attributes: Vec<u8>) -> io::Result<Vec<Message>> {
+    fn request(
+        &mut self,
+        command: u16,
+        family: u8,
+        attributes: Vec<u8>,
+    ) -> io::Result<Vec<Message>> {
         let kind = NFNL_SUBSYS_NFTABLES << 8 | command;
-        let replies = dump(NETLINK_NETFILTER, Message { kind, family, generation: 0, attributes })?;
+        let replies = dump(
+            NETLINK_NETFILTER,
+            Message {
+                kind,
+                family,
+                generation: 0,
+                attributes,
+            },
+        )?;
         for reply in &replies {
             let first = *self.first_generation.get_or_insert(reply.generation);
             self.rules_changed |= reply.generation != first;
@@ -79,10 +110,16 @@ impl Reader {
 }
 
 /// Finds the table that a chain, a rule or a set names in this attribute.
-fn owning_table<'t>(tables: &'t mut [Table], message: &Message, attribute: u16) -> Option<&'t mut Table> {
+fn owning_table<'t>(
+    tables: &'t mut [Table],
+    message: &Message,
+    attribute: u16,
+) -> Option<&'t mut Table> {
     let name = Attributes(&message.attributes).text(attribute)?;
     let family = decode_family(message.family)?;
-    tables.iter_mut().find(|table| table.family == family && table.name == name)
+    tables
+        .iter_mut()
+        .find(|table| table.family == family && table.name == name)
 }
 
 fn decode_family(number: u8) -> Option<Family> {
@@ -112,7 +149,11 @@ fn decode_table(message: &Message) -> Option<Table> {
 fn decode_chain(message: &Message) -> Option<Chain> {
     let attributes = Attributes(&message.attributes);
     let name = attributes.text(NFTA_CHAIN_NAME)?;
-    Some(Chain { name, base: decode_base(message.family, attributes), rules: Vec::new() })
+    Some(Chain {
+        name,
+        base: decode_base(message.family, attributes),
+        rules: Vec::new(),
+    })
 }
 
 /// Decodes where a chain is attached. Returns `None` for a chain that is only jumped to.

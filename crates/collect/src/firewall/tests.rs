@@ -9,7 +9,8 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 use swarm_facts::firewall::{
-    Base, Chain, Direction, Expr, Flow, Hook, Link, Outcome, Packet, Rule, evaluate, evaluate_before_routing,
+    Base, Chain, Direction, Expr, Flow, Hook, Link, Outcome, Packet, Rule, evaluate,
+    evaluate_before_routing,
 };
 use swarm_facts::host::Protocol;
 
@@ -19,16 +20,35 @@ const PORTS: [u16; 3] = [2377, 4789, 7946];
 /// A packet that has not arrived by then was dropped; a veth pair has no delay.
 const LOST: Duration = Duration::from_millis(120);
 
-#[expect(clippy::disallowed_methods, reason = "the packet filter of a test is set by its program")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the packet filter of a test is set by its program"
+)]
 fn sh(script: &str) {
-    let mut shell =
-        Command::new("sh").arg("-eu").stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    shell.stdin.take().unwrap().write_all(script.as_bytes()).unwrap();
+    let mut shell = Command::new("sh")
+        .arg("-eu")
+        .stdin(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    shell
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(script.as_bytes())
+        .unwrap();
     let output = shell.wait_with_output().unwrap();
-    assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{script}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 }
 
-#[expect(clippy::disallowed_methods, reason = "the packet filter of a test is set by its program")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the packet filter of a test is set by its program"
+)]
 fn is_installed(program: &str) -> bool {
     Command::new(program).arg("-V").output().is_ok()
 }
@@ -36,26 +56,39 @@ fn is_installed(program: &str) -> bool {
 /// Two hosts connected by a veth pair, each a thread in a separate network namespace; none where namespaces or programs are
 /// missing. `here` can run jobs on the other host.
 fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
-    if let Some(program) = ["ip", "nft", "iptables"].into_iter().find(|program| !is_installed(program)) {
+    if let Some(program) = ["ip", "nft", "iptables"]
+        .into_iter()
+        .find(|program| !is_installed(program))
+    {
         swarm_lab::skip(&format!("{program} is not installed"));
         return None;
     }
     let (tell, jobs) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
     let (born, id) = mpsc::channel();
     let other = std::thread::spawn(move || {
-        born.send(unshare(CloneFlags::CLONE_NEWNET).map(|()| nix::unistd::gettid())).unwrap();
+        born.send(unshare(CloneFlags::CLONE_NEWNET).map(|()| nix::unistd::gettid()))
+            .unwrap();
         jobs.into_iter().for_each(|job| job());
     });
     let first = std::thread::spawn(move || {
         let id = match (id.recv().unwrap(), unshare(CloneFlags::CLONE_NEWNET)) {
             (Ok(id), Ok(())) => id,
-            (one, two) => return Err(format!("cannot create a network namespace: {one:?} {two:?}")),
+            (one, two) => {
+                return Err(format!(
+                    "cannot create a network namespace: {one:?} {two:?}"
+                ));
+            }
         };
         sh("ip link set lo up; ip link add eth0 type veth peer name eth1");
-        sh(&format!("ip link set eth1 netns {id}; ip addr add {HERE}/24 dev eth0; ip link set eth0 up"));
+        sh(&format!(
+            "ip link set eth1 netns {id}; ip addr add {HERE}/24 dev eth0; ip link set eth0 up"
+        ));
         let other = Other(tell);
-        other
-            .does(|| sh(&format!("ip addr add {THERE}/24 dev eth1; ip link set eth1 up; ip link set lo up")));
+        other.does(|| {
+            sh(&format!(
+                "ip addr add {THERE}/24 dev eth1; ip link set eth1 up; ip link set lo up"
+            ))
+        });
         here(&other);
         Ok(())
     });
@@ -70,7 +103,9 @@ impl Other {
     /// Runs a job on the other host, and waits for its result.
     fn does<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         let (send, received) = mpsc::channel();
-        self.0.send(Box::new(move || drop(send.send(job())))).unwrap();
+        self.0
+            .send(Box::new(move || drop(send.send(job()))))
+            .unwrap();
         received.recv().unwrap()
     }
 }
@@ -80,7 +115,12 @@ struct Listening(Vec<(TcpListener, UdpSocket)>);
 
 impl Listening {
     fn on(addr: Ipv4Addr) -> Self {
-        let both = |port| (TcpListener::bind((addr, port)).unwrap(), UdpSocket::bind((addr, port)).unwrap());
+        let both = |port| {
+            (
+                TcpListener::bind((addr, port)).unwrap(),
+                UdpSocket::bind((addr, port)).unwrap(),
+            )
+        };
         Self(PORTS.iter().map(|port| both(*port)).collect())
     }
 }
@@ -101,7 +141,11 @@ fn heard(socket: &UdpSocket) -> bool {
 }
 
 fn packet(direction: Direction, protocol: Protocol, port: u16, link: &Link) -> Packet {
-    let (source, destination) = if direction == Direction::In { (THERE, HERE) } else { (HERE, THERE) };
+    let (source, destination) = if direction == Direction::In {
+        (THERE, HERE)
+    } else {
+        (HERE, THERE)
+    };
     Packet {
         direction,
         flow: Flow::New,
@@ -123,7 +167,10 @@ fn packet(direction: Direction, protocol: Protocol, port: u16, link: &Link) -> P
 fn link_to_other_host() -> Link {
     let links = crate::netlink::links().unwrap();
     let link = links.into_iter().find(|link| link.name == "eth0").unwrap();
-    Link { name: link.name, index: link.index }
+    Link {
+        name: link.name,
+        index: link.index,
+    }
 }
 
 /// Loads each ruleset, and compares the kernel's behaviour for packets to every port, in and out, with the evaluation.
@@ -147,7 +194,9 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                     (Direction::Out, Protocol::Udp),
                 ] {
                     let seen = match (direction, protocol) {
-                        (Direction::In, Protocol::Tcp) => other.does(move || connects_by_tcp(HERE, port)),
+                        (Direction::In, Protocol::Tcp) => {
+                            other.does(move || connects_by_tcp(HERE, port))
+                        }
                         (Direction::Out, Protocol::Tcp) => connects_by_tcp(THERE, port),
                         (Direction::Forward, _) | (_, Protocol::Esp) => {
                             panic!("not sent in this test")
@@ -164,7 +213,11 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                     let mut said = evaluate(&rules, &packet(direction, protocol, port, &link));
                     if protocol == Protocol::Tcp && said == Outcome::Passes {
                         // A connection also needs a reply.
-                        let back = if direction == Direction::In { Direction::Out } else { Direction::In };
+                        let back = if direction == Direction::In {
+                            Direction::Out
+                        } else {
+                            Direction::In
+                        };
                         let mut answer = packet(back, protocol, port, &link);
                         answer.flow = Flow::Answer;
                         std::mem::swap(&mut answer.source_port, &mut answer.destination_port);
@@ -179,9 +232,14 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                         }
                         Outcome::Undetermined { .. } => undecided += 1,
                         Outcome::Passes => {
-                            assert!(seen, "{script}: {port}/{protocol} {direction:?} passes, but was lost")
+                            assert!(
+                                seen,
+                                "{script}: {port}/{protocol} {direction:?} passes, but was lost"
+                            )
                         }
-                        Outcome::Blocked { location: place, .. } => {
+                        Outcome::Blocked {
+                            location: place, ..
+                        } => {
                             let rule = place.rule.map(|(_, rule)| rule.as_nft(place.table));
                             assert!(
                                 !seen,
@@ -267,7 +325,8 @@ fn iptables_rules_are_evaluated_as_in_the_kernel() {
         -A swarm -p udp ! --dport 4789 -j RETURN
         -A swarm -i eth+ -m addrtype --dst-type LOCAL -p udp -j ACCEPT
         -A OUTPUT -o eth0 -p tcp --dport 2377 -j REJECT --reject-with tcp-reset";
-    const MORE: &str = "-A INPUT -m iprange --src-range 192.0.2.2-192.0.2.7 -p udp --dport 7946 -j DROP
+    const MORE: &str =
+        "-A INPUT -m iprange --src-range 192.0.2.2-192.0.2.7 -p udp --dport 7946 -j DROP
         -A INPUT -p tcp --syn --dport 2377 -j REJECT
         -A INPUT ! -s 192.0.2.2 -j DROP
         -A INPUT -m state --state NEW -p tcp --dport 7946 -j LOG
@@ -282,11 +341,18 @@ fn iptables_rules_are_evaluated_as_in_the_kernel() {
         [(RULES, false), (MORE, true), (OPEN, true)].map(|(rules, open)| {
             let lines = rules.lines().map(|line| {
                 let line = line.trim();
-                let new = if line.contains("-g out") { format!("{program} -N out\n") } else { String::new() };
+                let new = if line.contains("-g out") {
+                    format!("{program} -N out\n")
+                } else {
+                    String::new()
+                };
                 format!("{new}{program} {line}\n")
             });
             // Each line is a separate script.
-            (&*Box::leak(lines.collect::<String>().into_boxed_str()), open)
+            (
+                &*Box::leak(lines.collect::<String>().into_boxed_str()),
+                open,
+            )
         })
     });
     compare(Box::leak(programs.concat().into_boxed_slice()));
@@ -296,19 +362,27 @@ fn iptables_rules_are_evaluated_as_in_the_kernel() {
 fn a_port_of_each_protocol_is_redirected_to_the_address_of_its_rule() {
     two_hosts(|_| {
         let published = [(Protocol::Tcp, 2), (Protocol::Udp, 3)];
-        for program in ["iptables-nft", "iptables-legacy"].into_iter().filter(|it| is_installed(it)) {
+        for program in ["iptables-nft", "iptables-legacy"]
+            .into_iter()
+            .filter(|it| is_installed(it))
+        {
             for (protocol, host) in published {
-                let rule = format!("-p {protocol} --dport 53 -j DNAT --to-destination 172.18.0.{host}:53");
+                let rule =
+                    format!("-p {protocol} --dport 53 -j DNAT --to-destination 172.18.0.{host}:53");
                 sh(&format!("{program} -t nat -A PREROUTING {rule}"));
             }
             let (rules, link) = (ruleset(true).unwrap(), link_to_other_host());
             for (protocol, host) in published {
-                let meets =
-                    |port| evaluate_before_routing(&rules, &packet(Direction::In, protocol, port, &link));
+                let meets = |port| {
+                    evaluate_before_routing(&rules, &packet(Direction::In, protocol, port, &link))
+                };
                 let Outcome::Redirected { location, .. } = meets(53) else {
                     panic!("{program}, {protocol}: {:?}", meets(53))
                 };
-                assert_eq!(location.rule.unwrap().1.new_destination(), Some([172, 18, 0, host].into()));
+                assert_eq!(
+                    location.rule.unwrap().1.new_destination(),
+                    Some([172, 18, 0, host].into())
+                );
                 assert_eq!(meets(54), Outcome::Passes, "{program}, {protocol}");
             }
             sh(&format!("{program} -t nat -F"));
@@ -326,8 +400,14 @@ fn an_unknown_expression_keeps_its_name() {
     two_hosts(|_| {
         sh("iptables -A INPUT -m string --string x --algo bm -j ACCEPT");
         let rules = ruleset(true).unwrap();
-        let unknown = Expr::Unknown { name: "-m string".into(), to: None };
-        assert!(rules.tables[0].chains[0].rules[0].exprs.contains(&unknown), "{rules:?}");
+        let unknown = Expr::Unknown {
+            name: "-m string".into(),
+            to: None,
+        };
+        assert!(
+            rules.tables[0].chains[0].rules[0].exprs.contains(&unknown),
+            "{rules:?}"
+        );
         let written = serde_json::to_string(&rules).unwrap();
         assert_eq!(serde_json::from_str::<Ruleset>(&written).unwrap(), rules);
     });
@@ -352,11 +432,17 @@ fn fuzz_netlink() {
     let number = |at: u16, value: u32| attribute(at, &value.to_be_bytes());
     let constant = |at: u16, value: &[u8]| attribute(at, &attribute(1, value));
     let payload = [number(1, 1), number(2, 2), number(3, 2), number(4, 2)];
-    let verdict = attribute(2, &attribute(2, &[number(1, 0), attribute(2, b"other\0")].concat()));
+    let verdict = attribute(
+        2,
+        &attribute(2, &[number(1, 0), attribute(2, b"other\0")].concat()),
+    );
     let mut seeds = vec![
         [
             expression("payload", &payload),
-            expression("cmp", &[number(1, 1), number(2, 0), constant(3, &[18, 181])]),
+            expression(
+                "cmp",
+                &[number(1, 1), number(2, 0), constant(3, &[18, 181])],
+            ),
         ]
         .concat(),
         [
@@ -366,7 +452,13 @@ fn fuzz_netlink() {
         .concat(),
         expression(
             "bitwise",
-            &[number(1, 1), number(2, 1), number(3, 4), constant(4, &[255; 4]), constant(5, &[0; 4])],
+            &[
+                number(1, 1),
+                number(2, 1),
+                number(3, 4),
+                constant(4, &[255; 4]),
+                constant(5, &[0; 4]),
+            ],
         ),
         expression("lookup", &[attribute(1, b"ports\0"), number(2, 1)]),
     ];
@@ -384,20 +476,50 @@ fn fuzz_netlink() {
         "mark",
         "iprange",
     ] {
-        let data = [attribute(1, &[name.as_bytes(), b"\0"].concat()), number(2, 1), attribute(3, &[1; 180])];
+        let data = [
+            attribute(1, &[name.as_bytes(), b"\0"].concat()),
+            number(2, 1),
+            attribute(3, &[1; 180]),
+        ];
         seeds.push(expression("match", &data));
     }
     for name in ["REJECT", "DNAT", "MARK", "CT", ""] {
-        let data = [attribute(1, &[name.as_bytes(), b"\0"].concat()), number(2, 0), attribute(3, &[0; 40])];
+        let data = [
+            attribute(1, &[name.as_bytes(), b"\0"].concat()),
+            number(2, 0),
+            attribute(3, &[0; 40]),
+        ];
         seeds.push(expression("target", &data));
     }
-    let packet = packet(Direction::In, Protocol::Udp, 7946, &Link { name: "eth0".into(), index: 2 });
+    let packet = packet(
+        Direction::In,
+        Protocol::Udp,
+        7946,
+        &Link {
+            name: "eth0".into(),
+            index: 2,
+        },
+    );
     swarm_fuzz::fuzz("netlink", 10_000, &seeds, |bytes| {
         for v6 in [false, true] {
             let exprs = expressions::expressions(attributes::Attributes(bytes), v6);
-            let base = Base { hook: Hook::Input, priority: 0, nat: false, drops: false, devices: Vec::new() };
-            let rule = Rule { handle: 1, comment: None, exprs };
-            let chain = Chain { name: "input".into(), base: Some(base), rules: vec![rule.clone()] };
+            let base = Base {
+                hook: Hook::Input,
+                priority: 0,
+                nat: false,
+                drops: false,
+                devices: Vec::new(),
+            };
+            let rule = Rule {
+                handle: 1,
+                comment: None,
+                exprs,
+            };
+            let chain = Chain {
+                name: "input".into(),
+                base: Some(base),
+                rules: vec![rule.clone()],
+            };
             let table = Table {
                 family: Family::Inet,
                 name: "filter".into(),
@@ -407,7 +529,13 @@ fn fuzz_netlink() {
                 sets: Vec::new(),
             };
             drop((rule.as_nft(&table), rule.as_iptables(&table)));
-            evaluate(&Ruleset { tables: vec![table], ipsets: Vec::new() }, &packet);
+            evaluate(
+                &Ruleset {
+                    tables: vec![table],
+                    ipsets: Vec::new(),
+                },
+                &packet,
+            );
         }
     });
 }

@@ -1,7 +1,9 @@
 //! Decodes iptables matches and targets (`xt_*.h` of the kernel).
 
 use super::attributes::{ip, text};
-use swarm_facts::firewall::{Bytes, Expr, Fib, Instruction, Number, Ports, Range16, Side, Step, Verdict, Xt};
+use swarm_facts::firewall::{
+    Bytes, Expr, Fib, Instruction, Number, Ports, Range16, Side, Step, Verdict, Xt,
+};
 
 /// The tests of a match, for IPv6 or IPv4.
 pub(super) fn matched(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {
@@ -26,41 +28,68 @@ pub(super) fn matched(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<E
         ("policy", 0) => policy(info),
         ("owner", 1) => owner(info),
         ("set", 1..=4) => ipset(info, revision),
-        ("rt" | "frag" | "hbh" | "dst", 0) if v6 => Some(vec![(Xt::ExtensionHeader(name.to_owned()), false)]),
+        ("rt" | "frag" | "hbh" | "dst", 0) if v6 => {
+            Some(vec![(Xt::ExtensionHeader(name.to_owned()), false)])
+        }
         ("comment", _) => Some(Vec::new()),
         _ => None,
     };
     match questions {
-        Some(questions) => questions.into_iter().map(|(ask, negated)| Expr::Match { ask, negated }).collect(),
-        None => vec![Expr::Unknown { name: format!("-m {name}"), to: None }],
+        Some(questions) => questions
+            .into_iter()
+            .map(|(ask, negated)| Expr::Match { ask, negated })
+            .collect(),
+        None => vec![Expr::Unknown {
+            name: format!("-m {name}"),
+            to: None,
+        }],
     }
 }
 
 /// The expressions of a target.
 pub(super) fn target(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {
     let one = match name {
-        "REJECT" => Expr::Reject { with: reject(info, v6) },
-        "LOG" | "NFLOG" | "AUDIT" | "TRACE" | "TCPMSS" | "CLASSIFY" | "CHECKSUM" | "DSCP" | "TOS" | "SET" => {
-            Expr::Aside { name: name.to_lowercase() }
-        }
+        "REJECT" => Expr::Reject {
+            with: reject(info, v6),
+        },
+        "LOG" | "NFLOG" | "AUDIT" | "TRACE" | "TCPMSS" | "CLASSIFY" | "CHECKSUM" | "DSCP"
+        | "TOS" | "SET" => Expr::Aside {
+            name: name.to_lowercase(),
+        },
         "MARK" => Expr::SetMark { from: None },
         // CONNMARK copies one of the two marks to the other.
         "CONNMARK" => return vec![Expr::SetMark { from: None }, Expr::SetCtMark],
         "NOTRACK" => Expr::Notrack,
         "CT" if info.first().is_some_and(|flags| flags & 1 != 0) => Expr::Notrack,
-        "CT" => Expr::Aside { name: "ct".to_owned() },
-        "MASQUERADE" | "SNAT" => Expr::Masquerade { name: name.to_lowercase() },
+        "CT" => Expr::Aside {
+            name: "ct".to_owned(),
+        },
+        "MASQUERADE" | "SNAT" => Expr::Masquerade {
+            name: name.to_lowercase(),
+        },
         "DNAT" if !v6 => {
             // As in nftables, the address is in a register.
-            let addr =
-                nat_address(info, revision).map(|addr| Expr::Constant { to: 1, data: Bytes(addr.to_vec()) });
-            return addr.into_iter().chain([Expr::Redirect { name: name.to_lowercase() }]).collect();
+            let addr = nat_address(info, revision).map(|addr| Expr::Constant {
+                to: 1,
+                data: Bytes(addr.to_vec()),
+            });
+            return addr
+                .into_iter()
+                .chain([Expr::Redirect {
+                    name: name.to_lowercase(),
+                }])
+                .collect();
         }
-        "DNAT" | "REDIRECT" | "NETMAP" | "TPROXY" | "SYNPROXY" => {
-            Expr::Redirect { name: name.to_lowercase() }
-        }
-        "NFQUEUE" => Expr::Verdict { verdict: Verdict::Queue },
-        _ => Expr::Unknown { name: format!("-j {name}"), to: None },
+        "DNAT" | "REDIRECT" | "NETMAP" | "TPROXY" | "SYNPROXY" => Expr::Redirect {
+            name: name.to_lowercase(),
+        },
+        "NFQUEUE" => Expr::Verdict {
+            verdict: Verdict::Queue,
+        },
+        _ => Expr::Unknown {
+            name: format!("-j {name}"),
+            to: None,
+        },
     };
     vec![one]
 }
@@ -69,7 +98,11 @@ pub(super) fn target(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Ex
 /// later ones begin like `struct nf_nat_range`.
 fn nat_address(info: &[u8], revision: u32) -> Option<&[u8]> {
     const NF_NAT_RANGE_MAP_IPS: u32 = 1;
-    let (flags, first, last) = if revision == 0 { (4, 8, 12) } else { (0, 4, 20) };
+    let (flags, first, last) = if revision == 0 {
+        (4, 8, 12)
+    } else {
+        (0, 4, 20)
+    };
     let (first, last) = (info.get(first..first + 4)?, info.get(last..last + 4)?);
     (u32_at(info, flags)? & NF_NAT_RANGE_MAP_IPS != 0 && first == last).then_some(first)
 }
@@ -113,7 +146,9 @@ fn u32_at(info: &[u8], at: usize) -> Option<u32> {
 
 /// `struct xt_tcp`: ports, option, mask and value of the flags, inversion bits.
 fn tcp(info: &[u8]) -> Questions {
-    let [option, mask, value, negated] = *info.get(8..12)? else { return None };
+    let [option, mask, value, negated] = *info.get(8..12)? else {
+        return None;
+    };
     let mut questions = ports(info, negated)?;
     if option != 0 {
         return None;
@@ -138,9 +173,16 @@ fn sctp(info: &[u8]) -> Questions {
         return None;
     }
     let range = |at| Some(Range16(u16_at(info, at)?, u16_at(info, at + 2)?));
-    let sides = [(SOURCE, Xt::SourcePorts(range(4)?)), (DESTINATION, Xt::DestinationPorts(range(0)?))];
+    let sides = [
+        (SOURCE, Xt::SourcePorts(range(4)?)),
+        (DESTINATION, Xt::DestinationPorts(range(0)?)),
+    ];
     let asked = sides.into_iter().filter(|(side, _)| tested & side != 0);
-    Some(asked.map(|(side, ask)| (ask, negated & side != 0)).collect())
+    Some(
+        asked
+            .map(|(side, ask)| (ask, negated & side != 0))
+            .collect(),
+    )
 }
 
 /// The port ranges that `struct xt_tcp` and `struct xt_udp` start with.
@@ -160,7 +202,9 @@ fn ports(info: &[u8], negated: u8) -> Questions {
 
 /// `struct xt_multiport_v1`: port side, count, 15 numbers, and for each whether the next one ends a range.
 fn multiport(info: &[u8]) -> Questions {
-    let [side, count] = *info.get(..2)? else { return None };
+    let [side, count] = *info.get(..2)? else {
+        return None;
+    };
     let side = match side {
         0 => Side::Source,
         1 => Side::Destination,
@@ -175,7 +219,10 @@ fn multiport(info: &[u8]) -> Questions {
         ranges.push(Range16(from, u16_at(info, 2 + 2 * at)?));
         at += 1;
     }
-    Some(vec![(Xt::Multiport(Ports { side, ranges }), *info.get(47)? != 0)])
+    Some(vec![(
+        Xt::Multiport(Ports { side, ranges }),
+        *info.get(47)? != 0,
+    )])
 }
 
 /// `struct xt_conntrack_mtinfo{2,3}`, without addresses and times.
@@ -194,19 +241,32 @@ fn conntrack(info: &[u8], revision: u32) -> Questions {
     let at = |at| u16_at(info, at);
     let (asked, negated) = (at(146)? & !WRITTEN_AS_STATE, at(148)?);
     let mut questions = Vec::new();
-    for bit in (0..16).map(|bit| 1_u16 << bit).filter(|bit| asked & bit != 0) {
+    for bit in (0..16)
+        .map(|bit| 1_u16 << bit)
+        .filter(|bit| asked & bit != 0)
+    {
         let not = negated & bit != 0;
         let ports = |which, low: usize, high: usize| {
             // The older has one port, as it is on the wire.
             let wire = u16::from_be(at(low)?);
-            let range = if revision > 2 { Range16(at(low)?, at(high)?) } else { Range16(wire, wire) };
-            Some(Xt::FirstPorts { which, ports: range })
+            let range = if revision > 2 {
+                Range16(at(low)?, at(high)?)
+            } else {
+                Range16(wire, wire)
+            };
+            Some(Xt::FirstPorts {
+                which,
+                ports: range,
+            })
         };
         questions.push(match bit {
             STATE => {
                 let mask = at(150)?;
                 let others = [(UNTRACKED, 64), (SNAT, Xt::SNAT), (DNAT, Xt::DNAT)];
-                let others = others.into_iter().filter(|(bit, _)| mask & bit != 0).map(|(_, state)| state);
+                let others = others
+                    .into_iter()
+                    .filter(|(bit, _)| mask & bit != 0)
+                    .map(|(_, state)| state);
                 (Xt::State(u32::from(mask & 0x0f) + others.sum::<u32>()), not)
             }
             PROTOCOL => (Xt::Protocol(u8::try_from(at(136)?).ok()?), not),
@@ -237,7 +297,9 @@ fn packet_type(info: &[u8]) -> Questions {
 fn bridged(info: &[u8]) -> Questions {
     const BRIDGED: u8 = 4;
     // The fields behind two names with their masks.
-    let [negated, asked] = *info.get(64..66)? else { return None };
+    let [negated, asked] = *info.get(64..66)? else {
+        return None;
+    };
     (asked == BRIDGED).then(|| vec![(Xt::Bridged, negated & BRIDGED != 0)])
 }
 
@@ -253,20 +315,37 @@ fn address_types(info: &[u8]) -> Questions {
     if flags & !3 != 0 {
         return None;
     }
-    let asked = [(Fib::Source, source, NEGATED[0]), (Fib::Destination, destination, NEGATED[1])];
+    let asked = [
+        (Fib::Source, source, NEGATED[0]),
+        (Fib::Destination, destination, NEGATED[1]),
+    ];
     let asked = asked.into_iter().filter(|(_, kinds, _)| *kinds != 0);
-    Some(asked.map(|(which, kinds, bit)| (Xt::AddressTypes { which, kinds }, flags & bit != 0)).collect())
+    Some(
+        asked
+            .map(|(which, kinds, bit)| (Xt::AddressTypes { which, kinds }, flags & bit != 0))
+            .collect(),
+    )
 }
 
 /// `struct xt_iprange_mtinfo`.
 fn ranges(info: &[u8], v6: bool) -> Questions {
     let flags = *info.get(64)?;
     let addr = |at: usize| ip(info.get(at..at + if v6 { 16 } else { 4 })?);
-    let asked = [(Fib::Source, 0, 0x01, 0x10), (Fib::Destination, 32, 0x02, 0x20)];
+    let asked = [
+        (Fib::Source, 0, 0x01, 0x10),
+        (Fib::Destination, 32, 0x02, 0x20),
+    ];
     let asked = asked.into_iter().filter(|(_, _, bit, _)| flags & bit != 0);
     asked
         .map(|(which, at, _, not)| {
-            Some((Xt::AddressRange { which, from: addr(at)?, to: addr(at + 16)? }, flags & not != 0))
+            Some((
+                Xt::AddressRange {
+                    which,
+                    from: addr(at)?,
+                    to: addr(at + 16)?,
+                },
+                flags & not != 0,
+            ))
         })
         .collect()
 }
@@ -285,10 +364,14 @@ pub(super) fn interface(name: &[u8], mask: &[u8]) -> Option<String> {
 /// `struct xt_u32`: eleven tests of 180 bytes each, the number of tests in use, and the inversion flag.
 fn numbers(info: &[u8]) -> Questions {
     const TEST: usize = 180;
-    let [tests, negated] = *info.get(11 * TEST..11 * TEST + 2)? else { return None };
+    let [tests, negated] = *info.get(11 * TEST..11 * TEST + 2)? else {
+        return None;
+    };
     let test = |at: usize| {
         let one = info.get(at * TEST..(at + 1) * TEST)?;
-        let [steps, values] = *one.get(176..178)? else { return None };
+        let [steps, values] = *one.get(176..178)? else {
+            return None;
+        };
         let step = |at: usize| {
             let step = match one.get(8 * at + 4)? {
                 0 => Step::And,
@@ -343,13 +426,21 @@ fn policy(info: &[u8]) -> Questions {
 fn owner(info: &[u8]) -> Questions {
     const USER: u8 = 1;
     const SOCKET: u8 = 4;
-    let [asked, negated] = *info.get(16..18)? else { return None };
+    let [asked, negated] = *info.get(16..18)? else {
+        return None;
+    };
     if asked & !(USER | SOCKET) != 0 {
         return None;
     }
     let mut questions = Vec::new();
     if asked & USER != 0 {
-        questions.push((Xt::Owner { from: u32_at(info, 0)?, to: u32_at(info, 4)? }, negated & USER != 0));
+        questions.push((
+            Xt::Owner {
+                from: u32_at(info, 0)?,
+                to: u32_at(info, 4)?,
+            },
+            negated & USER != 0,
+        ));
     }
     if asked & SOCKET != 0 {
         questions.push((Xt::Socket, negated & SOCKET != 0));
@@ -363,17 +454,28 @@ fn ipset(info: &[u8], revision: u32) -> Questions {
     const NEGATED: u8 = 1;
     const NO_EXCEPTIONS: u32 = 1 << 7;
     let index = u16_at(info, 0)?;
-    let [parts, flags] = *info.get(2..4)? else { return None };
+    let [parts, flags] = *info.get(2..4)? else {
+        return None;
+    };
     let counters: &[usize] = match revision {
         3 => &[8, 24],
         4 => &[16, 32],
         _ => &[],
     };
-    let counted = counters.iter().any(|at| info.get(*at).is_none_or(|kind| *kind != 0));
+    let counted = counters
+        .iter()
+        .any(|at| info.get(*at).is_none_or(|kind| *kind != 0));
     let wishes = if revision > 2 { u32_at(info, 40)? } else { 0 };
     if parts > 3 || flags & !0x0f != 0 || counted || wishes & NO_EXCEPTIONS != 0 {
         return None;
     }
     let sources = (1..=parts).map(|part| flags & (1 << part) != 0).collect();
-    Some(vec![(Xt::Set { index, name: String::new(), sources }, flags & NEGATED != 0)])
+    Some(vec![(
+        Xt::Set {
+            index,
+            name: String::new(),
+            sources,
+        },
+        flags & NEGATED != 0,
+    )])
 }

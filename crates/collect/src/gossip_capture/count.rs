@@ -59,12 +59,16 @@ impl Listened {
 
     /// Whether there is nothing more to be learnt.
     pub(super) fn proven(&self) -> bool {
-        self.refused || [&self.received, &self.sent].iter().all(|heard| heard.iter().any(Datagram::answers))
+        self.refused
+            || [&self.received, &self.sent]
+                .iter()
+                .all(|heard| heard.iter().any(Datagram::answers))
     }
 }
 
 fn put(heard: &mut Vec<Datagram>, datagram: Datagram) {
-    let again = |last: &Datagram| last.bytes == datagram.bytes && datagram.at - last.at < DUPLICATE_WINDOW;
+    let again =
+        |last: &Datagram| last.bytes == datagram.bytes && datagram.at - last.at < DUPLICATE_WINDOW;
     if !heard.last().is_some_and(again) {
         heard.push(datagram);
     }
@@ -91,16 +95,24 @@ pub(super) fn count(addr: IpAddr, listened: &Listened, until: Duration) -> PeerC
 
 /// How many of the questions have nothing behind them that could be an answer.
 fn left_open(asked: &[Datagram], back: &[Datagram], until: Duration) -> usize {
-    let within =
-        |from: Duration, time: Duration| move |one: &&Datagram| one.at > from && one.at <= from + time;
+    let within = |from: Duration, time: Duration| {
+        move |one: &&Datagram| one.at > from && one.at <= from + time
+    };
     // What is answered in turn was a question itself.
     let is_question = |one: &Datagram| {
-        !one.answers() && asked.iter().filter(within(one.at, AT_ONCE)).any(Datagram::answers)
+        !one.answers()
+            && asked
+                .iter()
+                .filter(within(one.at, AT_ONCE))
+                .any(Datagram::answers)
     };
     let open = |question: &&Datagram| {
         !question.answers()
             && question.at + PROBE_TIMEOUT <= until
-            && back.iter().filter(within(question.at, PROBE_TIMEOUT)).all(is_question)
+            && back
+                .iter()
+                .filter(within(question.at, PROBE_TIMEOUT))
+                .all(is_question)
     };
     asked.iter().filter(open).count()
 }

@@ -39,13 +39,24 @@ pub(super) fn read(packet: &[u8]) -> Option<Packet> {
         UDP => Content::Gossip(gossip(rest)?),
         ESP => Content::Esp,
         ICMP | ICMP_V6 => {
-            let unreachable = if protocol == ICMP { UNREACHABLE } else { UNREACHABLE_V6 };
-            let quotes = (*rest.first()? == unreachable).then(|| ip::read(rest.get(8..)?)).flatten();
-            let (sender, meant, _, quoted) = quotes.filter(|(_, _, protocol, _)| *protocol == UDP)?;
+            let unreachable = if protocol == ICMP {
+                UNREACHABLE
+            } else {
+                UNREACHABLE_V6
+            };
+            let quotes = (*rest.first()? == unreachable)
+                .then(|| ip::read(rest.get(8..)?))
+                .flatten();
+            let (sender, meant, _, quoted) =
+                quotes.filter(|(_, _, protocol, _)| *protocol == UDP)?;
             if word(quoted, 2)? != GOSSIP_PORT {
                 return None;
             }
-            return Some(Packet { from: meant, to: sender, content: Content::Refused });
+            return Some(Packet {
+                from: meant,
+                to: sender,
+                content: Content::Refused,
+            });
         }
         _ => return None,
     };
@@ -55,5 +66,8 @@ pub(super) fn read(packet: &[u8]) -> Option<Packet> {
 /// The length of a gossip packet in bytes.
 fn gossip(datagram: &[u8]) -> Option<u16> {
     let ports = [word(datagram, 0)?, word(datagram, 2)?];
-    ports.contains(&GOSSIP_PORT).then(|| word(datagram, 4)?.checked_sub(8)).flatten()
+    ports
+        .contains(&GOSSIP_PORT)
+        .then(|| word(datagram, 4)?.checked_sub(8))
+        .flatten()
 }

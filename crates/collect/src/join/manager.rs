@@ -39,7 +39,9 @@ pub async fn greet(addr: SocketAddr, deadline: Duration) -> TlsHandshake {
         Err(_) => return no_tls(timed_out()),
     };
     let (_, session) = stream.get_ref();
-    let protocol = session.alpn_protocol().map(|name| String::from_utf8_lossy(name).into_owned());
+    let protocol = session
+        .alpn_protocol()
+        .map(|name| String::from_utf8_lossy(name).into_owned());
     let server = session.peer_certificates().and_then(|chain| chain.first());
     let certificate = server.and_then(|der| certificate_of_der(der).ok());
     let root_ca = match timeout(deadline, root_ca(stream, addr)).await {
@@ -47,14 +49,20 @@ pub async fn greet(addr: SocketAddr, deadline: Duration) -> TlsHandshake {
         Ok(Err(what)) => RootCa::Unavailable { what },
         Err(_) => RootCa::Unavailable { what: timed_out() },
     };
-    TlsHandshake::Tls(Box::new(TlsAnswer { protocol, certificate, root_ca }))
+    TlsHandshake::Tls(Box::new(TlsAnswer {
+        protocol,
+        certificate,
+        root_ca,
+    }))
 }
 
 async fn handshake(addr: SocketAddr) -> Result<TlsStream<TcpStream>, String> {
     let mut config = accepting().map_err(|error| error.to_string())?;
     config.alpn_protocols = vec![b"h2".to_vec()];
     debug!("probe tls {addr}");
-    let stream = TcpStream::connect(addr).await.map_err(|error| error.to_string())?;
+    let stream = TcpStream::connect(addr)
+        .await
+        .map_err(|error| error.to_string())?;
     let connector = TlsConnector::from(Arc::new(config));
     connector
         .connect(ServerName::from(addr.ip()), stream)
@@ -71,7 +79,10 @@ async fn root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootC
         .body(Full::new(Bytes::from_static(EMPTY)))
         .map_err(|error| error.to_string())?;
     let exchange = async move {
-        let answer = sender.send_request(request).await.map_err(|error| innermost(&error).to_string())?;
+        let answer = sender
+            .send_request(request)
+            .await
+            .map_err(|error| innermost(&error).to_string())?;
         let (head, body) = answer.into_parts();
         let body = Limited::new(body, MAX_SIZE)
             .collect()
@@ -79,7 +90,13 @@ async fn root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootC
             .map_err(|error| innermost(error.as_ref()).to_string())?;
         // A gRPC answer without a message (trailers-only) has its trailers in the headers.
         let trailers = body.trailers().cloned().unwrap_or_default();
-        let trailer = |name| trailers.get(name).or_else(|| head.headers.get(name))?.to_str().ok();
+        let trailer = |name| {
+            trailers
+                .get(name)
+                .or_else(|| head.headers.get(name))?
+                .to_str()
+                .ok()
+        };
         match (trailer("grpc-status"), pem(&body.to_bytes())) {
             (Some("0"), Some(pem)) => Ok(returned(&pem)),
             (Some("0"), None) => Err("an answer without a certificate".to_owned()),
@@ -99,12 +116,17 @@ async fn root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootC
 
 fn returned(pem: &[u8]) -> RootCa {
     let digest = swarm_os::sha256::of(pem);
-    RootCa::Returned { certificate: certificate_of_pem(pem).ok(), digest }
+    RootCa::Returned {
+        certificate: certificate_of_pem(pem).ok(),
+        digest,
+    }
 }
 
 /// Field 1 of the protobuf message: after the gRPC header of five bytes, its tag and its length.
 fn pem(body: &[u8]) -> Option<Vec<u8>> {
-    let [0, _, _, _, _, 0x0a, message @ ..] = body else { return None };
+    let [0, _, _, _, _, 0x0a, message @ ..] = body else {
+        return None;
+    };
     let mut length = 0_usize;
     for (at, byte) in message.iter().enumerate().take(4) {
         length |= usize::from(byte & 0x7f) << (7 * at);

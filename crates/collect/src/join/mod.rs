@@ -38,19 +38,37 @@ impl fmt::Debug for Secret {
 }
 
 pub(super) async fn join(session: &Session) -> Vec<Artifact> {
-    let Some(target) = &session.options.join else { return Vec::new() };
+    let Some(target) = &session.options.join else {
+        return Vec::new();
+    };
     let named = with_port(&target.manager);
     let place = ArtifactLocation::of::<artifact::Join>(format!("the manager at {named}"));
     if let Some(why) = session.elsewhere() {
         return vec![place.unavailable(why)];
     }
-    let found = match tokio::net::lookup_host(&named).await.map(|mut addrs| addrs.next()) {
-        Ok(Some(addr)) => Resolution::Resolved(Box::new(probe(addr, session.options.probe_deadline).await)),
-        Ok(None) => Resolution::Unresolved { what: "the name has no address".into() },
-        Err(error) => Resolution::Unresolved { what: error.to_string() },
+    let found = match tokio::net::lookup_host(&named)
+        .await
+        .map(|mut addrs| addrs.next())
+    {
+        Ok(Some(addr)) => {
+            Resolution::Resolved(Box::new(probe(addr, session.options.probe_deadline).await))
+        }
+        Ok(None) => Resolution::Unresolved {
+            what: "the name has no address".into(),
+        },
+        Err(error) => Resolution::Unresolved {
+            what: error.to_string(),
+        },
     };
-    let token = target.token.as_ref().map(|token| swarm_facts::parse::token(token.0.trim()));
-    vec![place.collected_as_json(&Join { target: named, token, found })]
+    let token = target
+        .token
+        .as_ref()
+        .map(|token| swarm_facts::parse::token(token.0.trim()));
+    vec![place.collected_as_json(&Join {
+        target: named,
+        token,
+        found,
+    })]
 }
 
 /// The manager with its port, parsed as `docker swarm join` does.
@@ -76,12 +94,22 @@ async fn probe(addr: SocketAddr, deadline: Duration) -> Manager {
     if port == Outcome::Open && addr.port() != GOSSIP_PORT {
         greeting = Some(greet(addr, deadline * TLS_DEADLINES).await);
     }
-    Manager { addr, from, port, gossip, greeting }
+    Manager {
+        addr,
+        from,
+        port,
+        gossip,
+        greeting,
+    }
 }
 
 /// The source address that the kernel selects for packets to the manager. Sends nothing.
 async fn from(addr: SocketAddr) -> Option<IpAddr> {
-    let any: IpAddr = if addr.is_ipv4() { [0; 4].into() } else { [0; 16].into() };
+    let any: IpAddr = if addr.is_ipv4() {
+        [0; 4].into()
+    } else {
+        [0; 16].into()
+    };
     let socket = UdpSocket::bind((any, 0)).await.ok()?;
     socket.connect(addr).await.ok()?;
     socket.local_addr().ok().map(|local| local.ip())
@@ -108,7 +136,10 @@ mod tests {
 
     #[test]
     fn a_secret_is_not_printed() {
-        let target = Target { manager: "m1".into(), token: Some(Secret("SWMTKN-1-a-b".into())) };
+        let target = Target {
+            manager: "m1".into(),
+            token: Some(Secret("SWMTKN-1-a-b".into())),
+        };
         assert!(!format!("{target:?}").contains("SWMTKN"));
     }
 }

@@ -24,7 +24,9 @@ const QUERY_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Asks the embedded DNS server for the IPv4 addresses of all names at once, from the namespace of this thread.
 pub(crate) fn ask(names: &[String]) -> io::Result<Vec<DnsAnswer>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     runtime.block_on(async {
         let resolver = resolver().map_err(io::Error::other)?;
         Ok(join_all(names.iter().map(|name| answer(&resolver, name))).await)
@@ -34,7 +36,9 @@ pub(crate) fn ask(names: &[String]) -> io::Result<Vec<DnsAnswer>> {
 /// Connects to the TCP port of the embedded DNS server, from the namespace of this thread. Its NAT rules are set up
 /// together with those for UDP, and no upstream server is involved.
 pub(super) fn connect_embedded() -> io::Result<Outcome> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     Ok(runtime.block_on(tcp::connect((EMBEDDED, 53).into(), QUERY_TIMEOUT)))
 }
 
@@ -43,14 +47,19 @@ pub(super) fn probe_servers(addrs: &[IpAddr]) -> io::Result<Vec<NameServer>> {
     if addrs.is_empty() {
         return Ok(Vec::new());
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     runtime.block_on(async {
         let one = |addr: IpAddr| async move {
             let mut answer = probe_server(addr).await;
             if answer.is_err() {
                 answer = probe_server(addr).await;
             }
-            NameServer { addr, result: answer.map(drop) }
+            NameServer {
+                addr,
+                result: answer.map(drop),
+            }
         };
         Ok(join_all(addrs.iter().map(|addr| one(*addr))).await)
     })
@@ -73,7 +82,11 @@ pub(crate) async fn probe_server(addr: IpAddr) -> Result<ResponseCode, String> {
     match timeout(QUERY_TIMEOUT, exchange).await {
         Ok(Ok(code)) => Ok(code),
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!("{} within {} ms", DnsAnswer::SILENT, QUERY_TIMEOUT.as_millis())),
+        Err(_) => Err(format!(
+            "{} within {} ms",
+            DnsAnswer::SILENT,
+            QUERY_TIMEOUT.as_millis()
+        )),
     }
 }
 
@@ -81,7 +94,9 @@ pub(crate) async fn probe_server(addr: IpAddr) -> Result<ResponseCode, String> {
 const QUESTION: &[u8] = &[0x53, 0x44, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1];
 
 fn resolver() -> Result<TokioResolver, NetError> {
-    let config = ResolverConfig::from_name_servers(vec![NameServerConfig::udp_and_tcp(IpAddr::V4(EMBEDDED))]);
+    let config = ResolverConfig::from_name_servers(vec![NameServerConfig::udp_and_tcp(
+        IpAddr::V4(EMBEDDED),
+    )]);
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
     let options: &mut ResolverOpts = builder.options_mut();
     options.timeout = QUERY_TIMEOUT;
@@ -100,7 +115,11 @@ async fn answer(resolver: &TokioResolver, name: &str) -> DnsAnswer {
                 RData::A(addr) => Some(IpAddr::V4(addr.0)),
                 _ => None,
             };
-            let mut addrs: Vec<_> = lookup.answers().iter().filter_map(|record| addr(&record.data)).collect();
+            let mut addrs: Vec<_> = lookup
+                .answers()
+                .iter()
+                .filter_map(|record| addr(&record.data))
+                .collect();
             addrs.sort();
             Ok(addrs)
         }
@@ -117,7 +136,9 @@ async fn answer(resolver: &TokioResolver, name: &str) -> DnsAnswer {
 
 /// The name without a search list. Underscores are allowed: stack services have them.
 fn fqdn(name: &str) -> Result<Name, NetError> {
-    Ok(Name::from_labels(name.trim_end_matches('.').split('.').map(str::as_bytes))?)
+    Ok(Name::from_labels(
+        name.trim_end_matches('.').split('.').map(str::as_bytes),
+    )?)
 }
 
 /// The reason why there are no addresses: the response code, or the network error.
@@ -125,7 +146,13 @@ fn error_text(error: &NetError) -> String {
     let code = match error {
         NetError::Dns(DnsError::NoRecordsFound(none)) => none.response_code,
         NetError::Dns(DnsError::ResponseCode(code)) => *code,
-        NetError::Timeout => return format!("{} within {} ms", DnsAnswer::SILENT, QUERY_TIMEOUT.as_millis()),
+        NetError::Timeout => {
+            return format!(
+                "{} within {} ms",
+                DnsAnswer::SILENT,
+                QUERY_TIMEOUT.as_millis()
+            );
+        }
         NetError::Io(error) => return error.to_string(),
         error => return error.to_string(),
     };
@@ -152,7 +179,11 @@ mod tests {
         let question = Message::from_vec(question).unwrap();
         let query = question.queries[0].clone();
         let name = query.name().to_string();
-        let mut reply = Message::new(question.metadata.id, MessageType::Response, question.metadata.op_code);
+        let mut reply = Message::new(
+            question.metadata.id,
+            MessageType::Response,
+            question.metadata.op_code,
+        );
         reply.metadata.recursion_available = true;
         let addrs: Vec<[u8; 4]> = match name.as_str() {
             "web." => vec![[10, 0, 1, 9], [10, 0, 1, 2]],
@@ -173,7 +204,11 @@ mod tests {
             }
         };
         let record = |addr: [u8; 4]| {
-            Record::from_rdata(query.name().clone(), 600, RData::A(Ipv4Addr::from(addr).into()))
+            Record::from_rdata(
+                query.name().clone(),
+                600,
+                RData::A(Ipv4Addr::from(addr).into()),
+            )
         };
         reply.answers.extend(addrs.into_iter().map(record));
         reply.queries.push(query);
@@ -198,7 +233,9 @@ mod tests {
                 let mut question = vec![0; u16::from_be_bytes(length).into()];
                 stream.read_exact(&mut question).unwrap();
                 let reply = reply(&question, true).unwrap();
-                stream.write_all(&u16::try_from(reply.len()).unwrap().to_be_bytes()).unwrap();
+                stream
+                    .write_all(&u16::try_from(reply.len()).unwrap().to_be_bytes())
+                    .unwrap();
                 stream.write_all(&reply).unwrap();
             }
         });
@@ -206,7 +243,15 @@ mod tests {
 
     #[test]
     fn answers_of_every_kind_keep_the_order_of_the_questions() {
-        let names = ["web", "tasks.web", "unknown", "broken", "silent", "shop_web"].map(str::to_owned);
+        let names = [
+            "web",
+            "tasks.web",
+            "unknown",
+            "broken",
+            "silent",
+            "shop_web",
+        ]
+        .map(str::to_owned);
         let asked = names.clone();
         let answers = in_new_namespace(&[], move || {
             serve();
@@ -215,8 +260,17 @@ mod tests {
         let Some(answers) = answers else { return };
         let addr = |bytes: [u8; 4]| IpAddr::from(bytes);
         let results: Vec<_> = answers.iter().map(|answer| answer.result.clone()).collect();
-        assert_eq!(answers.iter().map(|answer| answer.name.clone()).collect::<Vec<_>>(), names);
-        assert_eq!(results[0], Ok(vec![addr([10, 0, 1, 2]), addr([10, 0, 1, 9])]));
+        assert_eq!(
+            answers
+                .iter()
+                .map(|answer| answer.name.clone())
+                .collect::<Vec<_>>(),
+            names
+        );
+        assert_eq!(
+            results[0],
+            Ok(vec![addr([10, 0, 1, 2]), addr([10, 0, 1, 9])])
+        );
         assert_eq!(results[1].as_ref().unwrap().len(), 200);
         assert_eq!(results[2], Err("NXDOMAIN".into()));
         assert_eq!(results[3], Err("SERVFAIL".into()));
@@ -226,7 +280,9 @@ mod tests {
 
     #[test]
     fn without_a_server_there_is_no_answer() {
-        let Some(answers) = in_new_namespace(&[], || ask(&["web".into()]).unwrap()) else { return };
+        let Some(answers) = in_new_namespace(&[], || ask(&["web".into()]).unwrap()) else {
+            return;
+        };
         assert_eq!(answers[0].result, Err("no answer within 700 ms".into()));
     }
 }

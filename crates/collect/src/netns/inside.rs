@@ -35,7 +35,11 @@ pub(super) fn examine(
     let process = match Process::open(container) {
         Ok(process) => process,
         Err(why) => {
-            return Inside { netns: Err(why.clone()), hosts: Err(why.clone()), resolv_conf: Err(why) };
+            return Inside {
+                netns: Err(why.clone()),
+                hosts: Err(why.clone()),
+                resolv_conf: Err(why),
+            };
         }
     };
     let hosts = process.file("etc/hosts");
@@ -45,18 +49,30 @@ pub(super) fn examine(
         Ok(Some(text)) => String::from_utf8_lossy(text).contains(&dns::EMBEDDED.to_string()),
         _ => true,
     };
-    let mut names = if has_embedded_dns { names(container) } else { Vec::new() };
+    let mut names = if has_embedded_dns {
+        names(container)
+    } else {
+        Vec::new()
+    };
     if has_embedded_dns && let Ok(Some(text)) = &hosts {
         names.extend(names_in_hosts(&String::from_utf8_lossy(text), &names));
     }
     names.retain(|name| !is_own_id(name, container));
-    let is_separate = container.attachments.iter().all(|attachment| attachment.name != "host");
+    let is_separate = container
+        .attachments
+        .iter()
+        .all(|attachment| attachment.name != "host");
     // Since 28.0 the engine asks the servers of the node from the node, and says so in a comment of this file.
-    let marks = resolv_conf.iter().flatten().map(|text| String::from_utf8_lossy(text)).collect::<String>();
+    let marks = resolv_conf
+        .iter()
+        .flatten()
+        .map(|text| String::from_utf8_lossy(text))
+        .collect::<String>();
     let forwards = has_embedded_dns && container.dns.is_empty();
     let forwarded = if forwards { upstream } else { &[] };
-    let (of_node, of_container): (Vec<IpAddr>, Vec<IpAddr>) =
-        forwarded.iter().partition(|addr| marks.contains(&format!("host({addr})")));
+    let (of_node, of_container): (Vec<IpAddr>, Vec<IpAddr>) = forwarded
+        .iter()
+        .partition(|addr| marks.contains(&format!("host({addr})")));
     let of_node = dns::probe_servers(&of_node);
     let netns = process.enter().and_then(|()| {
         let collect = || -> io::Result<Netns> {
@@ -69,14 +85,26 @@ pub(super) fn examine(
             } else {
                 Vec::new()
             };
-            let mut answers = if names.is_empty() { Vec::new() } else { dns::ask(&names)? };
+            let mut answers = if names.is_empty() {
+                Vec::new()
+            } else {
+                dns::ask(&names)?
+            };
             // One timeout is common on a busy node; two in a row are not.
             if !names.is_empty() && answers.iter().all(|answer| answer.result.is_err()) {
                 answers = dns::ask(&names)?;
             }
-            let servers = if has_embedded_dns { dns::probe_servers(&container.dns)? } else { Vec::new() };
+            let servers = if has_embedded_dns {
+                dns::probe_servers(&container.dns)?
+            } else {
+                Vec::new()
+            };
             let upstream = [of_node?, dns::probe_servers(&of_container)?].concat();
-            let resolver = if has_embedded_dns { Some(dns::connect_embedded()?) } else { None };
+            let resolver = if has_embedded_dns {
+                Some(dns::connect_embedded()?)
+            } else {
+                None
+            };
             let mut routes = netlink::main_table()?;
             routes.retain(|route| route.network.is_ipv4());
             let mut netns = Netns {
@@ -93,7 +121,8 @@ pub(super) fn examine(
                 stopped: process.is_stopped(),
             };
             if probe_vips {
-                netns.connects = vip_probe::connect_all(vip_probe::targets(&netns, &container.service_name))?;
+                netns.connects =
+                    vip_probe::connect_all(vip_probe::targets(&netns, &container.service_name))?;
             }
             Ok(netns)
         };
@@ -106,12 +135,19 @@ pub(super) fn examine(
         }
         Ok(netns)
     });
-    Inside { netns, hosts, resolv_conf }
+    Inside {
+        netns,
+        hosts,
+        resolv_conf,
+    }
 }
 
 /// Whether the engine has names for the container. It forwards other questions, and logs an error for each that gets no answer.
 pub(crate) fn knows_services(container: &Container) -> bool {
-    container.attachments.iter().any(|attachment| attachment.name != "ingress")
+    container
+        .attachments
+        .iter()
+        .any(|attachment| attachment.name != "ingress")
 }
 
 fn drops_dns(firewall: &Ruleset) -> bool {
@@ -128,7 +164,11 @@ pub(crate) fn is_own_id(name: &str, container: &Container) -> bool {
 fn names(container: &Container) -> Vec<String> {
     let service = &container.service_name;
     let mut names = Vec::new();
-    for name in [service.clone(), format!("tasks.{service}"), container.hostname.clone()] {
+    for name in [
+        service.clone(),
+        format!("tasks.{service}"),
+        container.hostname.clone(),
+    ] {
         let known = !service.is_empty() || name == container.hostname;
         if known && !name.is_empty() && !names.contains(&name) {
             names.push(name);
@@ -142,7 +182,9 @@ const MAX_HOSTS_NAMES: usize = 4;
 
 /// Names in the hosts file that may be services, each with its `tasks.NAME`.
 fn names_in_hosts(hosts: &str, known: &[String]) -> Vec<String> {
-    let lines = hosts.lines().map(|line| line.split('#').next().unwrap_or_default());
+    let lines = hosts
+        .lines()
+        .map(|line| line.split('#').next().unwrap_or_default());
     let entries = lines.flat_map(|line| line.split_whitespace().skip(1));
     let mut names: Vec<&str> = Vec::new();
     for name in entries {
@@ -156,7 +198,10 @@ fn names_in_hosts(hosts: &str, known: &[String]) -> Vec<String> {
             names.push(name);
         }
     }
-    names.into_iter().flat_map(|name| [name.to_owned(), format!("tasks.{name}")]).collect()
+    names
+        .into_iter()
+        .flat_map(|name| [name.to_owned(), format!("tasks.{name}")])
+        .collect()
 }
 
 /// A process by its directory in `/proc`. The open directory stays bound to this process: after its end reading
@@ -178,7 +223,11 @@ impl Process {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         let directory = open(format!("/proc/{pid}").as_str(), flags, Mode::empty())
             .map_err(|errno| why(&errno.into(), &format!("open /proc/{pid}")))?;
-        let process = Self { pid, directory, first_failure: OnceLock::new() };
+        let process = Self {
+            pid,
+            directory,
+            first_failure: OnceLock::new(),
+        };
         // A container without a separate cgroup still has its hosts file mounted from a directory with its id.
         for file in ["cgroup", "mountinfo"] {
             let text = process.read(file, OFlag::O_RDONLY)?;
@@ -192,8 +241,13 @@ impl Process {
     }
 
     fn open_at(&self, path: &str, flags: OFlag) -> Result<OwnedFd, GapReason> {
-        openat(&self.directory, path, flags | OFlag::O_CLOEXEC, Mode::empty())
-            .map_err(|errno| why(&errno.into(), &format!("open /proc/{}/{path}", self.pid)))
+        openat(
+            &self.directory,
+            path,
+            flags | OFlag::O_CLOEXEC,
+            Mode::empty(),
+        )
+        .map_err(|errno| why(&errno.into(), &format!("open /proc/{}/{path}", self.pid)))
     }
 
     fn read(&self, path: &str, flags: OFlag) -> Result<Vec<u8>, GapReason> {
@@ -205,7 +259,10 @@ impl Process {
     pub(crate) fn enter(&self) -> Result<(), GapReason> {
         let namespace = self.open_at("ns/net", OFlag::O_RDONLY)?;
         setns(namespace, CloneFlags::CLONE_NEWNET).map_err(|errno| {
-            why(&errno.into(), &format!("enter the network namespace of process {}", self.pid))
+            why(
+                &errno.into(),
+                &format!("enter the network namespace of process {}", self.pid),
+            )
         })
     }
 
@@ -213,7 +270,12 @@ impl Process {
     pub(crate) fn has_ended(&self) -> bool {
         // It loses its root first. A denial says nothing about its end.
         ["root", "ns/net"].into_iter().any(|link| {
-            let opened = openat(&self.directory, link, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty());
+            let opened = openat(
+                &self.directory,
+                link,
+                OFlag::O_PATH | OFlag::O_CLOEXEC,
+                Mode::empty(),
+            );
             matches!(opened, Err(nix::Error::ENOENT | nix::Error::ESRCH))
         })
     }
@@ -229,7 +291,8 @@ impl Process {
     }
 
     fn root(&self) -> Result<OwnedFd, GapReason> {
-        self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY).map_err(|why| self.note_failure(why))
+        self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY)
+            .map_err(|why| self.note_failure(why))
     }
 
     /// Opens a path of the container; `None` if there is no such file.
@@ -242,7 +305,11 @@ impl Process {
     }
 
     fn unreadable(&self, path: &Path, error: &io::Error) -> GapReason {
-        let doing = format!("read {} below /proc/{}/root", Path::new("/").join(path).display(), self.pid);
+        let doing = format!(
+            "read {} below /proc/{}/root",
+            Path::new("/").join(path).display(),
+            self.pid
+        );
         self.note_failure(why(error, &doing))
     }
 
@@ -258,10 +325,16 @@ impl Process {
     /// The IPv4 TCP sockets of its network namespace, as the kernel lists them.
     pub(crate) fn tcp_table(&self) -> String {
         // The kernel walks the table of the whole host for this file. A counter tells whether that is worth it.
-        let counters = self.read("net/netstat", OFlag::O_RDONLY).unwrap_or_default();
+        let counters = self
+            .read("net/netstat", OFlag::O_RDONLY)
+            .unwrap_or_default();
         let counters = String::from_utf8_lossy(&counters);
         let mut lines = counters.lines().map(str::split_whitespace);
-        let mut named = lines.next().into_iter().flatten().zip(lines.next().into_iter().flatten());
+        let mut named = lines
+            .next()
+            .into_iter()
+            .flatten()
+            .zip(lines.next().into_iter().flatten());
         if named.any(|counter| counter == ("TCPSynRetrans", "0")) {
             return String::new();
         }
@@ -280,19 +353,24 @@ impl Process {
 
     /// A folder of the container.
     pub(crate) fn folder(&self, folder: &Path) -> Option<OwnedFd> {
-        self.open_inside(folder, OFlag::O_PATH | OFlag::O_DIRECTORY).ok()?
+        self.open_inside(folder, OFlag::O_PATH | OFlag::O_DIRECTORY)
+            .ok()?
     }
 
     /// The first names in a folder of the container, sorted.
     pub(crate) fn list(&self, path: &Path, most: usize) -> Vec<String> {
-        let Some(folder) = self.folder(path) else { return Vec::new() };
+        let Some(folder) = self.folder(path) else {
+            return Vec::new();
+        };
         let entries = std::fs::read_dir(format!("/proc/self/fd/{}", folder.as_raw_fd()))
             .map_err(|error| self.unreadable(path, &error))
             .into_iter()
             .flatten()
             .flatten();
-        let mut names: Vec<String> =
-            entries.filter_map(|entry| entry.file_name().into_string().ok()).take(most).collect();
+        let mut names: Vec<String> = entries
+            .filter_map(|entry| entry.file_name().into_string().ok())
+            .take(most)
+            .collect();
         names.sort();
         names
     }
@@ -300,14 +378,19 @@ impl Process {
     /// Whether a signal has stopped the process.
     fn is_stopped(&self) -> bool {
         let status = self.read("status", OFlag::O_RDONLY).unwrap_or_default();
-        String::from_utf8_lossy(&status).lines().any(|line| line.starts_with("State:\tT"))
+        String::from_utf8_lossy(&status)
+            .lines()
+            .any(|line| line.starts_with("State:\tT"))
     }
 
     /// Files mounted into the container that have the extension of a configuration file.
     pub(crate) fn mounted_settings(&self) -> Vec<String> {
         let table = self.table("mountinfo");
         let points = table.lines().filter_map(|line| line.split(' ').nth(4));
-        points.filter(|path| swarm_facts::app::is_settings(path)).map(str::to_owned).collect()
+        points
+            .filter(|path| swarm_facts::app::is_settings(path))
+            .map(str::to_owned)
+            .collect()
     }
 
     /// The paths of its secrets and configs. The engine mounts each from a tmpfs, where its name is its id.
@@ -317,8 +400,11 @@ impl Process {
         let mut paths = Vec::new();
         for line in table.lines() {
             let mut fields = line.split(' ');
-            let Some((source, point)) = fields.nth(3).zip(fields.next()) else { continue };
-            let is_of_swarm = line.contains(" - tmpfs ") && source.trim_start_matches('/').len() == ID_LENGTH;
+            let Some((source, point)) = fields.nth(3).zip(fields.next()) else {
+                continue;
+            };
+            let is_of_swarm =
+                line.contains(" - tmpfs ") && source.trim_start_matches('/').len() == ID_LENGTH;
             // Compose mounts its secrets from any file system.
             if is_of_swarm || point.starts_with("/run/secrets/") {
                 paths.push(point.replace(r"\040", " "));
@@ -330,16 +416,29 @@ impl Process {
     /// The files and folders that are mounted into the container from local disks, without secrets and the engine's own files;
     /// each with whether its source was deleted.
     pub(crate) fn local_mounts(&self) -> Vec<(String, bool)> {
-        const OF_SYSTEM: &[&str] =
-            &["/proc", "/sys", "/dev", "/run", "/var/run", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
+        const OF_SYSTEM: &[&str] = &[
+            "/proc",
+            "/sys",
+            "/dev",
+            "/run",
+            "/var/run",
+            "/etc/hosts",
+            "/etc/hostname",
+            "/etc/resolv.conf",
+        ];
         // A server that is gone would block the read.
         const REMOTE: &[&str] = &["nfs", "cifs", "smb", "fuse", "ceph", "9p"];
         let table = self.table("mountinfo");
         let local = |line: &str| {
-            let (root, point, kind) =
-                (line.split(' ').nth(3)?, line.split(' ').nth(4)?, line.split_once(" - ")?.1);
+            let (root, point, kind) = (
+                line.split(' ').nth(3)?,
+                line.split(' ').nth(4)?,
+                line.split_once(" - ")?.1,
+            );
             let is_other = point == "/"
-                || OF_SYSTEM.iter().any(|folder| Path::new(point).starts_with(folder))
+                || OF_SYSTEM
+                    .iter()
+                    .any(|folder| Path::new(point).starts_with(folder))
                 || REMOTE.iter().any(|remote| kind.starts_with(remote));
             (!is_other).then(|| (point.to_owned(), root.ends_with("//deleted")))
         };
@@ -348,7 +447,10 @@ impl Process {
 
     /// When a file of the container was last written.
     pub(crate) fn modified(&self, path: &str) -> Option<swarm_facts::Timestamp> {
-        let file = File::from(self.open_inside(path.trim_start_matches('/').as_ref(), OFlag::O_PATH).ok()??);
+        let file = File::from(
+            self.open_inside(path.trim_start_matches('/').as_ref(), OFlag::O_PATH)
+                .ok()??,
+        );
         file.metadata().ok()?.modified().ok()?.try_into().ok()
     }
 
@@ -357,17 +459,24 @@ impl Process {
         let unreadable = |error: io::Error| self.unreadable(path.as_ref(), &error);
         // The path may be a FIFO: without O_NONBLOCK opening it would block permanently.
         let flags = OFlag::O_RDONLY | OFlag::O_NONBLOCK | OFlag::O_NOCTTY;
-        let Some(file) = self.open_inside(path.as_ref(), flags)?.map(File::from) else { return Ok(None) };
+        let Some(file) = self.open_inside(path.as_ref(), flags)?.map(File::from) else {
+            return Ok(None);
+        };
         let metadata = file.metadata().map_err(unreadable)?;
         if !metadata.is_file() {
-            return Err(GapReason::Malformed { line: 0, what: format!("/{path} is not a regular file") });
+            return Err(GapReason::Malformed {
+                line: 0,
+                what: format!("/{path} is not a regular file"),
+            });
         }
         if metadata.len() > MAX_BYTES {
             let what = format!("/{path} is larger than the 1 MiB that swarm-doctor reads");
             return Err(self.note_failure(GapReason::Undecidable { what }));
         }
         let mut content = Vec::new();
-        file.take(MAX_BYTES).read_to_end(&mut content).map_err(unreadable)?;
+        file.take(MAX_BYTES)
+            .read_to_end(&mut content)
+            .map_err(unreadable)?;
         Ok(Some(content))
     }
 }
@@ -380,8 +489,17 @@ mod tests {
     use swarm_facts::{Fact, FactGroup, Gap, Source};
 
     fn container(id: &str, pid: u32) -> Container {
-        let source = Source { need: FactGroup::TaskNetns, artifact: String::new(), origin: String::new() };
-        let gap = Gap { source, why: GapReason::NotAsked { reason: String::new() } };
+        let source = Source {
+            need: FactGroup::TaskNetns,
+            artifact: String::new(),
+            origin: String::new(),
+        };
+        let gap = Gap {
+            source,
+            why: GapReason::NotAsked {
+                reason: String::new(),
+            },
+        };
         Container {
             id: id.into(),
             name: String::new(),
@@ -419,8 +537,11 @@ mod tests {
         fs::create_dir_all(root.join("etc")).unwrap();
         let process = process(proc.path());
         assert_eq!(process.file("etc/hosts"), Ok(None));
-        for outside in ["/etc/hostname", "../../../../../../../etc/hostname", "/proc/self/root/etc/hostname"]
-        {
+        for outside in [
+            "/etc/hostname",
+            "../../../../../../../etc/hostname",
+            "/proc/self/root/etc/hostname",
+        ] {
             drop(fs::remove_file(root.join("etc/hosts")));
             symlink(outside, root.join("etc/hosts")).unwrap();
             assert_eq!(process.file("etc/hosts"), Ok(None), "{outside}");
@@ -428,7 +549,10 @@ mod tests {
         fs::write(root.join("etc/own"), "127.0.0.1 localhost\n").unwrap();
         fs::remove_file(root.join("etc/hosts")).unwrap();
         symlink("/etc/own", root.join("etc/hosts")).unwrap();
-        assert_eq!(process.file("etc/hosts"), Ok(Some(b"127.0.0.1 localhost\n".to_vec())));
+        assert_eq!(
+            process.file("etc/hosts"),
+            Ok(Some(b"127.0.0.1 localhost\n".to_vec()))
+        );
     }
 
     #[test]
@@ -438,17 +562,36 @@ mod tests {
         fs::create_dir_all(etc.join("hosts")).unwrap();
         nix::unistd::mkfifo(&etc.join("resolv.conf"), Mode::S_IRWXU).unwrap();
         let process = process(proc.path());
-        assert!(matches!(process.file("etc/hosts"), Err(GapReason::Malformed { .. })));
-        assert!(matches!(process.file("etc/resolv.conf"), Err(GapReason::Malformed { .. })));
+        assert!(matches!(
+            process.file("etc/hosts"),
+            Err(GapReason::Malformed { .. })
+        ));
+        assert!(matches!(
+            process.file("etc/resolv.conf"),
+            Err(GapReason::Malformed { .. })
+        ));
     }
 
     #[test]
     fn a_process_of_another_container_is_not_examined() {
-        let other =
-            examine(&container(&"0".repeat(64), std::process::id()), true, &[], firewall::Reader::default());
-        assert!(matches!(other.netns, Err(GapReason::Unreachable { .. })), "{:?}", other.netns);
+        let other = examine(
+            &container(&"0".repeat(64), std::process::id()),
+            true,
+            &[],
+            firewall::Reader::default(),
+        );
+        assert!(
+            matches!(other.netns, Err(GapReason::Unreachable { .. })),
+            "{:?}",
+            other.netns
+        );
         assert!(other.hosts.is_err());
-        let gone = examine(&container(&"0".repeat(64), 4_194_305), true, &[], firewall::Reader::default());
+        let gone = examine(
+            &container(&"0".repeat(64), 4_194_305),
+            true,
+            &[],
+            firewall::Reader::default(),
+        );
         assert!(gone.netns.is_err());
     }
 

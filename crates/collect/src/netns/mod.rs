@@ -31,8 +31,11 @@ const MAX_VIP_PROBES: usize = PARALLEL;
 const ASK_UPSTREAM: usize = 4;
 
 pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
-    let whole =
-        ArtifactLocation::new(FactGroup::TaskNetns, "tasks", "/proc/PID/ns/net of each task's container");
+    let whole = ArtifactLocation::new(
+        FactGroup::TaskNetns,
+        "tasks",
+        "/proc/PID/ns/net of each task's container",
+    );
     if let Some(why) = session.elsewhere() {
         return vec![whole.unavailable(why)];
     }
@@ -41,19 +44,32 @@ pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
         Fact::Seen(containers) => &containers.value,
         Fact::Unseen(gap) => return vec![whole.unavailable(gap.why.clone())],
     };
-    let running: Vec<_> = containers.iter().filter(|container| container.pid != 0).cloned().collect();
+    let running: Vec<_> = containers
+        .iter()
+        .filter(|container| container.pid != 0)
+        .cloned()
+        .collect();
     let running = vip_probes_first(running);
     let upstream = Arc::new(upstream_servers(session).await);
-    let reason = format!("{MAX_CONTAINERS} of {} task containers were examined", running.len());
+    let reason = format!(
+        "{MAX_CONTAINERS} of {} task containers were examined",
+        running.len()
+    );
     let examine = |(at, (container, probe_vips)): (usize, (Container, bool))| {
         let skipped = match () {
-            () if at >= MAX_CONTAINERS => Some(GapReason::NotAsked { reason: reason.clone() }),
-            () if Instant::now() > until => {
-                Some(GapReason::TimedOut { after_ms: super::millis(session.options.deadline) })
-            }
+            () if at >= MAX_CONTAINERS => Some(GapReason::NotAsked {
+                reason: reason.clone(),
+            }),
+            () if Instant::now() > until => Some(GapReason::TimedOut {
+                after_ms: super::millis(session.options.deadline),
+            }),
             () => None,
         };
-        let upstream = if at < ASK_UPSTREAM { Arc::clone(&upstream) } else { Arc::default() };
+        let upstream = if at < ASK_UPSTREAM {
+            Arc::clone(&upstream)
+        } else {
+            Arc::default()
+        };
         async move {
             match skipped {
                 Some(why) => Places::new(&container).unavailable(&why),
@@ -61,24 +77,44 @@ pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
             }
         }
     };
-    let artifacts = stream::iter(running.into_iter().enumerate()).map(examine).buffered(PARALLEL);
-    artifacts.collect::<Vec<_>>().await.into_iter().flatten().collect()
+    let artifacts = stream::iter(running.into_iter().enumerate())
+        .map(examine)
+        .buffered(PARALLEL);
+    artifacts
+        .collect::<Vec<_>>()
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// The DNS servers to which the embedded one forwards questions, where the service configures none. Those on a loopback address of
 /// the node are asked from there, and not from inside the container.
 pub(crate) async fn upstream_servers(session: &Session) -> Vec<IpAddr> {
     let daemon_json = session.fact::<artifact::DaemonJson>().await;
-    let configured =
-        daemon_json.get().ok().and_then(|file| file.value.as_ref()?.key("dns")?.as_array().cloned());
-    let configured = configured.iter().flatten().filter_map(|server| server.as_str()?.parse().ok());
+    let configured = daemon_json
+        .get()
+        .ok()
+        .and_then(|file| file.value.as_ref()?.key("dns")?.as_array().cloned());
+    let configured = configured
+        .iter()
+        .flatten()
+        .filter_map(|server| server.as_str()?.parse().ok());
     let mut servers: Vec<IpAddr> = configured.collect();
     if servers.is_empty()
         && let Ok(file) = session.fact::<artifact::ResolvConf>().await.get()
     {
-        servers = file.servers.iter().filter_map(|server| server.parse().ok()).collect();
+        servers = file
+            .servers
+            .iter()
+            .filter_map(|server| server.parse().ok())
+            .collect();
     }
-    if servers.iter().any(IpAddr::is_loopback) { Vec::new() } else { servers }
+    if servers.iter().any(IpAddr::is_loopback) {
+        Vec::new()
+    } else {
+        servers
+    }
 }
 
 /// The containers, each with whether it probes the VIP of its service: the first one of each service, up to the
@@ -88,7 +124,8 @@ fn vip_probes_first(containers: Vec<Container>) -> Vec<(Container, bool)> {
     let mut ordered: Vec<_> = containers
         .into_iter()
         .map(|container| {
-            let probe_vips = services.len() < MAX_VIP_PROBES && services.insert(container.service.clone());
+            let probe_vips =
+                services.len() < MAX_VIP_PROBES && services.insert(container.service.clone());
             (container, probe_vips)
         })
         .collect();
@@ -108,7 +145,11 @@ impl Places {
         let short: String = container.id.as_str().chars().take(12).collect();
         let place = |file: &str, origin: &str| {
             let origin = format!("{origin} in container {short}");
-            ArtifactLocation::new(FactGroup::TaskNetns, artifact::in_task(&container.id, file), origin)
+            ArtifactLocation::new(
+                FactGroup::TaskNetns,
+                artifact::in_task(&container.id, file),
+                origin,
+            )
         };
         Self {
             netns: place("netns.json", "the network namespace"),
@@ -118,7 +159,9 @@ impl Places {
     }
 
     fn unavailable(self, why: &GapReason) -> Vec<Artifact> {
-        [self.netns, self.hosts, self.resolv_conf].map(|place| place.unavailable(why.clone())).into()
+        [self.netns, self.hosts, self.resolv_conf]
+            .map(|place| place.unavailable(why.clone()))
+            .into()
     }
 }
 
@@ -132,17 +175,29 @@ async fn examine_container(
     let id = container.id.clone();
     let rules = super::firewall::Reader::of(session).await;
     let inside =
-        match spawn_detached(move || Ok(inside::examine(&container, probe_vips, &upstream, rules))).await {
+        match spawn_detached(move || Ok(inside::examine(&container, probe_vips, &upstream, rules)))
+            .await
+        {
             Ok(inside) => inside,
             Err(why) => return places.unavailable(&why),
         };
-    let Inside { netns, hosts, resolv_conf } = inside;
+    let Inside {
+        netns,
+        hosts,
+        resolv_conf,
+    } = inside;
     let netns = match netns {
         Ok(netns) => places.netns.collected_as_json(&netns),
         Err(why) => places.netns.unavailable(why),
     };
     let hosts = file(session, places.hosts, id.as_str(), "/etc/hosts", hosts);
-    let resolv_conf = file(session, places.resolv_conf, id.as_str(), "/etc/resolv.conf", resolv_conf);
+    let resolv_conf = file(
+        session,
+        places.resolv_conf,
+        id.as_str(),
+        "/etc/resolv.conf",
+        resolv_conf,
+    );
     let (hosts, resolv_conf) = join(hosts, resolv_conf).await;
     vec![netns, hosts, resolv_conf]
 }

@@ -24,7 +24,10 @@ pub(super) fn targets(netns: &Netns, service: &str) -> Vec<SocketAddr> {
     if service.is_empty() || vips.is_empty() {
         return Vec::new();
     }
-    let listening = netns.listeners.iter().filter(|l| l.protocol == Protocol::Tcp && !l.addr.is_loopback());
+    let listening = netns
+        .listeners
+        .iter()
+        .filter(|l| l.protocol == Protocol::Tcp && !l.addr.is_loopback());
     let ports: BTreeSet<u16> = listening.map(|listener| listener.port).collect();
     let tasks = netns.addresses_of(&format!("tasks.{service}"));
     let repeated = vips.iter().flat_map(|addr| [addr; VIP_ATTEMPTS]);
@@ -39,12 +42,19 @@ pub(crate) fn connect_all(targets: Vec<SocketAddr>) -> io::Result<Vec<Connect>> 
     if targets.is_empty() {
         return Ok(Vec::new());
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     let one = |target: SocketAddr| async move {
         let began = Instant::now();
         let outcome = tcp::connect(target, CONNECT_TIMEOUT).await;
         let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
-        Connect { addr: target.ip(), port: target.port(), outcome, took_us }
+        Connect {
+            addr: target.ip(),
+            port: target.port(),
+            outcome,
+            took_us,
+        }
     };
     Ok(runtime.block_on(join_all(targets.into_iter().map(one))))
 }
@@ -57,7 +67,11 @@ mod tests {
 
     fn answer(name: &str, addrs: &[&str]) -> DnsAnswer {
         let addrs = addrs.iter().map(|addr| addr.parse().unwrap()).collect();
-        DnsAnswer { name: name.into(), result: Ok(addrs), took_us: 0 }
+        DnsAnswer {
+            name: name.into(),
+            result: Ok(addrs),
+            took_us: 0,
+        }
     }
 
     fn listener(addr: &str, port: u16) -> Listener {
@@ -74,17 +88,34 @@ mod tests {
     fn netns(web: &[&str], tasks: &[&str]) -> Netns {
         Netns {
             answers: vec![answer("web", web), answer("tasks.web", tasks)],
-            listeners: vec![listener("::", 8080), listener("127.0.0.11", 40000), listener("0.0.0.0", 8080)],
+            listeners: vec![
+                listener("::", 8080),
+                listener("127.0.0.11", 40000),
+                listener("0.0.0.0", 8080),
+            ],
             ..Netns::default()
         }
     }
 
     #[test]
     fn each_vip_is_tried_several_times_and_each_task_once() {
-        let targets = |netns| targets(&netns, "web").iter().map(ToString::to_string).collect::<Vec<_>>();
+        let targets = |netns| {
+            targets(&netns, "web")
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+        };
         // The name has task addresses as well if the hostname is the service name.
         let mixed = targets(netns(&["10.0.1.2", "10.0.1.3"], &["10.0.1.3"]));
-        assert_eq!(mixed, ["10.0.1.2:8080", "10.0.1.2:8080", "10.0.1.2:8080", "10.0.1.3:8080"]);
+        assert_eq!(
+            mixed,
+            [
+                "10.0.1.2:8080",
+                "10.0.1.2:8080",
+                "10.0.1.2:8080",
+                "10.0.1.3:8080"
+            ]
+        );
         let dnsrr = targets(netns(&["10.0.1.3", "10.0.1.4"], &["10.0.1.3", "10.0.1.4"]));
         assert!(dnsrr.is_empty(), "{dnsrr:?}");
     }

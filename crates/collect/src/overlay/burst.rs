@@ -30,17 +30,27 @@ const MAX_THREADS: usize = 4;
 ///
 /// The kernel bridges, filters and encapsulates a packet in the thread that sends it, so many peers are divided among threads.
 /// They inherit the network namespace of this one.
-pub(super) fn measure(peers: &mut [Peer], answers_tcp: impl Fn(Ipv4Addr) -> bool + Sync) -> io::Result<()> {
-    let threads = thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS);
+pub(super) fn measure(
+    peers: &mut [Peer],
+    answers_tcp: impl Fn(Ipv4Addr) -> bool + Sync,
+) -> io::Result<()> {
+    let threads = thread::available_parallelism()
+        .map_or(1, usize::from)
+        .min(MAX_THREADS);
     let group = burst_group(peers.len());
     let measure = &|part: &mut [Peer]| measure_part(part, group, &answers_tcp);
     let mut parts = peers.chunks_mut(peers.len().div_ceil(threads).max(PEERS_PER_THREAD));
-    let Some(first) = parts.next() else { return Ok(()) };
+    let Some(first) = parts.next() else {
+        return Ok(());
+    };
     thread::scope(|scope| {
-        let others = parts.map(|part| thread::Builder::new().spawn_scoped(scope, move || measure(part)));
+        let others =
+            parts.map(|part| thread::Builder::new().spawn_scoped(scope, move || measure(part)));
         let others = others.collect::<io::Result<Vec<_>>>()?;
         measure(first)?;
-        others.into_iter().try_for_each(|other| other.join().unwrap_or_else(|panic| resume_unwind(panic)))
+        others
+            .into_iter()
+            .try_for_each(|other| other.join().unwrap_or_else(|panic| resume_unwind(panic)))
     })
 }
 
@@ -48,9 +58,14 @@ pub(super) fn measure(peers: &mut [Peer], answers_tcp: impl Fn(Ipv4Addr) -> bool
 ///
 /// Where echoes are lost, a second burst shows whether the endpoint is still there: one whose engine stopped in the middle
 /// of the first has no loss to report.
-fn measure_part(peers: &mut [Peer], group: u32, answers_tcp: impl Fn(Ipv4Addr) -> bool) -> io::Result<()> {
-    let answering: Vec<usize> =
-        (0..peers.len()).filter(|at| peers.get(*at).is_some_and(Peer::answers)).collect();
+fn measure_part(
+    peers: &mut [Peer],
+    group: u32,
+    answers_tcp: impl Fn(Ipv4Addr) -> bool,
+) -> io::Result<()> {
+    let answering: Vec<usize> = (0..peers.len())
+        .filter(|at| peers.get(*at).is_some_and(Peer::answers))
+        .collect();
     if answering.is_empty() {
         return Ok(());
     }
@@ -59,8 +74,11 @@ fn measure_part(peers: &mut [Peer], group: u32, answers_tcp: impl Fn(Ipv4Addr) -
     let mut syns = Syns::new(peers.len());
     let mut burst = |to: &[usize]| send(&mut socket, peers, to, group, &mut syns, &answers_tcp);
     let mut times = burst(&answering)?;
-    let lossy: Vec<usize> =
-        answering.iter().copied().filter(|at| times.get(at).is_some_and(|it| it.contains(&None))).collect();
+    let lossy: Vec<usize> = answering
+        .iter()
+        .copied()
+        .filter(|at| times.get(at).is_some_and(|it| it.contains(&None)))
+        .collect();
     if !lossy.is_empty() {
         for (at, more) in burst(&lossy)? {
             if more.iter().any(Option::is_some) {
@@ -70,15 +88,32 @@ fn measure_part(peers: &mut [Peer], group: u32, answers_tcp: impl Fn(Ipv4Addr) -
             }
         }
     }
-    let is_slow = |at: &usize| !lossy.contains(at) && times.get(at).is_some_and(|it| Burst::of(it).is_slow());
+    let is_slow =
+        |at: &usize| !lossy.contains(at) && times.get(at).is_some_and(|it| Burst::of(it).is_slow());
     let slow: Vec<usize> = answering.into_iter().filter(is_slow).collect();
-    let again = if slow.is_empty() { BTreeMap::new() } else { burst(&slow)? };
+    let again = if slow.is_empty() {
+        BTreeMap::new()
+    } else {
+        burst(&slow)?
+    };
     for (at, times) in times {
-        let Some(peer) = peers.get_mut(at) else { continue };
+        let Some(peer) = peers.get_mut(at) else {
+            continue;
+        };
         let first = Burst::of(&times);
-        peer.burst = Some(again.get(&at).map_or(first, |again| first.or_faster(Burst::of(again))));
+        peer.burst = Some(
+            again
+                .get(&at)
+                .map_or(first, |again| first.or_faster(Burst::of(again))),
+        );
         if answers_tcp(peer.endpoint) {
-            peer.tcp = Some(syns.outcomes.get(at).cloned().flatten().unwrap_or(Outcome::Filtered));
+            peer.tcp = Some(
+                syns.outcomes
+                    .get(at)
+                    .cloned()
+                    .flatten()
+                    .unwrap_or(Outcome::Filtered),
+            );
         }
     }
     Ok(())
@@ -112,7 +147,12 @@ fn send(
         let from = requests.len();
         for at in to {
             let Some(peer) = peers.get(*at) else { continue };
-            requests.push(Request { node: *at, to: peer.endpoint, size: SMALL, echo: None });
+            requests.push(Request {
+                node: *at,
+                to: peer.endpoint,
+                size: SMALL,
+                echo: None,
+            });
             if SYN_AT.contains(&round) && answers_tcp(peer.endpoint) {
                 syns.send(*at, peer.endpoint);
             }
@@ -123,7 +163,11 @@ fn send(
             continue;
         }
         // The time that sending took is part of the interval.
-        let until = if last { Instant::now() + timeout } else { began + BURST_INTERVAL };
+        let until = if last {
+            Instant::now() + timeout
+        } else {
+            began + BURST_INTERVAL
+        };
         socket.receive(&mut sent, &mut requests, until)?;
         // Replies that are all there leave time until the next round.
         if !last {
@@ -138,17 +182,23 @@ fn send(
     }
     let mut times: BTreeMap<usize, Vec<Option<u64>>> = BTreeMap::new();
     for request in requests {
-        times.entry(request.node).or_default().push(match request.echo {
-            Some(Echo::Answered { took_us }) => Some(took_us),
-            _ => None,
-        });
+        times
+            .entry(request.node)
+            .or_default()
+            .push(match request.echo {
+                Some(Echo::Answered { took_us }) => Some(took_us),
+                _ => None,
+            });
     }
     Ok(times)
 }
 
 impl Syns {
     fn new(peers: usize) -> Self {
-        Self { open: Vec::new(), outcomes: vec![None; peers] }
+        Self {
+            open: Vec::new(),
+            outcomes: vec![None; peers],
+        }
     }
 
     /// Sends a SYN to a peer that has not answered one yet.
@@ -162,8 +212,11 @@ impl Syns {
     }
 
     fn collect(&mut self) {
-        let answered: Vec<_> =
-            self.open.iter().filter_map(|(at, socket)| Some((*at, outcome_of(socket)?))).collect();
+        let answered: Vec<_> = self
+            .open
+            .iter()
+            .filter_map(|(at, socket)| Some((*at, outcome_of(socket)?)))
+            .collect();
         for (at, outcome) in answered {
             self.set(at, outcome);
         }
@@ -171,7 +224,9 @@ impl Syns {
 
     /// Whether a peer has not answered yet.
     fn is_waiting(&self) -> bool {
-        self.open.iter().any(|(at, _)| self.outcomes.get(*at) == Some(&None))
+        self.open
+            .iter()
+            .any(|(at, _)| self.outcomes.get(*at) == Some(&None))
     }
 
     fn set(&mut self, at: usize, outcome: Outcome) {
@@ -198,7 +253,9 @@ fn connect(addr: Ipv4Addr) -> Result<Socket, Outcome> {
 /// The answer to a SYN; `None` if none arrived yet.
 fn outcome_of(socket: &Socket) -> Option<Outcome> {
     match socket.take_error() {
-        Ok(Some(error)) => Some(crate::probe::outcome(error.raw_os_error().unwrap_or(libc::EIO))),
+        Ok(Some(error)) => Some(crate::probe::outcome(
+            error.raw_os_error().unwrap_or(libc::EIO),
+        )),
         Ok(None) => socket.peer_addr().is_ok().then_some(Outcome::Open),
         Err(_) => None,
     }
@@ -237,10 +294,17 @@ mod tests {
 
     #[test]
     fn a_healthy_path_loses_nothing_and_answers_the_syn() {
-        let Some((peer, took)) = measured(&[]) else { return };
+        let Some((peer, took)) = measured(&[]) else {
+            return;
+        };
         let burst = peer.burst.unwrap();
         assert_eq!((burst.sent, burst.received), (10, 10));
-        assert_eq!(peer.tcp, Some(Outcome::Refused { errno: libc::ECONNREFUSED }));
+        assert_eq!(
+            peer.tcp,
+            Some(Outcome::Refused {
+                errno: libc::ECONNREFUSED
+            })
+        );
         assert!(took < Duration::from_secs(2), "{took:?}");
     }
 
@@ -251,7 +315,9 @@ mod tests {
             "nft add chain inet t in { type filter hook input priority 0 ; }",
             "nft add rule inet t in icmp type echo-request numgen inc mod 2 == 0 drop",
         ];
-        let Some((peer, _)) = measured(commands) else { return };
+        let Some((peer, _)) = measured(commands) else {
+            return;
+        };
         let burst = peer.burst.unwrap();
         assert_eq!((burst.sent, burst.received), (20, 10));
     }
@@ -270,7 +336,10 @@ mod tests {
         });
         let Some(peers) = measured else { return };
         let lossy = peers.iter().filter(|peer| peer.burst.unwrap().lost() > 0);
-        assert_eq!(lossy.map(|peer| peer.endpoint).collect::<Vec<_>>(), [Ipv4Addr::new(127, 0, 0, 200)]);
+        assert_eq!(
+            lossy.map(|peer| peer.endpoint).collect::<Vec<_>>(),
+            [Ipv4Addr::new(127, 0, 0, 200)]
+        );
     }
 
     #[test]
@@ -281,7 +350,9 @@ mod tests {
             "nft add rule inet t in icmp type echo-request limit rate 1/hour burst 3 packets accept",
             "nft add rule inet t in icmp type echo-request drop",
         ];
-        let Some((peer, _)) = measured(commands) else { return };
+        let Some((peer, _)) = measured(commands) else {
+            return;
+        };
         assert_eq!((peer.burst, peer.tcp), (None, None));
     }
 
@@ -292,7 +363,9 @@ mod tests {
             "nft add chain inet t in { type filter hook input priority 0 ; }",
             "nft add rule inet t in tcp dport 1 drop",
         ];
-        let Some((peer, _)) = measured(commands) else { return };
+        let Some((peer, _)) = measured(commands) else {
+            return;
+        };
         assert_eq!(peer.burst.unwrap().received, 10);
         assert_eq!(peer.tcp, Some(Outcome::Filtered));
         assert!(peer.drops_tcp_only());

@@ -46,11 +46,16 @@ impl Capture {
         encapsulation: Encapsulation,
         echo: u16,
     ) -> BTreeMap<IpAddr, Counts> {
-        let mut counts: BTreeMap<IpAddr, Counts> =
-            nodes.iter().take(MAX_NODES).map(|node| (IpAddr::V4(*node), Counts::default())).collect();
+        let mut counts: BTreeMap<IpAddr, Counts> = nodes
+            .iter()
+            .take(MAX_NODES)
+            .map(|node| (IpAddr::V4(*node), Counts::default()))
+            .collect();
         let mut packet = vec![0; SNAP.into()];
         while let Ok(size) = self.0.recv(&mut packet) {
-            let Some((from, to, protocol, content)) = packet.get(..size).and_then(ip::read) else { continue };
+            let Some((from, to, protocol, content)) = packet.get(..size).and_then(ip::read) else {
+                continue;
+            };
             if !belongs_to(encapsulation, protocol, content) {
                 continue;
             }
@@ -69,9 +74,11 @@ fn belongs_to(encapsulation: Encapsulation, protocol: u8, content: &[u8]) -> boo
     match encapsulation {
         Encapsulation::Esp => protocol == ESP,
         Encapsulation::Vxlan { port, vni } => {
-            let number = content
-                .get(12..15)
-                .map(|bytes| bytes.iter().fold(0, |sum, byte| sum << 8 | u32::from(*byte)));
+            let number = content.get(12..15).map(|bytes| {
+                bytes
+                    .iter()
+                    .fold(0, |sum, byte| sum << 8 | u32::from(*byte))
+            });
             protocol == UDP && word(content, 2) == Some(port) && number == Some(vni)
         }
     }
@@ -97,11 +104,21 @@ fn program(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> Vec<SockFilter> 
         May(u32),
     }
     use Step::{Do, May, Must};
-    let mut steps = vec![Do(bpf::byte(0)), Do(bpf::high_nibble()), Must(0x40), Do(bpf::byte(9))];
+    let mut steps = vec![
+        Do(bpf::byte(0)),
+        Do(bpf::high_nibble()),
+        Must(0x40),
+        Do(bpf::byte(9)),
+    ];
     match encapsulation {
         Encapsulation::Esp => steps.push(Must(ESP.into())),
         Encapsulation::Vxlan { port, .. } => {
-            steps.extend([Must(UDP.into()), Do(bpf::header()), Do(bpf::word_behind(2)), Must(port.into())]);
+            steps.extend([
+                Must(UDP.into()),
+                Do(bpf::header()),
+                Do(bpf::word_behind(2)),
+                Must(port.into()),
+            ]);
         }
     }
     for at in [12, 16] {
@@ -126,7 +143,10 @@ mod tests {
     fn captures_the_packets_of_one_overlay_in_both_directions() {
         let counts = in_new_namespace(&[], || {
             let (node, other) = (Ipv4Addr::new(127, 0, 0, 2), Ipv4Addr::new(127, 0, 0, 3));
-            let encapsulation = Encapsulation::Vxlan { port: 4789, vni: 4097 };
+            let encapsulation = Encapsulation::Vxlan {
+                port: 4789,
+                vni: 4097,
+            };
             let capture = Capture::start(&[node], encapsulation).unwrap();
             let send = |from: Ipv4Addr, to: Ipv4Addr, port: u16, vni: u8| {
                 let socket = UdpSocket::bind((from, 0)).unwrap();
@@ -134,7 +154,9 @@ mod tests {
                 let mut packet = vec![8, 0, 0, 0, 0, 16, vni, 0];
                 // An echo reply with our identifier, in Ethernet and IP.
                 packet.extend([0; 14]);
-                packet.extend([0x45, 0, 0, 28, 0, 0, 0, 0, 64, 1, 0, 0, 10, 0, 0, 3, 10, 0, 0, 2]);
+                packet.extend([
+                    0x45, 0, 0, 28, 0, 0, 0, 0, 64, 1, 0, 0, 10, 0, 0, 3, 10, 0, 0, 2,
+                ]);
                 packet.extend([0, 0, 0, 0, 0x12, 0x34, 0, 1]);
                 socket.send_to(&packet, (to, port)).unwrap();
             };
@@ -149,7 +171,11 @@ mod tests {
         let Some(counts) = counts else { return };
         // A packet on the loopback interface is captured twice, outgoing and incoming.
         let captured = &counts[&IpAddr::from([127, 0, 0, 2])];
-        assert_eq!((captured.sent, captured.received, captured.answers), (2, 2, 2), "{counts:?}");
+        assert_eq!(
+            (captured.sent, captured.received, captured.answers),
+            (2, 2, 2),
+            "{counts:?}"
+        );
         assert_eq!(counts.len(), 1);
     }
 }

@@ -57,7 +57,13 @@ pub(super) fn probe(
     encapsulation: Encapsulation,
     underlay: &mut Underlay,
 ) -> io::Result<Vec<Peer>> {
-    probe_with(&mut IcmpSocket::open()?, nodes, mtu, encapsulation, underlay)
+    probe_with(
+        &mut IcmpSocket::open()?,
+        nodes,
+        mtu,
+        encapsulation,
+        underlay,
+    )
 }
 
 /// The network namespace of the VXLAN packets.
@@ -69,7 +75,10 @@ pub(super) struct Underlay {
 impl Underlay {
     /// The network namespace of this thread.
     pub(super) fn here() -> io::Result<Self> {
-        Ok(Self { socket: IcmpSocket::open()?, namespace: File::open("/proc/thread-self/ns/net")? })
+        Ok(Self {
+            socket: IcmpSocket::open()?,
+            namespace: File::open("/proc/thread-self/ns/net")?,
+        })
     }
 
     /// Starts to capture the packets of these nodes; `None` without nodes, or without the privilege.
@@ -83,7 +92,13 @@ impl Underlay {
             setns(&self.namespace, CloneFlags::CLONE_NEWNET).ok()?;
             Capture::start(nodes, encapsulation).ok()
         };
-        thread::scope(|scope| thread::Builder::new().spawn_scoped(scope, open).ok()?.join().ok()?)
+        thread::scope(|scope| {
+            thread::Builder::new()
+                .spawn_scoped(scope, open)
+                .ok()?
+                .join()
+                .ok()?
+        })
     }
 }
 
@@ -103,12 +118,22 @@ fn probe_with(
     underlay: &mut Underlay,
 ) -> io::Result<Vec<Peer>> {
     let first = |endpoints: &Vec<Endpoint>| endpoints.first().cloned();
-    let mut peers: Vec<(Endpoint, Peer)> =
-        nodes.iter().filter_map(first).map(|endpoint| (endpoint.clone(), peer(&endpoint))).collect();
+    let mut peers: Vec<(Endpoint, Peer)> = nodes
+        .iter()
+        .filter_map(first)
+        .map(|endpoint| (endpoint.clone(), peer(&endpoint)))
+        .collect();
     let mut requests: Vec<_> = peers
         .iter()
         .enumerate()
-        .flat_map(|(node, (to, _))| [SMALL, mtu].map(|size| Request { node, to: to.addr, size, echo: None }))
+        .flat_map(|(node, (to, _))| {
+            [SMALL, mtu].map(|size| Request {
+                node,
+                to: to.addr,
+                size,
+                echo: None,
+            })
+        })
         .collect();
     let mut sent = socket.send(&mut requests, 0);
     socket.receive(&mut sent, &mut requests, Instant::now() + TIMEOUT)?;
@@ -117,7 +142,14 @@ fn probe_with(
     let mut again = Vec::new();
     let mut below = Vec::new();
     for (node, (endpoint, peer)) in peers.iter_mut().enumerate() {
-        let mut send = |to: &Endpoint, size| again.push(Request { node, to: to.addr, size, echo: None });
+        let mut send = |to: &Endpoint, size| {
+            again.push(Request {
+                node,
+                to: to.addr,
+                size,
+                echo: None,
+            })
+        };
         if peer.small == Echo::Lost {
             if let Some(other) = nodes.get(node).and_then(|endpoints| endpoints.last()) {
                 (peer.endpoint, peer.mac) = (other.addr, mac(&other.mac));
@@ -126,12 +158,19 @@ fn probe_with(
             send(endpoint, SMALL);
             send(endpoint, mtu);
             if let IpAddr::V4(to) = peer.node {
-                below.push(Request { node, to, size: SMALL, echo: None });
+                below.push(Request {
+                    node,
+                    to,
+                    size: SMALL,
+                    echo: None,
+                });
             }
         } else if peer.full == Echo::Lost {
             send(endpoint, mtu);
             let sizes = MTUS.iter().map(|mtu| mtu - overhead(encapsulation));
-            sizes.filter(|size| *size < mtu).for_each(|size| send(endpoint, size));
+            sizes
+                .filter(|size| *size < mtu)
+                .for_each(|size| send(endpoint, size));
         }
     }
     let silent: Vec<Ipv4Addr> = below.iter().map(|request| request.to).collect();
@@ -148,11 +187,17 @@ fn probe_with(
     record(second, mtu, &mut peers);
     record_late(first, mtu, nodes, &mut peers);
     // The replies arrived during the second attempt.
-    underlay.socket.receive(&mut sent_below, &mut below, Instant::now() + TIMEOUT / 10)?;
-    let counts =
-        capture.map(|capture| capture.counts(&silent, encapsulation, socket.identifier)).unwrap_or_default();
+    underlay
+        .socket
+        .receive(&mut sent_below, &mut below, Instant::now() + TIMEOUT / 10)?;
+    let counts = capture
+        .map(|capture| capture.counts(&silent, encapsulation, socket.identifier))
+        .unwrap_or_default();
     for request in below {
-        if let Some((_, peer)) = peers.get_mut(request.node).filter(|(_, peer)| peer.small == Echo::Lost) {
+        if let Some((_, peer)) = peers
+            .get_mut(request.node)
+            .filter(|(_, peer)| peer.small == Echo::Lost)
+        {
             peer.underlay = Some(request.echo.unwrap_or(Echo::Lost));
             peer.capture = counts.get(&peer.node).copied();
         }
@@ -177,7 +222,11 @@ fn peer(endpoint: &Endpoint) -> Peer {
 }
 
 fn mac(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":")
+    bytes
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect::<Vec<_>>()
+        .join(":")
 }
 
 /// Counts the packets sent to each node.
@@ -192,7 +241,9 @@ fn count(requests: &[Request], peers: &mut [(Endpoint, Peer)]) {
 /// Records the results.
 fn record(requests: &[Request], mtu: u32, peers: &mut [(Endpoint, Peer)]) {
     for request in requests {
-        let Some((_, peer)) = peers.get_mut(request.node) else { continue };
+        let Some((_, peer)) = peers.get_mut(request.node) else {
+            continue;
+        };
         let echo = request.echo.clone().unwrap_or(Echo::Lost);
         match request.size {
             SMALL => peer.small = echo,
@@ -203,13 +254,25 @@ fn record(requests: &[Request], mtu: u32, peers: &mut [(Endpoint, Peer)]) {
 }
 
 /// Records replies to the first attempt of nodes that answered nothing later. They come from the first endpoint of the node.
-fn record_late(requests: &[Request], mtu: u32, nodes: &[Vec<Endpoint>], peers: &mut [(Endpoint, Peer)]) {
+fn record_late(
+    requests: &[Request],
+    mtu: u32,
+    nodes: &[Vec<Endpoint>],
+    peers: &mut [(Endpoint, Peer)],
+) {
     for request in requests {
-        let Some((endpoint, peer)) = peers.get_mut(request.node) else { continue };
-        let Some(echo @ Echo::Answered { .. }) = &request.echo else { continue };
+        let Some((endpoint, peer)) = peers.get_mut(request.node) else {
+            continue;
+        };
+        let Some(echo @ Echo::Answered { .. }) = &request.echo else {
+            continue;
+        };
         if request.size == SMALL && peer.small == Echo::Lost {
             peer.small = echo.clone();
-            if let Some(first) = nodes.get(request.node).and_then(|endpoints| endpoints.first()) {
+            if let Some(first) = nodes
+                .get(request.node)
+                .and_then(|endpoints| endpoints.first())
+            {
                 (peer.endpoint, peer.mac) = (first.addr, mac(&first.mac));
                 *endpoint = first.clone();
             }
@@ -242,7 +305,11 @@ impl IcmpSocket {
         let socket = UdpSocket::from(socket);
         socket.set_write_timeout(Some(TIMEOUT))?;
         let identifier = u16::try_from(gettid().as_raw() & 0xffff).unwrap_or_default();
-        Ok(Self { socket, identifier, sequence: 0 })
+        Ok(Self {
+            socket,
+            identifier,
+            sequence: 0,
+        })
     }
 
     /// Lets the kernel drop all packets without the identifier of this socket, also ICMP errors. A raw socket gets a copy of
@@ -276,7 +343,12 @@ impl IcmpSocket {
     /// The size of the next packet, and when the kernel received it: the wait of this thread for CPU time is no latency.
     fn read(&self, into: &mut [u8], flags: MsgFlags) -> nix::Result<(usize, Instant)> {
         let (mut buffers, mut control) = ([io::IoSliceMut::new(into)], nix::cmsg_space!(TimeSpec));
-        let message = recvmsg::<()>(self.socket.as_raw_fd(), &mut buffers, Some(&mut control), flags)?;
+        let message = recvmsg::<()>(
+            self.socket.as_raw_fd(),
+            &mut buffers,
+            Some(&mut control),
+            flags,
+        )?;
         let now = Instant::now();
         let arrived = message.cmsgs()?.find_map(|control| match control {
             ControlMessageOwned::ScmTimestampns(at) => {
@@ -299,7 +371,11 @@ impl IcmpSocket {
         let mut late = 0..BUFFER / datagram.len();
         while !open.is_empty() {
             let left = until.saturating_duration_since(Instant::now());
-            let flags = if left.is_zero() { MsgFlags::MSG_DONTWAIT } else { MsgFlags::empty() };
+            let flags = if left.is_zero() {
+                MsgFlags::MSG_DONTWAIT
+            } else {
+                MsgFlags::empty()
+            };
             if !left.is_zero() {
                 self.socket.set_read_timeout(Some(left))?;
             } else if late.next().is_none() {
@@ -310,11 +386,17 @@ impl IcmpSocket {
                 Err(Errno::EINTR) => continue,
                 Err(_) => break,
             };
-            let Some(answer) = datagram.get(..size).and_then(|bytes| answer(bytes, self.identifier)) else {
+            let Some(answer) = datagram
+                .get(..size)
+                .and_then(|bytes| answer(bytes, self.identifier))
+            else {
                 continue;
             };
-            let Some((at, sent)) = open.remove(&(answer.of, answer.sequence)) else { continue };
-            let took_us = u64::try_from(arrived.duration_since(sent).as_micros()).unwrap_or(u64::MAX);
+            let Some((at, sent)) = open.remove(&(answer.of, answer.sequence)) else {
+                continue;
+            };
+            let took_us =
+                u64::try_from(arrived.duration_since(sent).as_micros()).unwrap_or(u64::MAX);
             if let Some(request) = requests.get_mut(at) {
                 request.echo = Some(match answer.reply {
                     Reply::Echo => Echo::Answered { took_us },
@@ -343,7 +425,9 @@ fn request(identifier: u16, sequence: u16, size: u32) -> Vec<u8> {
     packet.extend(sequence.to_be_bytes());
     packet.resize(8 + content, 0);
     // The payload is zero, so the checksum is that of the header.
-    let sum: u32 = [0x0800, u32::from(identifier), u32::from(sequence)].iter().sum();
+    let sum: u32 = [0x0800, u32::from(identifier), u32::from(sequence)]
+        .iter()
+        .sum();
     let folded = (sum & 0xffff) + (sum >> 16);
     let sum = !u16::try_from((folded & 0xffff) + (folded >> 16)).unwrap_or_default();
     if let Some(place) = packet.get_mut(2..4) {
@@ -374,7 +458,11 @@ fn answer(packet: &[u8], identifier: u16) -> Option<Answer> {
     match icmp.first()? {
         0 => {
             let sequence = ours(icmp, identifier)?;
-            Some(Answer { of: source, sequence, reply: Reply::Echo })
+            Some(Answer {
+                of: source,
+                sequence,
+                reply: Reply::Echo,
+            })
         }
         3 => {
             let (_, of, _, quoted) = ip::read(icmp.get(8..)?)?;
@@ -383,10 +471,16 @@ fn answer(packet: &[u8], identifier: u16) -> Option<Answer> {
                 return None;
             }
             let reply = match icmp.get(1)? {
-                4 => Reply::TooBig { mtu: word(icmp, 6)?.into() },
+                4 => Reply::TooBig {
+                    mtu: word(icmp, 6)?.into(),
+                },
                 _ => Reply::Error,
             };
-            Some(Answer { of, sequence, reply })
+            Some(Answer {
+                of,
+                sequence,
+                reply,
+            })
         }
         _ => None,
     }
@@ -394,7 +488,9 @@ fn answer(packet: &[u8], identifier: u16) -> Option<Answer> {
 
 /// The sequence number of an echo, if it is ours.
 fn ours(icmp: &[u8], identifier: u16) -> Option<u16> {
-    (word(icmp, 4)? == identifier).then(|| word(icmp, 6)).flatten()
+    (word(icmp, 4)? == identifier)
+        .then(|| word(icmp, 6))
+        .flatten()
 }
 
 #[cfg(test)]

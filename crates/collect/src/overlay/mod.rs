@@ -37,8 +37,9 @@ const MAX_OVERLAYS: usize = 8;
 const MAX_NODES: [usize; 2] = [256, 32];
 
 pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
-    let place =
-        ArtifactLocation::of::<artifact::Overlays>("netlink and ICMP echoes in the overlays' namespaces");
+    let place = ArtifactLocation::of::<artifact::Overlays>(
+        "netlink and ICMP echoes in the overlays' namespaces",
+    );
     if let Some(why) = session.elsewhere() {
         return vec![place.unavailable(why)];
     }
@@ -53,7 +54,11 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
     };
     let containers = session.fact::<artifact::Containers>().await.items();
     // Only of a large swarm the nodes to probe are chosen, which needs the node list.
-    let peers = networks.iter().filter_map(|network| network.peers.as_ref()).map(Vec::len).max();
+    let peers = networks
+        .iter()
+        .filter_map(|network| network.peers.as_ref())
+        .map(Vec::len)
+        .max();
     let skipped = match peers {
         Some(peers) if swarm_facts::is_probed_whole(peers) => BTreeSet::new(),
         _ => session.not_probed().await,
@@ -112,8 +117,12 @@ pub(super) async fn engine_namespaces(session: &Session) -> Vec<Artifact> {
 /// The overlays on which this node has an endpoint: the ingress network first, then encrypted ones.
 fn here(networks: &[Network]) -> Vec<Network> {
     let of_swarm = |network: &&Network| network.driver == "overlay" && network.scope == "swarm";
-    let mut here: Vec<_> =
-        networks.iter().filter(of_swarm).filter(|network| !network.endpoints.is_empty()).cloned().collect();
+    let mut here: Vec<_> = networks
+        .iter()
+        .filter(of_swarm)
+        .filter(|network| !network.endpoints.is_empty())
+        .cloned()
+        .collect();
     here.sort_by_key(|network| (!network.ingress, !network.encrypted));
     here
 }
@@ -200,7 +209,10 @@ impl Paths {
             let (number, start) = name.split_once('-')?;
             (start.len() >= 8 && id.starts_with(start)).then(|| number.parse::<u64>().ok())?
         };
-        let overlay = names.iter().filter_map(|(name, path)| Some((generation(name)?, path))).max();
+        let overlay = names
+            .iter()
+            .filter_map(|(name, path)| Some((generation(name)?, path)))
+            .max();
         let missing = |what: &str| GapReason::Unreachable {
             what: format!("{what} of {} has no namespace", network.name),
         };
@@ -209,10 +221,15 @@ impl Paths {
             if network.ingress {
                 return name == "ingress_sbox";
             }
-            name.strip_prefix("lb_").is_some_and(|start| start.len() >= 8 && id.starts_with(start))
+            name.strip_prefix("lb_")
+                .is_some_and(|start| start.len() >= 8 && id.starts_with(start))
         };
         let on_it = |container: &&Container| {
-            container.pid != 0 && container.attachments.iter().any(|at| at.network == network.id)
+            container.pid != 0
+                && container
+                    .attachments
+                    .iter()
+                    .any(|at| at.network == network.id)
         };
         let inside = match names.iter().find(|(name, _)| balancer(name)) {
             Some((_, path)) => Inside::Sandbox(path.clone()),
@@ -222,7 +239,11 @@ impl Paths {
             },
         };
         let ingress = network.ingress.then(|| IngressEndpoints::new(network));
-        Ok(Self { overlay, inside, ingress })
+        Ok(Self {
+            overlay,
+            inside,
+            ingress,
+        })
     }
 
     /// Reads the tables of the overlay and probes the other nodes. This thread stays in a namespace of the overlay.
@@ -239,11 +260,19 @@ impl Paths {
         let mut underlay = echo::Underlay::here().map_err(sending)?;
         enter(&overlay)?;
 
-        let Tables { device, endpoints, mut unforwarded } = read_tables()?;
+        let Tables {
+            device,
+            endpoints,
+            mut unforwarded,
+        } = read_tables()?;
         enter_inside()?;
-        let links = netlink::links().map_err(|error| why(&error, "read the interfaces of the overlay"))?;
-        let mtu =
-            endpoints.iter().filter_map(|endpoint| mtu_towards(endpoint, &links)).min().unwrap_or_default();
+        let links =
+            netlink::links().map_err(|error| why(&error, "read the interfaces of the overlay"))?;
+        let mtu = endpoints
+            .iter()
+            .filter_map(|endpoint| mtu_towards(endpoint, &links))
+            .min()
+            .unwrap_or_default();
         let mut nodes: BTreeMap<IpAddr, Vec<Endpoint>> = BTreeMap::new();
         for endpoint in endpoints {
             if mtu_towards(&endpoint, &links).is_some() && !skipped.contains(&endpoint.node) {
@@ -252,11 +281,17 @@ impl Paths {
         }
 
         // The endpoints that answer a SYN to a closed port with a reset; `None` for all. They answer everything, so they are probed first.
-        let answering: Option<BTreeSet<IpAddr>> = self
-            .ingress
-            .as_ref()
-            .map(|known| nodes.values().filter_map(|node| known.balancer(node)).collect::<BTreeSet<_>>());
-        let answers_tcp = |addr: Ipv4Addr| answering.as_ref().is_none_or(|some| some.contains(&addr.into()));
+        let answering: Option<BTreeSet<IpAddr>> = self.ingress.as_ref().map(|known| {
+            nodes
+                .values()
+                .filter_map(|node| known.balancer(node))
+                .collect::<BTreeSet<_>>()
+        });
+        let answers_tcp = |addr: Ipv4Addr| {
+            answering
+                .as_ref()
+                .is_none_or(|some| some.contains(&addr.into()))
+        };
         for endpoints in nodes.values_mut() {
             endpoints.sort_by_cached_key(|endpoint| !answers_tcp(endpoint.addr));
         }
@@ -265,7 +300,10 @@ impl Paths {
         let encapsulation = if encrypted {
             capture::Encapsulation::Esp
         } else {
-            capture::Encapsulation::Vxlan { port: device.port, vni: device.vni }
+            capture::Encapsulation::Vxlan {
+                port: device.port,
+                vni: device.vni,
+            }
         };
         let mut peers = echo::probe(&nodes, mtu, encapsulation, &mut underlay).map_err(sending)?;
         if !unforwarded.is_empty() || peers.iter().any(|peer| !peer.small.answered()) {
@@ -283,7 +321,14 @@ impl Paths {
             enter_inside()?;
             burst::measure(&mut peers, answers_tcp).map_err(sending)?;
         }
-        Ok(DataPlane { vni: device.vni, port: device.port, mtu, peers, not_probed, unforwarded })
+        Ok(DataPlane {
+            vni: device.vni,
+            port: device.port,
+            mtu,
+            peers,
+            not_probed,
+            unforwarded,
+        })
     }
 }
 
@@ -321,7 +366,12 @@ fn read_tables() -> Result<Tables, GapReason> {
 /// The MTU of the interface in whose subnet an endpoint is; `None` if it is in none.
 fn mtu_towards(endpoint: &Endpoint, links: &[Interface]) -> Option<u32> {
     let covers = |own: &Address| own.prefix < 32 && own.covers(endpoint.addr.into());
-    Some(links.iter().find(|link| link.addresses.iter().any(covers))?.mtu)
+    Some(
+        links
+            .iter()
+            .find(|link| link.addresses.iter().any(covers))?
+            .mtu,
+    )
 }
 
 #[cfg(test)]
@@ -329,16 +379,30 @@ mod tests {
     use super::*;
 
     fn network(id: &str, ingress: bool) -> Network {
-        Network { id: id.into(), name: "app".into(), ingress, ..Network::default() }
+        Network {
+            id: id.into(),
+            name: "app".into(),
+            ingress,
+            ..Network::default()
+        }
     }
 
     fn named(names: &[&str]) -> BTreeMap<String, PathBuf> {
-        names.iter().map(|name| ((*name).to_owned(), PathBuf::from(name))).collect()
+        names
+            .iter()
+            .map(|name| ((*name).to_owned(), PathBuf::from(name)))
+            .collect()
     }
 
     #[test]
     fn finds_the_newest_namespace_of_an_overlay_and_an_endpoint_on_it() {
-        let names = named(&["1-n0cy2s4t6b", "10-n0cy2s4t6", "9-n0cy2s4t6b", "2618fe4e0258", "lb_n0cy2s4t6"]);
+        let names = named(&[
+            "1-n0cy2s4t6b",
+            "10-n0cy2s4t6",
+            "9-n0cy2s4t6b",
+            "2618fe4e0258",
+            "lb_n0cy2s4t6",
+        ]);
         let paths = Paths::new(&network("n0cy2s4t6bzrciq8pjw8jwqh6", false), &names, &[]).unwrap();
         assert_eq!(paths.overlay, Path::new("10-n0cy2s4t6"));
         assert!(matches!(paths.inside, Inside::Sandbox(path) if path == Path::new("lb_n0cy2s4t6")));
@@ -347,12 +411,19 @@ mod tests {
     #[test]
     fn reports_what_has_no_namespace() {
         let of = |names: &[&str], ingress| {
-            Paths::new(&network("n0cy2s4t6bzrciq8pjw8jwqh6", ingress), &named(names), &[])
-                .err()
-                .unwrap()
-                .to_string()
+            Paths::new(
+                &network("n0cy2s4t6bzrciq8pjw8jwqh6", ingress),
+                &named(names),
+                &[],
+            )
+            .err()
+            .unwrap()
+            .to_string()
         };
-        assert_eq!(of(&["ingress_sbox"], true), "unreachable: the bridge of app has no namespace");
+        assert_eq!(
+            of(&["ingress_sbox"], true),
+            "unreachable: the bridge of app has no namespace"
+        );
         assert_eq!(
             of(&["1-n0cy2s4t6b", "ingress_sbox"], false),
             "unreachable: an endpoint of app has no namespace"

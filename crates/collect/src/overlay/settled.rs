@@ -28,7 +28,10 @@ pub(super) async fn confirm(
     match inspect(session, network).await {
         Some(later) if still_lists(&later, &lacking) => Ok(plane),
         _ => Err(GapReason::Undecidable {
-            what: format!("the endpoints of {} may have changed while it was probed", network.name),
+            what: format!(
+                "the endpoints of {} may have changed while it was probed",
+                network.name
+            ),
         }),
     }
 }
@@ -41,14 +44,19 @@ fn without_entry<'a>(
 ) -> Vec<&'a EndpointRecord> {
     let records = network.records.as_deref().unwrap_or_default();
     // The load balancers of all nodes have the same name, so only a container shows which node this is.
-    let local = records
-        .iter()
-        .find(|record| !record.name.ends_with("-endpoint") && network.endpoints.contains(&record.name));
+    let local = records.iter().find(|record| {
+        !record.name.ends_with("-endpoint") && network.endpoints.contains(&record.name)
+    });
     let here = local.and_then(|record| record.host);
     let lacks_entry = |node: IpAddr| {
-        Some(node) != here && !skipped.contains(&node) && plane.peers.iter().all(|peer| peer.node != node)
+        Some(node) != here
+            && !skipped.contains(&node)
+            && plane.peers.iter().all(|peer| peer.node != node)
     };
-    records.iter().filter(|record| record.host.is_some_and(lacks_entry)).collect()
+    records
+        .iter()
+        .filter(|record| record.host.is_some_and(lacks_entry))
+        .collect()
 }
 
 fn still_lists(network: &Network, records: &[&EndpointRecord]) -> bool {
@@ -60,7 +68,10 @@ fn still_lists(network: &Network, records: &[&EndpointRecord]) -> bool {
 async fn inspect(session: &Session, network: &Network) -> Option<Network> {
     let path = format!("/networks/{}?verbose=true", network.id);
     let answer = session.engine().await.ok()?.json(&path);
-    let answer = tokio::time::timeout(session.options.deadline / 4, answer).await.ok()?.ok()?;
+    let answer = tokio::time::timeout(session.options.deadline / 4, answer)
+        .await
+        .ok()?
+        .ok()?;
     swarm_facts::parse::inspected_network(&answer)
 }
 
@@ -81,15 +92,31 @@ mod tests {
             records: Some(records.to_vec()),
             ..Network::default()
         };
-        let records =
-            [record("web", 1), record("app-endpoint", 1), record("app-endpoint", 2), record("db", 2)];
-        let plane =
-            DataPlane { vni: 4097, port: 4789, mtu: 1450, peers: vec![], not_probed: 0, unforwarded: vec![] };
+        let records = [
+            record("web", 1),
+            record("app-endpoint", 1),
+            record("app-endpoint", 2),
+            record("db", 2),
+        ];
+        let plane = DataPlane {
+            vni: 4097,
+            port: 4789,
+            mtu: 1450,
+            peers: vec![],
+            not_probed: 0,
+            unforwarded: vec![],
+        };
         let before = network(&records);
         let lacking = without_entry(&before, &plane, &BTreeSet::new());
         assert_eq!(lacking, [&records[2], &records[3]]);
         assert!(still_lists(&before, &lacking));
         assert!(!still_lists(&network(&records[..3]), &lacking));
-        assert!(!still_lists(&Network { endpoints: vec![], ..before.clone() }, &lacking));
+        assert!(!still_lists(
+            &Network {
+                endpoints: vec![],
+                ..before.clone()
+            },
+            &lacking
+        ));
     }
 }

@@ -38,9 +38,13 @@ pub(super) struct Tables {
 pub(super) fn read() -> io::Result<Tables> {
     let devices = devices()?;
     let device = devices.values().next();
-    let device =
-        device.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the namespace has no VXLAN device"))?;
-    let device = Device { name: device.name.clone(), ..*device };
+    let device = device.ok_or_else(|| {
+        io::Error::new(io::ErrorKind::NotFound, "the namespace has no VXLAN device")
+    })?;
+    let device = Device {
+        name: device.name.clone(),
+        ..*device
+    };
     let remote: BTreeMap<Vec<u8>, IpAddr> = entries(AddressFamily::Bridge)?
         .into_iter()
         .filter(|entry| devices.contains_key(&entry.header.ifindex))
@@ -51,9 +55,15 @@ pub(super) fn read() -> io::Result<Tables> {
         .collect();
     let (mut endpoints, mut unforwarded) = (Vec::new(), Vec::new());
     for entry in entries(AddressFamily::Inet)? {
-        let Some((NeighbourAddress::Inet(addr), mac)) = pair(&entry) else { continue };
+        let Some((NeighbourAddress::Inet(addr), mac)) = pair(&entry) else {
+            continue;
+        };
         match remote.get(&mac) {
-            Some(node) => endpoints.push(Endpoint { node: *node, addr: *addr, mac }),
+            Some(node) => endpoints.push(Endpoint {
+                node: *node,
+                addr: *addr,
+                mac,
+            }),
             None if devices.contains_key(&entry.header.ifindex) => unforwarded.push(*addr),
             None => {}
         }
@@ -61,27 +71,42 @@ pub(super) fn read() -> io::Result<Tables> {
     unforwarded.sort();
     endpoints.sort();
     endpoints.dedup();
-    Ok(Tables { device, endpoints, unforwarded })
+    Ok(Tables {
+        device,
+        endpoints,
+        unforwarded,
+    })
 }
 
 /// The VXLAN devices of the network namespace of this thread, by index.
 pub(super) fn devices() -> io::Result<BTreeMap<u32, Device>> {
     let mut devices = BTreeMap::new();
     for link in link_messages()? {
-        let vxlan = link.attributes.iter().find_map(|attribute| match attribute {
-            LinkAttribute::LinkInfo(infos) => infos.iter().find_map(|info| match info {
-                LinkInfo::Data(InfoData::Vxlan(vxlan)) => Some(vxlan),
+        let vxlan = link
+            .attributes
+            .iter()
+            .find_map(|attribute| match attribute {
+                LinkAttribute::LinkInfo(infos) => infos.iter().find_map(|info| match info {
+                    LinkInfo::Data(InfoData::Vxlan(vxlan)) => Some(vxlan),
+                    _ => None,
+                }),
                 _ => None,
-            }),
-            _ => None,
-        });
+            });
         let Some(vxlan) = vxlan else { continue };
-        let name = link.attributes.iter().find_map(|attribute| match attribute {
-            LinkAttribute::IfName(name) => Some(name.clone()),
-            _ => None,
-        });
+        let name = link
+            .attributes
+            .iter()
+            .find_map(|attribute| match attribute {
+                LinkAttribute::IfName(name) => Some(name.clone()),
+                _ => None,
+            });
         let up = link.header.flags.contains(LinkFlags::Up);
-        let mut device = Device { name: name.unwrap_or_default(), vni: 0, port: 0, up };
+        let mut device = Device {
+            name: name.unwrap_or_default(),
+            vni: 0,
+            port: 0,
+            up,
+        };
         for info in vxlan {
             match info {
                 InfoVxlan::Id(vni) => device.vni = *vni,
@@ -107,14 +132,20 @@ fn entries(family: AddressFamily) -> io::Result<Vec<NeighbourMessage>> {
 
 /// The address and the MAC address of an entry, if it has both.
 fn pair(entry: &NeighbourMessage) -> Option<(&NeighbourAddress, Vec<u8>)> {
-    let addr = entry.attributes.iter().find_map(|attribute| match attribute {
-        NeighbourAttribute::Destination(addr) => Some(addr),
-        _ => None,
-    })?;
-    let mac = entry.attributes.iter().find_map(|attribute| match attribute {
-        NeighbourAttribute::LinkLayerAddress(mac) => Some(mac.clone()),
-        _ => None,
-    })?;
+    let addr = entry
+        .attributes
+        .iter()
+        .find_map(|attribute| match attribute {
+            NeighbourAttribute::Destination(addr) => Some(addr),
+            _ => None,
+        })?;
+    let mac = entry
+        .attributes
+        .iter()
+        .find_map(|attribute| match attribute {
+            NeighbourAttribute::LinkLayerAddress(mac) => Some(mac.clone()),
+            _ => None,
+        })?;
     Some((addr, mac))
 }
 

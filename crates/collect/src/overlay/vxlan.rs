@@ -9,7 +9,9 @@ use std::thread;
 use std::time::Duration;
 use swarm_facts::GapReason;
 use swarm_facts::host::Interface;
-use swarm_facts::overlay::{EngineNamespaces, FilteredOverlay, IdleInterface, NarrowInterface, VxlanDevice};
+use swarm_facts::overlay::{
+    EngineNamespaces, FilteredOverlay, IdleInterface, NarrowInterface, VxlanDevice,
+};
 
 /// The maximum number of namespaces that are read.
 const MAX_NAMESPACES: usize = 512;
@@ -36,12 +38,23 @@ pub(super) fn read_all(
     }
 
     // When its last task ends, an overlay loses its device, and a moment later its namespace.
-    let has_device =
-        |name: &String| found.vxlans.iter().any(|it| it.up && it.namespace.as_ref() == Some(name));
-    if namespaces.keys().any(|name| is_overlay(name) && !has_device(name)) {
+    let has_device = |name: &String| {
+        found
+            .vxlans
+            .iter()
+            .any(|it| it.up && it.namespace.as_ref() == Some(name))
+    };
+    if namespaces
+        .keys()
+        .any(|name| is_overlay(name) && !has_device(name))
+    {
         thread::sleep(SET_UP);
     }
-    found.names = namespaces.iter().filter(|(_, path)| path.exists()).map(|(name, _)| name.clone()).collect();
+    found.names = namespaces
+        .iter()
+        .filter(|(_, path)| path.exists())
+        .map(|(name, _)| name.clone())
+        .collect();
     Ok(found)
 }
 
@@ -53,7 +66,10 @@ fn read_overlay(
 ) -> Result<(), GapReason> {
     let read = || match netlink::links() {
         Ok(links) => Ok((idle(namespace, &links), narrow(namespace, &links))),
-        Err(error) => Err(why(&error, "read the interfaces of an overlay over netlink")),
+        Err(error) => Err(why(
+            &error,
+            "read the interfaces of an overlay over netlink",
+        )),
     };
     let (mut idle, mut narrow) = read()?;
     if !idle.is_empty() || !narrow.is_empty() {
@@ -69,13 +85,18 @@ fn read_overlay(
     let firewall = sees_bridge.then(|| rules.filters()).flatten();
     found
         .filtered
-        .extend(firewall.map(|firewall| FilteredOverlay { namespace: namespace.to_owned(), firewall }));
+        .extend(firewall.map(|firewall| FilteredOverlay {
+            namespace: namespace.to_owned(),
+            firewall,
+        }));
     Ok(())
 }
 
 /// Its name is `1-` and the start of the network's ID. Other namespaces belong to containers and load balancers.
 fn is_overlay(namespace: &str) -> bool {
-    namespace.split_once('-').is_some_and(|(number, _)| number.parse::<u32>().is_ok())
+    namespace
+        .split_once('-')
+        .is_some_and(|(number, _)| number.parse::<u32>().is_ok())
 }
 
 fn is_port(link: &Interface) -> bool {
@@ -85,7 +106,10 @@ fn is_port(link: &Interface) -> bool {
 fn idle(namespace: &str, links: &[Interface]) -> Vec<IdleInterface> {
     // A bridge that is down disables its ports.
     let is_blocked = |port: &Interface| {
-        port.blocked && links.iter().any(|bridge| bridge.up && Some(bridge.index) == port.master)
+        port.blocked
+            && links
+                .iter()
+                .any(|bridge| bridge.up && Some(bridge.index) == port.master)
     };
     let is_idle = |interface: &&Interface| {
         if is_port(interface) {
@@ -116,7 +140,8 @@ fn narrow(namespace: &str, links: &[Interface]) -> Vec<NarrowInterface> {
 }
 
 fn read(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), GapReason> {
-    let devices = tables::devices().map_err(|error| why(&error, "read VXLAN devices over netlink"))?;
+    let devices =
+        tables::devices().map_err(|error| why(&error, "read VXLAN devices over netlink"))?;
     found.extend(devices.into_values().map(|device| VxlanDevice {
         namespace: namespace.cloned(),
         name: device.name,

@@ -42,8 +42,14 @@ impl Echoes {
             match pinger.ping(PingSequence(number), &[0; 32]).await {
                 Ok((packet, _)) if is_reply(&packet) => return Outcome::Open,
                 // A router, or this node itself without an answer to ARP, reports the peer as unreachable.
-                Ok(_) => return Outcome::Unreachable { errno: libc::EHOSTUNREACH },
-                Err(SurgeError::IOError(error)) => return sending(error.raw_os_error().unwrap_or(libc::EIO)),
+                Ok(_) => {
+                    return Outcome::Unreachable {
+                        errno: libc::EHOSTUNREACH,
+                    };
+                }
+                Err(SurgeError::IOError(error)) => {
+                    return sending(error.raw_os_error().unwrap_or(libc::EIO));
+                }
                 Err(_) => {}
             }
         }
@@ -57,7 +63,11 @@ impl Echoes {
         if first.lost() > 0 && Duration::from_micros(first.rtt_us) > MIN_ECHO_TIMEOUT / 3 {
             return self.one_burst(addr, first.rtt_us, group).await;
         }
-        let again = if first.is_slow() { self.one_burst(addr, first_us, group).await } else { None };
+        let again = if first.is_slow() {
+            self.one_burst(addr, first_us, group).await
+        } else {
+            None
+        };
         Some(again.map_or(first, |again| first.or_faster(again)))
     }
 
@@ -67,8 +77,9 @@ impl Echoes {
             IpAddr::V6(_) => self.v6.get(),
         };
         let client = client?.as_ref().ok()?;
-        let timeout =
-            MIN_ECHO_TIMEOUT.max(Duration::from_micros(first_us.saturating_mul(4))).min(MAX_ECHO_TIMEOUT);
+        let timeout = MIN_ECHO_TIMEOUT
+            .max(Duration::from_micros(first_us.saturating_mul(4)))
+            .min(MAX_ECHO_TIMEOUT);
         let echoes = (0..BURST_ECHOES).map(|at| async move {
             // Even a sleep of no time lasts until the next tick of the timer.
             if at >= group {
@@ -79,7 +90,9 @@ impl Echoes {
             pinger.timeout(timeout);
             let began = Instant::now();
             match pinger.ping(PingSequence(number), &[0; 32]).await {
-                Ok((packet, _)) if is_reply(&packet) => u64::try_from(began.elapsed().as_micros()).ok(),
+                Ok((packet, _)) if is_reply(&packet) => {
+                    u64::try_from(began.elapsed().as_micros()).ok()
+                }
                 _ => None,
             }
         });

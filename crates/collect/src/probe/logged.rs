@@ -18,15 +18,23 @@ pub(crate) async fn gossip_reopened(session: &Session) -> Vec<Artifact> {
     }
     // Parsing a busy log takes longer than the rest of a run, and few logs name the port.
     let port = format!(":{GOSSIP_PORT}");
-    let mut texts = session.artifacts(FactGroup::EngineLog).await.iter().flat_map(|log| &log.content);
+    let mut texts = session
+        .artifacts(FactGroup::EngineLog)
+        .await
+        .iter()
+        .flat_map(|log| &log.content);
     if !texts.any(|text| memchr::memmem::find(text, port.as_bytes()).is_some()) {
         return Vec::new();
     }
-    let (log, now) = (session.fact::<artifact::EngineLog>().await, Timestamp::now());
+    let (log, now) = (
+        session.fact::<artifact::EngineLog>().await,
+        Timestamp::now(),
+    );
     let lines = log.peek().into_iter().flat_map(|log| &log.lines);
-    let recent =
-        lines.filter(|line| line.program == Program::Engine && line.age(now) <= MAX_LINE_AGE.as_secs());
-    let mut dialled: BTreeSet<SocketAddr> = recent.filter_map(|line| Some(line.dialled()?.0)).collect();
+    let recent = lines
+        .filter(|line| line.program == Program::Engine && line.age(now) <= MAX_LINE_AGE.as_secs());
+    let mut dialled: BTreeSet<SocketAddr> =
+        recent.filter_map(|line| Some(line.dialled()?.0)).collect();
     let probed = session.peer_addresses().await;
     dialled.retain(|addr| addr.port() == GOSSIP_PORT && !probed.contains(&addr.ip()));
     if dialled.is_empty() {
@@ -38,7 +46,8 @@ pub(crate) async fn gossip_reopened(session: &Session) -> Vec<Artifact> {
         (outcome == Outcome::Open).then_some(addr.ip())
     });
     let open: BTreeSet<IpAddr> = join_all(probes).await.into_iter().flatten().collect();
-    let place =
-        ArtifactLocation::of::<artifact::GossipReopened>("connections to addresses in the engine's log");
+    let place = ArtifactLocation::of::<artifact::GossipReopened>(
+        "connections to addresses in the engine's log",
+    );
     vec![place.collected_as_json(&open)]
 }

@@ -31,38 +31,57 @@ const AT_ONCE: usize = 384;
 /// which by default holds about 200.
 pub(super) fn burst_group(nodes: usize) -> u32 {
     const IN_FLIGHT: usize = 96;
-    u32::try_from(IN_FLIGHT / nodes.max(1)).unwrap_or(1).clamp(1, BURST_ECHOES)
+    u32::try_from(IN_FLIGHT / nodes.max(1))
+        .unwrap_or(1)
+        .clamp(1, BURST_ECHOES)
 }
 
 pub(super) async fn probes(session: &Session) -> Vec<Artifact> {
-    let place = ArtifactLocation::of::<artifact::Probes>("connections and ICMP echoes to the other nodes");
+    let place =
+        ArtifactLocation::of::<artifact::Probes>("connections and ICMP echoes to the other nodes");
     if let Some(why) = session.elsewhere() {
         return vec![place.unavailable(why)];
     }
     let peers = session.peers().await.to_vec();
     let deadline = session.options.probe_deadline;
-    let (mut probes, is_working) =
-        tokio::join!(probe(peers, deadline, lossless(session)), is_working(session));
+    let (mut probes, is_working) = tokio::join!(
+        probe(peers, deadline, lossless(session)),
+        is_working(session)
+    );
     if !is_working {
-        stream::iter(&mut probes).for_each_concurrent(AT_ONCE, |probe| identify(probe, deadline)).await;
+        stream::iter(&mut probes)
+            .for_each_concurrent(AT_ONCE, |probe| identify(probe, deadline))
+            .await;
     }
     vec![place.collected_as_json(&probes)]
 }
 
 /// Whether the engine says in time that it is an active member, without an error.
 async fn is_working(session: &Session) -> bool {
-    let info = tokio::time::timeout(session.options.probe_deadline, session.fact::<artifact::Info>()).await;
+    let info = tokio::time::timeout(
+        session.options.probe_deadline,
+        session.fact::<artifact::Info>(),
+    )
+    .await;
     matches!(info, Ok(Fact::Seen(info)) if info.swarm.state == LocalState::Active && info.swarm.error.is_empty())
 }
 
 /// Notes which node answers at an open manager port.
 async fn identify(probe: &mut Probe, deadline: Duration) {
-    let Some(port) = probe.peer.manager_port else { return };
-    if probe.attempt == (Attempt::Connect { protocol: Protocol::Tcp, port })
+    let Some(port) = probe.peer.manager_port else {
+        return;
+    };
+    if probe.attempt
+        == (Attempt::Connect {
+            protocol: Protocol::Tcp,
+            port,
+        })
         && probe.outcome == Outcome::Open
         && let TlsHandshake::Tls(answer) = greet((probe.peer.addr, port).into(), deadline / 2).await
     {
-        probe.answered_by = answer.certificate.map(|certificate| certificate.common_name.as_str().into());
+        probe.answered_by = answer
+            .certificate
+            .map(|certificate| certificate.common_name.as_str().into());
     }
 }
 
@@ -71,9 +90,17 @@ async fn lossless(session: &Session) -> BTreeSet<IpAddr> {
     if !session.options.needs.contains(&FactGroup::Overlays) {
         return BTreeSet::new();
     }
-    let overlays = tokio::time::timeout(session.options.deadline / 4, session.fact::<artifact::Overlays>());
-    let Ok(Fact::Seen(overlays)) = overlays.await else { return BTreeSet::new() };
-    let peers = overlays.iter().flat_map(|overlay| &overlay.data_plane).flat_map(|plane| &plane.peers);
+    let overlays = tokio::time::timeout(
+        session.options.deadline / 4,
+        session.fact::<artifact::Overlays>(),
+    );
+    let Ok(Fact::Seen(overlays)) = overlays.await else {
+        return BTreeSet::new();
+    };
+    let peers = overlays
+        .iter()
+        .flat_map(|overlay| &overlay.data_plane)
+        .flat_map(|plane| &plane.peers);
     peers
         .filter(|peer| peer.burst.is_some_and(|it| it.lost() == 0 && !it.is_slow()))
         .map(|peer| peer.node)
@@ -91,7 +118,9 @@ async fn probe(
     let group = burst_group(peers.len());
     let attempts = peers.into_iter().flat_map(|peer| {
         let attempts = attempts(&peer);
-        attempts.into_iter().map(move |attempt| (peer.clone(), attempt))
+        attempts
+            .into_iter()
+            .map(move |attempt| (peer.clone(), attempt))
     });
     let echoes = &echoes;
     let probes = attempts.map(|(peer, attempt)| async move {
@@ -112,15 +141,23 @@ async fn probe(
         debug!(took = ?Duration::from_micros(took_us), "probe node {}, {attempt}: {outcome}", peer.addr);
         Probe { peer, attempt, outcome, took_us, burst, answered_by: None }
     });
-    let mut probes: Vec<_> = stream::iter(probes).buffer_unordered(AT_ONCE).collect().await;
+    let mut probes: Vec<_> = stream::iter(probes)
+        .buffer_unordered(AT_ONCE)
+        .collect()
+        .await;
     probes.sort_by(|a, b| (&a.peer, a.attempt).cmp(&(&b.peer, b.attempt)));
     probes
 }
 
 fn attempts(peer: &Peer) -> Vec<Attempt> {
-    let connect = |port| Attempt::Connect { protocol: Protocol::Tcp, port };
+    let connect = |port| Attempt::Connect {
+        protocol: Protocol::Tcp,
+        port,
+    };
     let ports = peer.manager_port.into_iter().chain([GOSSIP_PORT]);
-    std::iter::once(Attempt::Echo).chain(ports.map(connect)).collect()
+    std::iter::once(Attempt::Echo)
+        .chain(ports.map(connect))
+        .collect()
 }
 
 /// The meaning of an errno.

@@ -16,7 +16,16 @@ use tracing::debug;
 /// the peer takes part: its SYN-ACK is the answer. Our ACK is delayed and replaced by a reset, so that the program never sees
 /// the connection.
 pub(crate) async fn connect(addr: SocketAddr, deadline: Duration) -> Outcome {
-    connect_with(if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }, addr, deadline).await
+    connect_with(
+        if addr.is_ipv4() {
+            TcpSocket::new_v4()
+        } else {
+            TcpSocket::new_v6()
+        },
+        addr,
+        deadline,
+    )
+    .await
 }
 
 /// The same from a given socket.
@@ -44,7 +53,9 @@ pub(crate) async fn connect_despite_loss(addr: SocketAddr, deadline: Duration) -
         tokio::time::sleep(deadline / SYNS).await;
         for _ in 1..SYNS {
             // A host that has just come up refuses a later connection, and has not dropped the first one.
-            if let answer @ (Outcome::Open | Outcome::Refused { .. }) = connect(addr, deadline / SYNS).await {
+            if let answer @ (Outcome::Open | Outcome::Refused { .. }) =
+                connect(addr, deadline / SYNS).await
+            {
                 return Some(answer);
             }
         }

@@ -18,7 +18,12 @@ const CLOCK_STARTS: Duration = Duration::from_millis(20);
 
 /// `None` if it gets an answer.
 pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Loss>> {
-    let Way { origin, target, mut watched, is_untried } = way;
+    let Way {
+        origin,
+        target,
+        mut watched,
+        is_untried,
+    } = way;
     let node = File::open("/proc/thread-self/ns/net")?;
     let enter = |namespace: &Namespace| -> io::Result<()> {
         let file = match namespace {
@@ -29,8 +34,12 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
         Ok(setns(file, CloneFlags::CLONE_NEWNET)?)
     };
     enter(&origin)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    if target.is_ipv6() || is_untried && is_answer(&runtime.block_on(tcp::connect(target, ANSWERED_WITHIN))) {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    if target.is_ipv6()
+        || is_untried && is_answer(&runtime.block_on(tcp::connect(target, ANSWERED_WITHIN)))
+    {
         return Ok(None);
     }
     let socket = TcpSocket::new_v4()?;
@@ -49,25 +58,54 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
     timed.sort_by_key(|(time, sighting)| (sighting.is_reply, *time, !sighting.leaves));
     let sightings: Vec<_> = timed.into_iter().map(|(_, sighting)| sighting).collect();
     if let Ok(Some((end, obstacle))) = misaddressed::find(&sightings, &watched, &enter) {
-        return Ok(Some(Loss { origin, target, sightings, end, obstacle: Some(obstacle), firewall: None }));
+        return Ok(Some(Loss {
+            origin,
+            target,
+            sightings,
+            end,
+            obstacle: Some(obstacle),
+            firewall: None,
+        }));
     }
     if sightings.is_empty()
         && let Ok(Some(end)) = unresolved::find(&origin, target.ip(), &watched, &enter)
     {
         let obstacle = Some(Obstacle::IgnoresArp);
-        return Ok(Some(Loss { origin, target, sightings, end, obstacle, firewall: None }));
+        return Ok(Some(Loss {
+            origin,
+            target,
+            sightings,
+            end,
+            obstacle,
+            firewall: None,
+        }));
     }
-    let end = sightings.last().map_or(&origin, |last| &last.namespace).clone();
+    let end = sightings
+        .last()
+        .map_or(&origin, |last| &last.namespace)
+        .clone();
     enter(&end)?;
     let obstacle = match (sightings.last(), &end) {
         (None, _) => routing::obstacle(None, target.ip()),
         (Some(last), _) if last.leaves || last.tunnel.is_some() => None,
         // A bridge does not route.
-        (_, Namespace::Network { is_balancer: false, .. }) => None,
+        (
+            _,
+            Namespace::Network {
+                is_balancer: false, ..
+            },
+        ) => None,
         // A task has to route its reply, and the others the packet itself.
         (Some(last), Namespace::Task { .. }) => routing::obstacle(Some(last.to), last.from),
         (Some(last), _) => routing::obstacle(Some(last.from), last.to),
     };
     let firewall = (end != Namespace::Node).then(|| rules.all()).flatten();
-    Ok(Some(Loss { origin, target, sightings, end, obstacle, firewall }))
+    Ok(Some(Loss {
+        origin,
+        target,
+        sightings,
+        end,
+        obstacle,
+        firewall,
+    }))
 }

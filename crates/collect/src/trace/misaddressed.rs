@@ -12,8 +12,9 @@ pub(super) fn find(
     watched: &[Namespace],
     enter: &dyn Fn(&Namespace) -> io::Result<()>,
 ) -> io::Result<Option<(Namespace, Obstacle)>> {
-    for sent in
-        sightings.iter().filter(|seen| seen.leaves && seen.tunnel.is_none() && !is_bridge(&seen.namespace))
+    for sent in sightings
+        .iter()
+        .filter(|seen| seen.leaves && seen.tunnel.is_none() && !is_bridge(&seen.namespace))
     {
         enter(&sent.namespace)?;
         // A node may well have a route into a part of its own subnet. The engine gives its namespaces none.
@@ -22,7 +23,8 @@ pub(super) fn find(
         {
             return Ok(Some((sent.namespace.clone(), Obstacle::Route(route))));
         }
-        let Some(entry) = static_entry(sent.to)?.filter(|entry| entry.interface == sent.interface) else {
+        let Some(entry) = static_entry(sent.to)?.filter(|entry| entry.interface == sent.interface)
+        else {
             continue;
         };
         for namespace in watched {
@@ -38,7 +40,9 @@ pub(super) fn find(
 /// The route that a packet took, if it hides a direct route to its destination on another interface.
 fn bypass(sent: &Sighting, mut routes: Vec<Route>) -> Option<Route> {
     let is_taken = |route: &Route| route.interface.as_ref() == Some(&sent.interface);
-    let taken = Route::to(sent.to, &routes).filter(|route| is_taken(route))?.clone();
+    let taken = Route::to(sent.to, &routes)
+        .filter(|route| is_taken(route))?
+        .clone();
     routes.retain(|route| *route != taken);
     let hidden = Route::to(sent.to, &routes)?;
     // The kernel's own route to the subnet of an interface has a source and no gateway.
@@ -47,11 +51,19 @@ fn bypass(sent: &Sighting, mut routes: Vec<Route>) -> Option<Route> {
 }
 
 fn is_bridge(namespace: &Namespace) -> bool {
-    matches!(namespace, Namespace::Network { is_balancer: false, .. })
+    matches!(
+        namespace,
+        Namespace::Network {
+            is_balancer: false,
+            ..
+        }
+    )
 }
 
 fn static_entry(addr: IpAddr) -> io::Result<Option<Neighbour>> {
-    Ok(neighbour::table(&[addr])?.into_iter().find(|entry| entry.state == NeighbourState::Permanent))
+    Ok(neighbour::table(&[addr])?
+        .into_iter()
+        .find(|entry| entry.state == NeighbourState::Permanent))
 }
 
 /// The MAC address of an endpoint, if the namespace of this thread knows it.
@@ -60,5 +72,8 @@ fn true_mac(namespace: &Namespace, addr: IpAddr) -> io::Result<Option<String>> {
     if is_bridge(namespace) {
         return Ok(static_entry(addr)?.map(|entry| entry.mac));
     }
-    Ok(netlink::links()?.into_iter().find(|link| link.holds(addr)).map(|link| link.mac))
+    Ok(netlink::links()?
+        .into_iter()
+        .find(|link| link.holds(addr))
+        .map(|link| link.mac))
 }

@@ -26,16 +26,26 @@ const MAX_TASKS: usize = 16;
 
 /// The losses on this node; no artifact where there is none.
 pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Artifact> {
-    let place = ArtifactLocation::of::<artifact::Losses>("a probe, watched in each network namespace");
+    let place =
+        ArtifactLocation::of::<artifact::Losses>("a probe, watched in each network namespace");
     let unanswered = unanswered(clients);
     if unanswered.is_empty() && !session.options.has_requests() {
         return None;
     }
 
     let snapshot = Snapshot::from_bundle(
-        &session.partial(&[FactGroup::Networks, FactGroup::Containers, FactGroup::TaskNetns]).await,
+        &session
+            .partial(&[
+                FactGroup::Networks,
+                FactGroup::Containers,
+                FactGroup::TaskNetns,
+            ])
+            .await,
     );
-    let node = Node { host: snapshot.hosts.first()?, files: overlay::namespaces(session).await.ok()? };
+    let node = Node {
+        host: snapshot.hosts.first()?,
+        files: overlay::namespaces(session).await.ok()?,
+    };
     let containers = node.host.containers.items();
     let mut ways = Vec::new();
     for (client, target) in unanswered.into_iter().take(MAX_FOLLOWED) {
@@ -47,12 +57,20 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
         .sent()
         .min_by_key(|request| request.front.reply != Reply::Unreachable);
     let front_service = request.and_then(|request| request.service.as_ref());
-    let proxy = containers.iter().find(|container| front_service == Some(&container.service_name));
+    let proxy = containers
+        .iter()
+        .find(|container| front_service == Some(&container.service_name));
     if let Some(request) = request
         && request.front.reply == Reply::Unreachable
     {
         let mut way = node.way(Namespace::Node, request.front.addr);
-        for ingress in node.host.networks.items().iter().filter(|network| network.ingress) {
+        for ingress in node
+            .host
+            .networks
+            .items()
+            .iter()
+            .filter(|network| network.ingress)
+        {
             way.watched.extend(node.of_network(ingress));
         }
         way.watched.extend(proxy.map(task));
@@ -60,11 +78,17 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
     }
     // A client on another node sees only that its packets leave. The rest of their way shows here.
     if request::may_have_failed(session).await {
-        ways.extend(containers.iter().filter_map(|container| node.last_hop(container)).take(MAX_TASKS));
+        ways.extend(
+            containers
+                .iter()
+                .filter_map(|container| node.last_hop(container))
+                .take(MAX_TASKS),
+        );
     }
     let rules = firewall::Reader::of(session).await;
     let followed = join_all(
-        ways.into_iter().map(|way| spawn_detached(move || Ok(follow::follow(way, rules).ok().flatten()))),
+        ways.into_iter()
+            .map(|way| spawn_detached(move || Ok(follow::follow(way, rules).ok().flatten()))),
     )
     .await;
     let mut losses: Vec<Loss> = followed.into_iter().flatten().flatten().collect();
@@ -78,10 +102,16 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
 fn unanswered(clients: &[Client]) -> Vec<(&ContainerId, SocketAddr)> {
     let mut unanswered = Vec::new();
     for client in clients {
-        let probes = client.dependencies.iter().flat_map(|dependency| &dependency.probe);
+        let probes = client
+            .dependencies
+            .iter()
+            .flat_map(|dependency| &dependency.probe);
         for connect in probes.flat_map(|probe| &probe.connects) {
             if !is_answer(&connect.outcome) {
-                unanswered.push((&client.container, SocketAddr::new(connect.addr, connect.port)));
+                unanswered.push((
+                    &client.container,
+                    SocketAddr::new(connect.addr, connect.port),
+                ));
             }
         }
     }
@@ -96,7 +126,9 @@ async fn lost_replies(proxy: &Container, session: &Session) -> Option<Loss> {
     }
     let (namespace, addr) = (task(proxy), outer_address(proxy)?);
     let peers = session.peer_addresses().await;
-    spawn_detached(move || Ok(routing::to_clients(namespace, addr, &peers))).await.ok()?
+    spawn_detached(move || Ok(routing::to_clients(namespace, addr, &peers)))
+        .await
+        .ok()?
 }
 
 fn is_answer(outcome: &Outcome) -> bool {
@@ -104,7 +136,10 @@ fn is_answer(outcome: &Outcome) -> bool {
 }
 
 fn task(container: &Container) -> Namespace {
-    Namespace::Task { service: container.service_name.clone(), pid: container.pid }
+    Namespace::Task {
+        service: container.service_name.clone(),
+        pid: container.pid,
+    }
 }
 
 /// Its address on docker_gwbridge, which is none of its attachments.
@@ -117,11 +152,15 @@ fn outer_address(container: &Container) -> Option<IpAddr> {
         .iter()
         .flat_map(|interface| &interface.addresses)
         .map(|own| own.addr);
-    own.filter(|addr| addr.is_ipv4() && !addr.is_loopback()).find(|addr| !has_address(container, *addr))
+    own.filter(|addr| addr.is_ipv4() && !addr.is_loopback())
+        .find(|addr| !has_address(container, *addr))
 }
 
 fn has_address(container: &Container, addr: IpAddr) -> bool {
-    container.attachments.iter().any(|attachment| attachment.addr == Some(addr))
+    container
+        .attachments
+        .iter()
+        .any(|attachment| attachment.addr == Some(addr))
 }
 
 /// A probe, and the namespaces that it may pass.
@@ -147,7 +186,9 @@ impl Node<'_> {
             .items()
             .iter()
             .filter(|network| network.cidrs().any(|subnet| subnet.covers(target.ip())));
-        let mut watched: Vec<Namespace> = networks.flat_map(|network| self.of_network(network)).collect();
+        let mut watched: Vec<Namespace> = networks
+            .flat_map(|network| self.of_network(network))
+            .collect();
         watched.extend(
             self.host
                 .containers
@@ -158,7 +199,12 @@ impl Node<'_> {
         );
         watched.push(Namespace::Node);
         watched.retain(|namespace| *namespace != origin);
-        Way { origin, target, watched, is_untried: false }
+        Way {
+            origin,
+            target,
+            watched,
+            is_untried: false,
+        }
     }
 
     /// The bridge and the load balancer of a network.
@@ -166,7 +212,9 @@ impl Node<'_> {
         self.files.iter().filter_map(move |(file, path)| {
             let is_balancer = file
                 .strip_prefix("lb_")
-                .map_or(network.ingress && file == "ingress_sbox", |id| network.id.as_str().starts_with(id));
+                .map_or(network.ingress && file == "ingress_sbox", |id| {
+                    network.id.as_str().starts_with(id)
+                });
             let namespace = || Namespace::Network {
                 name: network.name.clone(),
                 is_balancer,
@@ -178,8 +226,9 @@ impl Node<'_> {
 
     /// From the load balancer of its first network to a port on which a task listens.
     fn last_hop(&self, container: &Container) -> Option<Way> {
-        let port =
-            sockets(&container.netns.get().ok()?.listeners).find(|socket| socket.addr.is_unspecified())?.port;
+        let port = sockets(&container.netns.get().ok()?.listeners)
+            .find(|socket| socket.addr.is_unspecified())?
+            .port;
         container.attachments.iter().find_map(|attachment| {
             let network = self
                 .host
@@ -187,10 +236,19 @@ impl Node<'_> {
                 .items()
                 .iter()
                 .find(|network| network.id == attachment.network && !network.ingress)?;
-            let balancer = self
-                .of_network(network)
-                .find(|namespace| matches!(namespace, Namespace::Network { is_balancer: true, .. }))?;
-            Some(Way { is_untried: true, ..self.way(balancer, SocketAddr::new(attachment.addr?, port)) })
+            let balancer = self.of_network(network).find(|namespace| {
+                matches!(
+                    namespace,
+                    Namespace::Network {
+                        is_balancer: true,
+                        ..
+                    }
+                )
+            })?;
+            Some(Way {
+                is_untried: true,
+                ..self.way(balancer, SocketAddr::new(attachment.addr?, port))
+            })
         })
     }
 }

@@ -49,7 +49,12 @@ impl Tap {
             ],
         )?;
         setsockopt(&socket, sockopt::ReceiveTimestampns, &true)?;
-        Ok(Self { socket, namespace, interfaces: netlink::link_names()?, port })
+        Ok(Self {
+            socket,
+            namespace,
+            interfaces: netlink::link_names()?,
+            port,
+        })
     }
 
     /// What it has seen, each with its time.
@@ -68,25 +73,46 @@ impl Tap {
             MsgFlags::MSG_DONTWAIT,
         )
         .ok()?;
-        let ControlMessageOwned::ScmTimestampns(time) = message.cmsgs().ok()?.next()? else { return None };
+        let ControlMessageOwned::ScmTimestampns(time) = message.cmsgs().ok()?.next()? else {
+            return None;
+        };
         let link = message.address?;
         let (tunnel, inner) = match ip::read(&packet)? {
             (_, node, UDP, content) => (Some(node), ip::read(content.get(TUNNEL..)?)?),
             plain => (None, plain),
         };
-        let (from, to, TCP, segment) = inner else { return None };
+        let (from, to, TCP, segment) = inner else {
+            return None;
+        };
         let is_reply = word(segment, 2)? == self.port;
         // A bridge floods a packet for an unknown address to namespaces that it is not meant for.
         let is_stray = link.pkttype() == libc::PACKET_OTHERHOST
-            && matches!(self.namespace, Namespace::Network { is_balancer: true, .. });
+            && matches!(
+                self.namespace,
+                Namespace::Network {
+                    is_balancer: true,
+                    ..
+                }
+            );
         if is_stray || segment.get(13)? & SYN == 0 || !is_reply && word(segment, 0)? != self.port {
             return None;
         }
-        let interface = self.interfaces.get(&u32::try_from(link.ifindex()).ok()?)?.clone();
+        let interface = self
+            .interfaces
+            .get(&u32::try_from(link.ifindex()).ok()?)?
+            .clone();
         let leaves = link.pkttype() == libc::PACKET_OUTGOING;
         Some((
             time,
-            Sighting { namespace: self.namespace.clone(), interface, leaves, is_reply, from, to, tunnel },
+            Sighting {
+                namespace: self.namespace.clone(),
+                interface,
+                leaves,
+                is_reply,
+                from,
+                to,
+                tunnel,
+            },
         ))
     }
 }

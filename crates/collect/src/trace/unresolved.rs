@@ -34,10 +34,17 @@ pub(super) fn find(
     if !is_unresolved {
         return Ok(None);
     }
-    let IpAddr::V4(wanted) = target else { return Ok(None) };
-    let Some((link, from)) = interface(|own| own.covers(target)) else { return Ok(None) };
+    let IpAddr::V4(wanted) = target else {
+        return Ok(None);
+    };
+    let Some((link, from)) = interface(|own| own.covers(target)) else {
+        return Ok(None);
+    };
     let sender = Socket::new(Domain::PACKET, Type::RAW, None)?;
-    for task in watched.iter().filter(|namespace| matches!(namespace, Namespace::Task { .. })) {
+    for task in watched
+        .iter()
+        .filter(|namespace| matches!(namespace, Namespace::Task { .. }))
+    {
         enter(task)?;
         if let Some((_, owner)) = interface(|own| own.addr == target) {
             let (tap, request) = (tap()?, request(from, wanted, owner));
@@ -52,8 +59,14 @@ pub(super) fn find(
 
 /// The interface with such an address in the namespace of this thread.
 fn interface(fits: impl Fn(&Address) -> bool) -> Option<(LinkAddr, Mac)> {
-    let name = netlink::links().ok()?.into_iter().find(|link| link.addresses.iter().any(&fits))?.name;
-    let mut addresses = getifaddrs().ok()?.filter(|entry| entry.interface_name == name);
+    let name = netlink::links()
+        .ok()?
+        .into_iter()
+        .find(|link| link.addresses.iter().any(&fits))?
+        .name;
+    let mut addresses = getifaddrs()
+        .ok()?
+        .filter(|entry| entry.interface_name == name);
     let link = addresses.find_map(|entry| entry.address?.as_link_addr().copied())?;
     Some((link, link.addr()?))
 }
@@ -62,8 +75,16 @@ fn interface(fits: impl Fn(&Address) -> bool) -> Option<(LinkAddr, Mac)> {
 /// reply goes to the owner of the wanted address, so the bridge drops it.
 fn request(from: Mac, wanted: Ipv4Addr, owner: Mac) -> Vec<u8> {
     let (everyone, no_address, unknown) = ([0xff; 6], [0; 4], [0; 6]);
-    let parts: [&[u8]; 8] =
-        [&everyone, &from, &ARP, &[REQUEST], &owner, &no_address, &unknown, &wanted.octets()];
+    let parts: [&[u8]; 8] = [
+        &everyone,
+        &from,
+        &ARP,
+        &[REQUEST],
+        &owner,
+        &no_address,
+        &unknown,
+        &wanted.octets(),
+    ];
     parts.concat()
 }
 
@@ -71,7 +92,15 @@ fn request(from: Mac, wanted: Ipv4Addr, owner: Mac) -> Vec<u8> {
 fn tap() -> io::Result<Socket> {
     const ETHER_TYPE: u32 = 12;
     let is_arp = bpf::when(1, libc::ETH_P_ARP as u32, 2, 3);
-    bpf::watch(Type::RAW, &[bpf::word(ETHER_TYPE), is_arp, bpf::give(u16::MAX), bpf::give(0)])
+    bpf::watch(
+        Type::RAW,
+        &[
+            bpf::word(ETHER_TYPE),
+            is_arp,
+            bpf::give(u16::MAX),
+            bpf::give(0),
+        ],
+    )
 }
 
 fn is_ignored(request: &[u8], wanted: Ipv4Addr, tap: &Socket) -> bool {

@@ -10,9 +10,13 @@ pub(super) fn overflows(process: &Process) -> u64 {
 
 /// Whether several connections are waiting at one socket now.
 pub(super) fn is_queued(process: &Process) -> bool {
-    ["net/tcp", "net/tcp6"]
-        .iter()
-        .any(|name| process.table(name).lines().filter_map(waiting).any(|count| count > 1))
+    ["net/tcp", "net/tcp6"].iter().any(|name| {
+        process
+            .table(name)
+            .lines()
+            .filter_map(waiting)
+            .any(|count| count > 1)
+    })
 }
 
 /// The table has a line of names, and below it a line of values.
@@ -24,7 +28,9 @@ fn counter(table: &str, name: &str) -> Option<u64> {
 
 /// For a listening socket, the receive queue counts connections.
 fn waiting(line: &str) -> Option<u64> {
-    let [_, _, _, "0A", queues, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+    let [_, _, _, "0A", queues, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+        return None;
+    };
     u64::from_str_radix(queues.split_once(':')?.1, 16).ok()
 }
 
@@ -39,7 +45,9 @@ mod tests {
         let addr = server.local_addr().unwrap();
         let _clients = [(); 3].map(|()| TcpStream::connect(addr).unwrap());
         let table = std::fs::read_to_string("/proc/thread-self/net/tcp").unwrap();
-        let mut own = table.lines().filter(|line| line.contains(&format!(":{:04X} ", addr.port())));
+        let mut own = table
+            .lines()
+            .filter(|line| line.contains(&format!(":{:04X} ", addr.port())));
         assert_eq!(own.find_map(waiting), Some(3));
     }
 

@@ -33,17 +33,31 @@ impl Throttling {
 
     /// The share is that since the first reading, or since the start of the task where that covers too few periods.
     pub(super) fn since(self, before: Self) -> Gauge {
-        let (periods, hits) =
-            (self.periods.saturating_sub(before.periods), self.throttled.saturating_sub(before.throttled));
-        let used =
-            if periods >= 3 { hits * 100 / periods } else { self.throttled * 100 / self.periods.max(1) };
-        Gauge { resource: Resource::Cpu, used, limit: self.millicpus, hits }
+        let (periods, hits) = (
+            self.periods.saturating_sub(before.periods),
+            self.throttled.saturating_sub(before.throttled),
+        );
+        let used = if periods >= 3 {
+            hits * 100 / periods
+        } else {
+            self.throttled * 100 / self.periods.max(1)
+        };
+        Gauge {
+            resource: Resource::Cpu,
+            used,
+            limit: self.millicpus,
+            hits,
+        }
     }
 }
 
 impl Cgroup {
     pub(super) fn find(process: &Process, container: &ContainerId) -> Option<Self> {
-        Self::listed(&process.table("cgroup"), container.as_str(), Path::new("/sys/fs/cgroup"))
+        Self::listed(
+            &process.table("cgroup"),
+            container.as_str(),
+            Path::new("/sys/fs/cgroup"),
+        )
     }
 
     fn listed(table: &str, container: &str, root: &Path) -> Option<Self> {
@@ -54,28 +68,41 @@ impl Cgroup {
                 .filter(|(_, path)| path.contains(container))
         };
         let folder = |controller: &str| {
-            let own = lines().find(|(controllers, _)| controllers.split(',').any(|name| name == controller));
+            let own = lines()
+                .find(|(controllers, _)| controllers.split(',').any(|name| name == controller));
             let (controllers, path) =
                 own.or_else(|| lines().find(|(controllers, _)| controllers.is_empty()))?;
             Some(root.join(controllers).join(path))
         };
         lines().next()?;
-        Some(Self { cpu: folder("cpu"), memory: folder("memory"), pids: folder("pids") })
+        Some(Self {
+            cpu: folder("cpu"),
+            memory: folder("memory"),
+            pids: folder("pids"),
+        })
     }
 
     fn any_folder(&self) -> Option<&PathBuf> {
-        [&self.pids, &self.cpu, &self.memory].into_iter().flatten().next()
+        [&self.pids, &self.cpu, &self.memory]
+            .into_iter()
+            .flatten()
+            .next()
     }
 
     /// The reason, if this process may not read the control group.
     pub(super) fn denial(&self) -> Option<GapReason> {
         let path = self.any_folder()?.join("cgroup.procs");
-        let why = crate::why(&std::fs::File::open(&path).err()?, &format!("read {}", path.display()));
+        let why = crate::why(
+            &std::fs::File::open(&path).err()?,
+            &format!("read {}", path.display()),
+        );
         matches!(why, GapReason::Denied { .. }).then_some(why)
     }
 
     pub(super) fn pids(&self) -> Vec<u32> {
-        let Some(folder) = self.any_folder() else { return Vec::new() };
+        let Some(folder) = self.any_folder() else {
+            return Vec::new();
+        };
         text(folder, &["cgroup.procs"])
             .lines()
             .filter_map(|pid| pid.parse().ok())
@@ -87,9 +114,10 @@ impl Cgroup {
         let folder = self.cpu.as_ref()?;
         let limit = text(folder, &["cpu.max", "cpu.cfs_quota_us"]);
         let quota = number(&limit)?;
-        let period = limit
-            .split_once(' ')
-            .map_or_else(|| number(&text(folder, &["cpu.cfs_period_us"])), |(_, period)| number(period))?;
+        let period = limit.split_once(' ').map_or_else(
+            || number(&text(folder, &["cpu.cfs_period_us"])),
+            |(_, period)| number(period),
+        )?;
         let counters = text(folder, &["cpu.stat"]);
         Some(Throttling {
             millicpus: quota * 1000 / period.max(1),
@@ -110,8 +138,17 @@ impl Cgroup {
             None => number(&text(folder, &["memory.max_usage_in_bytes"]))
                 .is_none_or(|peak| peak >= limit - limit / 20),
         };
-        let hits = if was_at_limit { field(&events, "oom_kill").unwrap_or(0) } else { 0 };
-        Some(Gauge { resource: Resource::Memory, used, limit, hits })
+        let hits = if was_at_limit {
+            field(&events, "oom_kill").unwrap_or(0)
+        } else {
+            0
+        };
+        Some(Gauge {
+            resource: Resource::Memory,
+            used,
+            limit,
+            hits,
+        })
     }
 
     pub(super) fn processes(&self) -> Option<Gauge> {
@@ -129,16 +166,24 @@ impl Cgroup {
 
 /// The first of these files that exists.
 fn text(folder: &Path, names: &[&str]) -> String {
-    names.iter().find_map(|name| std::fs::read_to_string(folder.join(name)).ok()).unwrap_or_default()
+    names
+        .iter()
+        .find_map(|name| std::fs::read_to_string(folder.join(name)).ok())
+        .unwrap_or_default()
 }
 
 fn number(text: &str) -> Option<u64> {
-    text.split_whitespace().next()?.parse().ok().filter(|number| *number < UNLIMITED)
+    text.split_whitespace()
+        .next()?
+        .parse()
+        .ok()
+        .filter(|number| *number < UNLIMITED)
 }
 
 /// The number after a name at the start of a line.
 pub(super) fn field(text: &str, name: &str) -> Option<u64> {
-    text.lines().find_map(|line| number(line.strip_prefix(name)?.strip_prefix([' ', '\t'])?))
+    text.lines()
+        .find_map(|line| number(line.strip_prefix(name)?.strip_prefix([' ', '\t'])?))
 }
 
 #[cfg(test)]
@@ -162,10 +207,23 @@ mod tests {
         }
         let cgroup = Cgroup::listed("0::/docker-abc.scope\n", "abc", root.path()).unwrap();
         let cpu = cgroup.throttling().unwrap();
-        assert_eq!(cpu.since(cpu), Gauge { resource: Resource::Cpu, used: 75, limit: 500, hits: 0 });
+        assert_eq!(
+            cpu.since(cpu),
+            Gauge {
+                resource: Resource::Cpu,
+                used: 75,
+                limit: 500,
+                hits: 0
+            }
+        );
         assert_eq!(
             cgroup.memory(),
-            Some(Gauge { resource: Resource::Memory, used: 1024, limit: 4096, hits: 2 })
+            Some(Gauge {
+                resource: Resource::Memory,
+                used: 1024,
+                limit: 4096,
+                hits: 2
+            })
         );
         assert_eq!(cgroup.processes(), None);
 
@@ -182,7 +240,10 @@ mod tests {
         let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
         write("memory.limit_in_bytes", "4096\n");
         write("memory.stat", "total_rss 1024\n");
-        write("memory.oom_control", "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n");
+        write(
+            "memory.oom_control",
+            "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n",
+        );
         let cgroup = Cgroup::listed("4:memory:/abc\n", "abc", root.path()).unwrap();
         for (peak, hits) in [("2048\n", 0), ("4096\n", 2)] {
             write("memory.max_usage_in_bytes", peak);

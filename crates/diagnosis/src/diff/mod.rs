@@ -89,14 +89,20 @@ pub struct Read {
 impl Read {
     /// Reads a bundle.
     pub fn of(path: &Path) -> Result<Self, ExpectedError> {
-        let mut read = Self { portraits: BTreeMap::new(), members: Vec::new() };
+        let mut read = Self {
+            portraits: BTreeMap::new(),
+            members: Vec::new(),
+        };
         swarm_bundle::each(path, &mut |bundle| read.take(bundle))?;
         Ok(read)
     }
 
     /// The bundle of one node.
     pub fn one(bundle: swarm_facts::bundle::Bundle) -> Self {
-        let mut read = Self { portraits: BTreeMap::new(), members: Vec::new() };
+        let mut read = Self {
+            portraits: BTreeMap::new(),
+            members: Vec::new(),
+        };
         read.take(bundle);
         read
     }
@@ -114,20 +120,32 @@ pub fn of(before: Read, after: Read) -> Option<Difference> {
     let (first, second) = (before.portraits, after.portraits);
     let side = |portraits: &BTreeMap<NodeName, Portrait>| {
         let taken = portraits.values().map(|portrait| portrait.taken).min()?;
-        Some(Side { nodes: portraits.keys().cloned().collect(), taken })
+        Some(Side {
+            nodes: portraits.keys().cloned().collect(),
+            taken,
+        })
     };
     let (from, to) = (side(&first)?, side(&second)?);
     let mut notes = Vec::new();
     if to.taken < from.taken {
-        notes.push("the second bundle is older than the first: new and resolved are swapped".into());
+        notes
+            .push("the second bundle is older than the first: new and resolved are swapped".into());
     }
     let names = |one: &BTreeMap<NodeName, Portrait>, other: &BTreeMap<NodeName, Portrait>| {
-        let only = one.keys().filter(|name| !other.contains_key(name)).map(ToString::to_string);
+        let only = one
+            .keys()
+            .filter(|name| !other.contains_key(name))
+            .map(ToString::to_string);
         only.collect::<Vec<_>>().join(", ")
     };
-    for (which, only) in [("first", names(&first, &second)), ("second", names(&second, &first))] {
+    for (which, only) in [
+        ("first", names(&first, &second)),
+        ("second", names(&second, &first)),
+    ] {
         if !only.is_empty() {
-            notes.push(format!("only the {which} bundle has {only}, which is not compared"));
+            notes.push(format!(
+                "only the {which} bundle has {only}, which is not compared"
+            ));
         }
     }
     let mut changes = Vec::new();
@@ -140,12 +158,26 @@ pub fn of(before: Read, after: Read) -> Option<Difference> {
     let was = findings(&crate::together(before.members, &Policy::default())?.1);
     let is = findings(&crate::together(after.members, &Policy::default())?.1);
     let without = |some: &BTreeMap<Key, KnownFinding>, others: &BTreeMap<Key, KnownFinding>| {
-        some.iter().filter(|(key, _)| !others.contains_key(key)).map(|(_, known)| known.clone()).collect()
+        some.iter()
+            .filter(|(key, _)| !others.contains_key(key))
+            .map(|(_, known)| known.clone())
+            .collect()
     };
     let (new, resolved) = (without(&is, &was), without(&was, &is));
-    let unchanged =
-        is.iter().filter(|(key, _)| was.contains_key(key)).map(|(_, known)| known.clone()).collect();
-    Some(Difference { before: from, after: to, notes, new, resolved, unchanged, changes })
+    let unchanged = is
+        .iter()
+        .filter(|(key, _)| was.contains_key(key))
+        .map(|(_, known)| known.clone())
+        .collect();
+    Some(Difference {
+        before: from,
+        after: to,
+        notes,
+        new,
+        resolved,
+        unchanged,
+        changes,
+    })
 }
 
 /// In the order of a report: causes first, then by severity.
@@ -197,16 +229,33 @@ fn compare(
         }
     }
     // Facts about the swarm are the same from every manager and are compared once.
-    let areas: BTreeSet<Area> = after.facts.keys().map(|(area, _)| *area).collect::<BTreeSet<_>>();
-    skipped.extend(areas.iter().filter(|area| area.of_cluster() && compared.contains(area)));
-    compared.extend(areas.into_iter().filter(|area| area.of_cluster() && !skipped.contains(area)));
+    let areas: BTreeSet<Area> = after
+        .facts
+        .keys()
+        .map(|(area, _)| *area)
+        .collect::<BTreeSet<_>>();
+    skipped.extend(
+        areas
+            .iter()
+            .filter(|area| area.of_cluster() && compared.contains(area)),
+    );
+    compared.extend(
+        areas
+            .into_iter()
+            .filter(|area| area.of_cluster() && !skipped.contains(area)),
+    );
     let keys: BTreeSet<&(Area, String)> = before.facts.keys().chain(after.facts.keys()).collect();
     for key in keys.into_iter().filter(|(area, _)| !skipped.contains(area)) {
         let (was, is) = (before.facts.get(key), after.facts.get(key));
         if was != is {
             let (area, name) = key.clone();
-            let change =
-                Change { node: node.clone(), area, key: name, before: was.cloned(), after: is.cloned() };
+            let change = Change {
+                node: node.clone(),
+                area,
+                key: name,
+                before: was.cloned(),
+                after: is.cloned(),
+            };
             changes.push(change);
         }
     }

@@ -136,14 +136,25 @@ impl Portrait {
             }
         }
         if let Ok(engine) = host.engine.get() {
-            let args = engine.process.as_ref().map(|process| process.args.join(" "));
-            self.put(Area::Engine, "process", args.unwrap_or_else(|| "not running".into()));
+            let args = engine
+                .process
+                .as_ref()
+                .map(|process| process.args.join(" "));
+            self.put(
+                Area::Engine,
+                "process",
+                args.unwrap_or_else(|| "not running".into()),
+            );
         }
         if let Some(file) = self.seen(Area::DaemonJson, &host.daemon_json) {
             match file.as_ref().map(|file| &file.parsed) {
-                Some(Ok(keys)) => flatten(&Value::Object(keys.clone()), String::new(), &mut |key, value| {
-                    self.put(Area::DaemonJson, key, value);
-                }),
+                Some(Ok(keys)) => flatten(
+                    &Value::Object(keys.clone()),
+                    String::new(),
+                    &mut |key, value| {
+                        self.put(Area::DaemonJson, key, value);
+                    },
+                ),
                 Some(Err(fault)) => self.put(Area::DaemonJson, "malformed", &fault.what),
                 None => {}
             }
@@ -151,17 +162,39 @@ impl Portrait {
         if let Some(info) = self.seen(Area::Swarm, &host.info) {
             let swarm = &info.swarm;
             self.put(Area::Swarm, "state", swarm.state.as_str());
-            self.put(Area::Swarm, "role", if swarm.control_available { "manager" } else { "worker" });
+            self.put(
+                Area::Swarm,
+                "role",
+                if swarm.control_available {
+                    "manager"
+                } else {
+                    "worker"
+                },
+            );
             self.put(Area::Swarm, "node", &swarm.node_id);
             self.put(
                 Area::Swarm,
                 "address",
-                swarm.node_addr.map(|addr| addr.to_string()).unwrap_or_default(),
+                swarm
+                    .node_addr
+                    .map(|addr| addr.to_string())
+                    .unwrap_or_default(),
             );
-            self.put(Area::Swarm, "cluster", swarm.cluster_id.clone().unwrap_or_default());
-            let managers: BTreeSet<String> =
-                swarm.managers.iter().map(|manager| manager.addr.to_string()).collect();
-            self.put(Area::Swarm, "known managers", managers.into_iter().collect::<Vec<_>>().join(", "));
+            self.put(
+                Area::Swarm,
+                "cluster",
+                swarm.cluster_id.clone().unwrap_or_default(),
+            );
+            let managers: BTreeSet<String> = swarm
+                .managers
+                .iter()
+                .map(|manager| manager.addr.to_string())
+                .collect();
+            self.put(
+                Area::Swarm,
+                "known managers",
+                managers.into_iter().collect::<Vec<_>>().join(", "),
+            );
             if !swarm.error.is_empty() {
                 self.put(Area::Swarm, "error", &swarm.error);
             }
@@ -169,8 +202,16 @@ impl Portrait {
         if let Ok(state) = host.swarm_state.get()
             && let Some(state) = &state.value
         {
-            self.put(Area::Swarm, "advertises (docker-state.json)", &state.advertise_addr);
-            self.put(Area::Swarm, "data path port (docker-state.json)", state.data_path_port);
+            self.put(
+                Area::Swarm,
+                "advertises (docker-state.json)",
+                &state.advertise_addr,
+            );
+            self.put(
+                Area::Swarm,
+                "data path port (docker-state.json)",
+                state.data_path_port,
+            );
         }
     }
 
@@ -196,10 +237,18 @@ impl Portrait {
         }
         let fleeting = |name: &str| name.starts_with("veth");
         if let Some(routes) = self.seen(Area::Routes, &host.routes) {
-            for route in routes.iter().filter(|route| !route.interface.as_deref().is_some_and(fleeting)) {
-                let by = [("via", route.gateway.map(|it| it.to_string())), ("dev", route.interface.clone())];
-                let by: Vec<_> =
-                    by.into_iter().filter_map(|(word, it)| Some(format!("{word} {}", it?))).collect();
+            for route in routes
+                .iter()
+                .filter(|route| !route.interface.as_deref().is_some_and(fleeting))
+            {
+                let by = [
+                    ("via", route.gateway.map(|it| it.to_string())),
+                    ("dev", route.interface.clone()),
+                ];
+                let by: Vec<_> = by
+                    .into_iter()
+                    .filter_map(|(word, it)| Some(format!("{word} {}", it?)))
+                    .collect();
                 let key = format!("{}/{} {}", route.network, route.prefix, by.join(" "));
                 self.put(Area::Routes, key, PRESENT);
             }
@@ -216,7 +265,11 @@ impl Portrait {
                         *times.entry(rule.as_nft(table)).or_default() += 1;
                     }
                     for (rule, times) in times {
-                        let value = if times == 1 { PRESENT.to_owned() } else { format!("{times} times") };
+                        let value = if times == 1 {
+                            PRESENT.to_owned()
+                        } else {
+                            format!("{times} times")
+                        };
                         self.put(Area::Firewall, format!("{name}: {rule}"), value);
                     }
                 }
@@ -229,18 +282,34 @@ impl Portrait {
                     swarm_facts::host::Owner::Kernel => "the kernel",
                     swarm_facts::host::Owner::Unknown => "unknown",
                 };
-                self.put(Area::Sockets, format!("{}/{} on {}", it.port, it.protocol, it.addr), owner);
+                self.put(
+                    Area::Sockets,
+                    format!("{}/{} on {}", it.port, it.protocol, it.addr),
+                    owner,
+                );
             }
         }
         if let Some(probes) = self.seen(Area::Paths, &host.probes) {
             for probe in probes {
-                self.put(Area::Paths, format!("{} {}", probe.peer.label(), probe.attempt), &probe.outcome);
+                self.put(
+                    Area::Paths,
+                    format!("{} {}", probe.peer.label(), probe.attempt),
+                    &probe.outcome,
+                );
             }
         }
         for overlay in host.overlays.items() {
             for peer in overlay.data_plane.iter().flat_map(|plane| &plane.peers) {
-                let answer = if peer.small.answered() { "answers" } else { "lost" };
-                self.put(Area::Paths, format!("{} over {}", peer.node, overlay.name), answer);
+                let answer = if peer.small.answered() {
+                    "answers"
+                } else {
+                    "lost"
+                };
+                self.put(
+                    Area::Paths,
+                    format!("{} over {}", peer.node, overlay.name),
+                    answer,
+                );
             }
         }
     }
@@ -253,16 +322,28 @@ impl Portrait {
         }
         if let Some(modules) = self.seen(Area::Modules, &host.modules) {
             for (name, module) in &modules.0 {
-                self.put(Area::Modules, name, format!("{:?}", module.state).to_lowercase());
+                self.put(
+                    Area::Modules,
+                    name,
+                    format!("{:?}", module.state).to_lowercase(),
+                );
             }
         }
         if let Some(clock) = self.seen(Area::Clock, &host.clock) {
             self.put(Area::Clock, "synchronised", clock.synchronised);
-            self.put(Area::Clock, "service", clock.service.as_deref().unwrap_or("none"));
+            self.put(
+                Area::Clock,
+                "service",
+                clock.service.as_deref().unwrap_or("none"),
+            );
         }
         if let Some(hosts) = self.seen(Area::Files, &host.hosts_file) {
             for line in &hosts.0 {
-                self.put(Area::Files, format!("/etc/hosts: {}", line.text.trim()), PRESENT);
+                self.put(
+                    Area::Files,
+                    format!("/etc/hosts: {}", line.text.trim()),
+                    PRESENT,
+                );
             }
         }
     }
@@ -272,18 +353,29 @@ impl Portrait {
             for node in nodes {
                 // Of two nodes with one name, one would hide the other.
                 let twice = nodes.iter().filter(|other| other.name == node.name).count() > 1;
-                let name = if twice { format!("{} {}", node.name, node.id) } else { node.name.to_string() };
-                let mut put =
-                    |what: &str, value: String| self.put(Area::Nodes, format!("{name} {what}"), value);
+                let name = if twice {
+                    format!("{} {}", node.name, node.id)
+                } else {
+                    node.name.to_string()
+                };
+                let mut put = |what: &str, value: String| {
+                    self.put(Area::Nodes, format!("{name} {what}"), value)
+                };
                 put("state", node.state.as_str().to_owned());
                 put("availability", node.availability.to_string());
-                put("address", node.addr.map(|addr| addr.to_string()).unwrap_or_default());
+                put(
+                    "address",
+                    node.addr.map(|addr| addr.to_string()).unwrap_or_default(),
+                );
                 put("engine", node.engine.clone());
-                let manager = node.manager.as_ref().map(|it| match (it.leader, it.reachable) {
-                    (true, _) => "leader",
-                    (false, true) => "manager",
-                    (false, false) => "unreachable manager",
-                });
+                let manager = node
+                    .manager
+                    .as_ref()
+                    .map(|it| match (it.leader, it.reachable) {
+                        (true, _) => "leader",
+                        (false, true) => "manager",
+                        (false, false) => "unreachable manager",
+                    });
                 put("role", manager.unwrap_or("worker").to_owned());
                 for (key, value) in node.labels.iter().chain(&node.engine_labels) {
                     put(&format!("label {key}"), value.clone());
@@ -292,12 +384,21 @@ impl Portrait {
         }
         if let Some(_services) = self.seen(Area::Services, &snapshot.services) {
             for service in list(bundle, artifact::Services::PATH) {
-                let name = service["Spec"]["Name"].as_str().unwrap_or_default().to_owned();
-                flatten(&service["Spec"], name, &mut |key, value| self.put(Area::Services, key, value));
+                let name = service["Spec"]["Name"]
+                    .as_str()
+                    .unwrap_or_default()
+                    .to_owned();
+                flatten(&service["Spec"], name, &mut |key, value| {
+                    self.put(Area::Services, key, value)
+                });
             }
         }
-        if bundle.entries(FactGroup::Networks).all(|entry| !bundle.artifacts.contains_key(&entry.artifact)) {
-            self.unseen.insert(Area::Networks, "not in the bundle".into());
+        if bundle
+            .entries(FactGroup::Networks)
+            .all(|entry| !bundle.artifacts.contains_key(&entry.artifact))
+        {
+            self.unseen
+                .insert(Area::Networks, "not in the bundle".into());
         }
         let all = snapshot.nodes.get().is_ok();
         for network in list(bundle, artifact::Networks::PATH) {
@@ -330,20 +431,33 @@ fn lasts(interface: &Interface) -> bool {
 }
 
 fn policy(chain: &Chain) -> Option<&'static str> {
-    chain.base.as_ref().map(|base| if base.drops { "drop" } else { "accept" })
+    chain
+        .base
+        .as_ref()
+        .map(|base| if base.drops { "drop" } else { "accept" })
 }
 
 fn list(bundle: &Bundle, artifact: &str) -> Vec<Value> {
     let content = bundle.artifacts.get(artifact);
-    content.and_then(|content| serde_json::from_slice(content).ok()).unwrap_or_default()
+    content
+        .and_then(|content| serde_json::from_slice(content).ok())
+        .unwrap_or_default()
 }
 
 /// Every single value in it, with the way that leads to it. What is empty says nothing.
 fn flatten(value: &Value, path: String, put: &mut impl FnMut(String, String)) {
-    let below = |key: &str| if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") };
+    let below = |key: &str| {
+        if path.is_empty() {
+            key.to_owned()
+        } else {
+            format!("{path}.{key}")
+        }
+    };
     match value {
         Value::Null => {}
-        Value::Object(map) => map.iter().for_each(|(key, value)| flatten(value, below(key), put)),
+        Value::Object(map) => map
+            .iter()
+            .for_each(|(key, value)| flatten(value, below(key), put)),
         Value::Array(list) => {
             for (at, value) in list.iter().enumerate() {
                 // An environment is a map that is written as a list.

@@ -24,19 +24,39 @@ const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
 /// What the checks find in the lines of each host, read as its log.
 pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedError> {
     // A stamp of syslog has no year, and gets the last one in which it lies before this time.
-    let written =
-        paste.end.and_then(|end| end.checked_add(SignedDuration::from_hours(48)).ok()).unwrap_or(UNDATED);
-    let mut lines = read(ORIGIN, &paste.log, &Reading { written, offset_seconds: 0, since: None }).lines;
+    let written = paste
+        .end
+        .and_then(|end| end.checked_add(SignedDuration::from_hours(48)).ok())
+        .unwrap_or(UNDATED);
+    let mut lines = read(
+        ORIGIN,
+        &paste.log,
+        &Reading {
+            written,
+            offset_seconds: 0,
+            since: None,
+        },
+    )
+    .lines;
     let mut last = lines.iter().find_map(|line| line.at).unwrap_or(UNDATED);
     for line in &mut lines {
         last = *line.at.get_or_insert(last);
         line.number += u32::try_from(paste.unread_lines).unwrap_or(0);
     }
-    let entry_at = |number| paste.entries.iter().find(|entry| entry.numbers.binary_search(&number).is_ok());
+    let entry_at = |number| {
+        paste
+            .entries
+            .iter()
+            .find(|entry| entry.numbers.binary_search(&number).is_ok())
+    };
     let hosts: BTreeSet<_> = lines.iter().map(|line| &line.host).collect();
     let mut answers = Vec::new();
     for host in hosts.into_iter().take(HOSTS) {
-        let own = lines.iter().filter(|line| line.host == *host).cloned().collect();
+        let own = lines
+            .iter()
+            .filter(|line| line.host == *host)
+            .cloned()
+            .collect();
         for finding in judged(own, Extent::Pasted, errors) {
             if let Some(entry) = quoted_lines(&finding).find_map(entry_at) {
                 answers.push(answer(&finding, entry));
@@ -48,14 +68,32 @@ pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedError> 
 
 /// What the checks know about one message, however often it came.
 pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<ExplainedError> {
-    let as_line = || Some(Line { message: entry.text.clone(), ..parsed("level=error msg=error")? });
-    let Some(line) = entry.logged.clone().or_else(as_line) else { return Vec::new() };
+    let as_line = || {
+        Some(Line {
+            message: entry.text.clone(),
+            ..parsed("level=error msg=error")?
+        })
+    };
+    let Some(line) = entry.logged.clone().or_else(as_line) else {
+        return Vec::new();
+    };
     let mut answers = Vec::new();
-    for finding in judged(vec![Line { at: line.at.or(Some(UNDATED)), ..line }], Extent::OneMessage, errors) {
+    for finding in judged(
+        vec![Line {
+            at: line.at.or(Some(UNDATED)),
+            ..line
+        }],
+        Extent::OneMessage,
+        errors,
+    ) {
         let mut answer = answer(&finding, entry);
         if let (Some(gist), Some(check)) = (&finding.gist, answer.check) {
             let sign = super::sign_of(check);
-            answer.summary = if gist.is_empty() { sign } else { format!("{sign}: {gist}") };
+            answer.summary = if gist.is_empty() {
+                sign
+            } else {
+                format!("{sign}: {gist}")
+            };
             answer.is_vague = check.role.explains.is_empty();
         }
         answers.push(answer);
@@ -65,24 +103,42 @@ pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<ExplainedError
 
 /// The findings that quote one of the lines, which are all from one host.
 fn judged(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<Finding> {
-    let Some(taken) = lines.iter().filter_map(|line| line.at).max() else { return Vec::new() };
-    let mut snapshot = Snapshot::from_bundle(&blank(lines[0].host.as_deref().unwrap_or(NODE), taken));
-    let source = |need| Source { need, artifact: String::new(), origin: ORIGIN.into() };
+    let Some(taken) = lines.iter().filter_map(|line| line.at).max() else {
+        return Vec::new();
+    };
+    let mut snapshot =
+        Snapshot::from_bundle(&blank(lines[0].host.as_deref().unwrap_or(NODE), taken));
+    let source = |need| Source {
+        need,
+        artifact: String::new(),
+        origin: ORIGIN.into(),
+    };
     if let Some(host) = snapshot.hosts.first_mut() {
-        let value = Log { lines, lost: Vec::new(), ends: Some(taken), extent };
-        host.log = Fact::Seen(swarm_facts::Sourced { value, source: source(FactGroup::EngineLog) });
+        let value = Log {
+            lines,
+            lost: Vec::new(),
+            ends: Some(taken),
+            extent,
+        };
+        host.log = Fact::Seen(swarm_facts::Sourced {
+            value,
+            source: source(FactGroup::EngineLog),
+        });
     }
     let mut ctx = CheckContext::new(&snapshot);
     ctx.errors = errors;
     let found = |check: &'static BuiltIn| {
         let mut out = Findings::new(&check.meta);
         // A check that panics has judged nothing.
-        catch_unwind(AssertUnwindSafe(|| check.judge(&ctx, &mut out))).map(|()| out.found).unwrap_or_default()
+        catch_unwind(AssertUnwindSafe(|| check.judge(&ctx, &mut out)))
+            .map(|()| out.found)
+            .unwrap_or_default()
     };
     let all = built_in()
         .filter(|it| !it.meta.remaining && it.meta.needs.contains(&FactGroup::EngineLog))
         .flat_map(found);
-    all.filter(|finding| quoted_lines(finding).next().is_some()).collect()
+    all.filter(|finding| quoted_lines(finding).next().is_some())
+        .collect()
 }
 
 /// A bundle without facts.
@@ -95,8 +151,11 @@ fn blank(host: &str, taken: Timestamp) -> Bundle {
         written: None,
         took_us: 0,
     };
-    let unseen =
-        ArtifactStatus::Failed { why: GapReason::NotApplicable { reason: "only a text is known".into() } };
+    let unseen = ArtifactStatus::Failed {
+        why: GapReason::NotApplicable {
+            reason: "only a text is known".into(),
+        },
+    };
     let manifest = Manifest {
         schema: bundle::SCHEMA.into(),
         tool: String::new(),
@@ -106,23 +165,40 @@ fn blank(host: &str, taken: Timestamp) -> Bundle {
         utc_offset_seconds: 0,
         unprivileged: false,
         root: Some(ORIGIN.into()),
-        entries: FactGroup::ALL.iter().map(|need| entry(*need, need.name(), unseen.clone())).collect(),
+        entries: FactGroup::ALL
+            .iter()
+            .map(|need| entry(*need, need.name(), unseen.clone()))
+            .collect(),
     };
-    Bundle { manifest, artifacts: Default::default() }
+    Bundle {
+        manifest,
+        artifacts: Default::default(),
+    }
 }
 
 fn quoted_lines(finding: &Finding) -> impl Iterator<Item = u32> {
-    finding.evidence().iter().filter_map(|evidence| match evidence {
-        Evidence::Line { line, source, .. } if source.need == FactGroup::EngineLog => Some(*line),
-        _ => None,
-    })
+    finding
+        .evidence()
+        .iter()
+        .filter_map(|evidence| match evidence {
+            Evidence::Line { line, source, .. } if source.need == FactGroup::EngineLog => {
+                Some(*line)
+            }
+            _ => None,
+        })
 }
 
 /// A finding as an answer, with the harmless part of its remedy.
 fn answer(finding: &Finding, entry: &Entry) -> ExplainedError {
-    let mut answer =
-        ExplainedError::new(super::meta(&finding.check), finding.severity, finding.summary.clone(), entry);
-    let Some(remedy) = &finding.remedy else { return answer };
+    let mut answer = ExplainedError::new(
+        super::meta(&finding.check),
+        finding.severity,
+        finding.summary.clone(),
+        entry,
+    );
+    let Some(remedy) = &finding.remedy else {
+        return answer;
+    };
     for step in &remedy.steps {
         if remedy.risk() == Risk::Destructive || step.effect().needs_two_facts() {
             // Later steps may depend on the one that is left out.
@@ -130,7 +206,9 @@ fn answer(finding: &Finding, entry: &Entry) -> ExplainedError {
             break;
         }
         let text = format!("On {}: {}", step.target(), step.text());
-        answer.advice.push(Advice::new(text, step.effect(), step.commands()));
+        answer
+            .advice
+            .push(Advice::new(text, step.effect(), step.commands()));
     }
     answer
 }

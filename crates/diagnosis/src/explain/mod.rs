@@ -110,7 +110,12 @@ impl Advice {
 }
 
 impl ExplainedError {
-    fn new(check: Option<&'static Meta>, severity: Severity, summary: String, entry: &Entry) -> Self {
+    fn new(
+        check: Option<&'static Meta>,
+        severity: Severity,
+        summary: String,
+        entry: &Entry,
+    ) -> Self {
         Self {
             check,
             row: None,
@@ -133,7 +138,10 @@ impl ExplainedError {
 
     /// The id of its check, or else of its row.
     pub fn id(&self) -> &'static str {
-        self.check.map(|check| &*check.id).or(self.row.map(|row| &*row.id)).unwrap_or_default()
+        self.check
+            .map(|check| &*check.id)
+            .or(self.row.map(|row| &*row.id))
+            .unwrap_or_default()
     }
 
     /// Whether the program went on after its line.
@@ -147,8 +155,15 @@ impl ExplainedError {
 
     /// The answer for a message that a check judges only together with other facts.
     fn of_sign(check: &'static Meta, entry: &Entry) -> Self {
-        let severity = if entry.level() >= Level::Error { check.severity } else { Severity::Info };
-        Self { is_vague: true, ..Self::new(Some(check), severity, sign_of(check), entry) }
+        let severity = if entry.level() >= Level::Error {
+            check.severity
+        } else {
+            Severity::Info
+        };
+        Self {
+            is_vague: true,
+            ..Self::new(Some(check), severity, sign_of(check), entry)
+        }
     }
 }
 
@@ -157,7 +172,9 @@ fn sign_of(check: &Meta) -> String {
 }
 
 fn meta(id: &str) -> Option<&'static Meta> {
-    built_in().map(|check| &check.meta).find(|meta| meta.id == id)
+    built_in()
+        .map(|check| &check.meta)
+        .find(|meta| meta.id == id)
 }
 
 /// Explains a text.
@@ -165,17 +182,25 @@ fn meta(id: &str) -> Option<&'static Meta> {
 /// # Errors
 /// If it is empty.
 pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedError> {
-    let bug = |error: &dyn std::error::Error| ExpectedError::usage(format!("a bug in swarm-doctor: {error}"));
+    let bug = |error: &dyn std::error::Error| {
+        ExpectedError::usage(format!("a bug in swarm-doctor: {error}"))
+    };
     if text.trim_ascii().is_empty() {
         return Err(ExpectedError::usage("the text to explain is empty"));
     }
     let paste = Paste::read(text).map_err(|error| bug(error))?;
     let entries = most_important(&paste);
     let skipped = paste.entries.len() - entries.len();
-    let mut explained = Explained { skipped, unread_lines: paste.unread_lines, ..Explained::default() };
+    let mut explained = Explained {
+        skipped,
+        unread_lines: paste.unread_lines,
+        ..Explained::default()
+    };
 
     let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
-    let of_engine = entries.iter().any(|entry| is_start(entry) || rows::is_of_engine(entry, errors));
+    let of_engine = entries
+        .iter()
+        .any(|entry| is_start(entry) || rows::is_of_engine(entry, errors));
     let asked = Asked { errors, of_engine };
     let mut of_log = asked.possible(by_checks::of_log(&paste, errors));
     for entry in entries {
@@ -203,7 +228,10 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     if let Some(first) = answers.first_mut() {
         order::sort_meanings(first, &paste);
     }
-    Ok(Explained { answers, ..explained })
+    Ok(Explained {
+        answers,
+        ..explained
+    })
 }
 
 /// As many entries as the budget allows, in the order of the text. The gravest and the latest are kept.
@@ -240,13 +268,19 @@ struct Asked {
 impl Asked {
     /// Without the answers that take the last words of any program for those of dockerd.
     fn possible(self, mut answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
-        answers.retain(|answer| self.of_engine || !answer.role().shows.contains(&Condition::Engine));
+        answers
+            .retain(|answer| self.of_engine || !answer.role().shows.contains(&Condition::Engine));
         answers
     }
 }
 
 /// The answers of the source that knows most about a message.
-fn best(entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>, is_routine: bool) -> Vec<ExplainedError> {
+fn best(
+    entry: &Entry,
+    asked: Asked,
+    of_log: Vec<ExplainedError>,
+    is_routine: bool,
+) -> Vec<ExplainedError> {
     let errors = asked.errors;
     let is_exact = |answer: &ExplainedError| !answer.is_vague;
     let is_error = entry.level() >= Level::Warning && !(is_routine && entry.logged.is_some());
@@ -256,13 +290,20 @@ fn best(entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>, is_routine: bo
     }
     // A routine error of the engine may pass on the answer of a registry, which no later line has.
     let counts = |explained_error: &ExplainedError| {
-        is_error || explained_error.row.is_some_and(|row| row.place() == Some(ErrorSource::Pull))
+        is_error
+            || explained_error
+                .row
+                .is_some_and(|row| row.place() == Some(ErrorSource::Pull))
     };
     let named = (entry.level() >= Level::Warning).then(|| rows::of_named_place(entry, errors));
     if let Some(named) = named.flatten().filter(counts) {
         return vec![named];
     }
-    if let Some(cut) = output.is_none().then(|| rows::of_cut(entry, errors)).flatten() {
+    if let Some(cut) = output
+        .is_none()
+        .then(|| rows::of_cut(entry, errors))
+        .flatten()
+    {
         return vec![cut];
     }
     // What the checks conclude from the whole log is worth more than a symptom.
@@ -276,14 +317,21 @@ fn best(entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>, is_routine: bo
     // The checks take the message for a line of the log, where the same words may be the last ones of dockerd.
     if rows::is_of_running_engine(entry, errors) {
         let ends_engine = |explained_error: &ExplainedError| {
-            explained_error.role().shows.contains(&Condition::Engine) || explained_error.id() == DAMAGED
+            explained_error.role().shows.contains(&Condition::Engine)
+                || explained_error.id() == DAMAGED
         };
         of_checks.retain(|answer| !ends_engine(answer));
     }
-    if of_checks.iter().any(|answer| is_exact(answer) && !answer.advice.is_empty()) {
+    if of_checks
+        .iter()
+        .any(|answer| is_exact(answer) && !answer.advice.is_empty())
+    {
         return of_checks;
     }
-    match is_error.then(|| rows::of_any_place(entry, errors)).flatten() {
+    match is_error
+        .then(|| rows::of_any_place(entry, errors))
+        .flatten()
+    {
         Some(answer) => vec![answer],
         None if is_routine => Vec::new(),
         None if of_checks.is_empty() && is_error => {
@@ -298,7 +346,9 @@ impl Explained {
     /// Adds the first error that shows only when lines that a terminal has wrapped are joined again.
     fn add_wrapped(&mut self, paste: &Paste, errors: KnownErrors) {
         for joined in within_budget(paste.unwrapped()) {
-            let Some(answer) = rows::of_wrapped(&joined, errors) else { continue };
+            let Some(answer) = rows::of_wrapped(&joined, errors) else {
+                continue;
+            };
             // Joined lines add nothing to one that has an answer and all the words of the row.
             if paste
                 .entries
@@ -307,7 +357,10 @@ impl Explained {
             {
                 continue;
             }
-            let parts = paste.entries.iter().filter(|part| joined.text.contains(&part.text));
+            let parts = paste
+                .entries
+                .iter()
+                .filter(|part| joined.text.contains(&part.text));
             let quotes: Vec<_> = parts.map(|part| &part.quote).collect();
             self.unknown.retain(|quote| !quotes.contains(&quote));
             self.answers.push(answer);
@@ -316,24 +369,36 @@ impl Explained {
     }
 
     fn has_answer_for(&self, entry: &Entry) -> bool {
-        self.answers.iter().any(|answer| entry.numbers.contains(&answer.line))
+        self.answers
+            .iter()
+            .any(|answer| entry.numbers.contains(&answer.line))
     }
 
     /// Drops a vague answer where a specific one has the same id.
     fn drop_vague_twins(&mut self) {
-        let specific: Vec<_> =
-            self.answers.iter().filter(|answer| !answer.is_vague).map(ExplainedError::id).collect();
+        let specific: Vec<_> = self
+            .answers
+            .iter()
+            .filter(|answer| !answer.is_vague)
+            .map(ExplainedError::id)
+            .collect();
         // Several services may have failed, each in its own way.
-        let is_of_task =
-            |answer: &ExplainedError| answer.row.is_some() && answer.role().layer() >= Some(Layer::Task);
-        self.answers
-            .retain(|answer| !answer.is_vague || is_of_task(answer) || !specific.contains(&answer.id()));
+        let is_of_task = |answer: &ExplainedError| {
+            answer.row.is_some() && answer.role().layer() >= Some(Layer::Task)
+        };
+        self.answers.retain(|answer| {
+            !answer.is_vague || is_of_task(answer) || !specific.contains(&answer.id())
+        });
     }
 
     /// Adds what is known about a message, from the source that knows most.
     fn add(&mut self, entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>) {
-        let as_line =
-            || Some(Line { message: entry.text.clone(), ..paste::parsed("level=error msg=error")? });
+        let as_line = || {
+            Some(Line {
+                message: entry.text.clone(),
+                ..paste::parsed("level=error msg=error")?
+            })
+        };
         let known = entry
             .logged
             .clone()
@@ -356,16 +421,25 @@ impl Explained {
             answers.extend(meta(check).map(|check| ExplainedError::of_sign(check, entry)));
         }
         answers.retain(|answer| !entry.is_foreign || !answer.check.is_some_and(rows::is_of_gossip));
-        let level = entry.logged.as_ref().map(|line| line.level).or(entry.own_level);
+        let level = entry
+            .logged
+            .as_ref()
+            .map(|line| line.level)
+            .or(entry.own_level);
         let is_error = level >= Some(Level::Error) || entry.logged.is_none() && entry.is_answer();
         if answers.is_empty() && is_routine {
             self.routine += entry.numbers.len();
         } else if answers.is_empty() && is_error {
             self.unknown.push(entry.quote.clone());
         }
-        self.is_cut |= entry.text.ends_with('…') || entry.logged.as_ref().is_some_and(|line| line.truncated);
+        self.is_cut |=
+            entry.text.ends_with('…') || entry.logged.as_ref().is_some_and(|line| line.truncated);
         for answer in answers {
-            if !self.answers.iter().any(|it| it.id() == answer.id() && it.summary == answer.summary) {
+            if !self
+                .answers
+                .iter()
+                .any(|it| it.id() == answer.id() && it.summary == answer.summary)
+            {
                 self.answers.push(answer);
             }
         }
@@ -381,13 +455,22 @@ impl Explained {
         if self.answers.is_empty() || !self.answers.iter().all(is_minor) {
             return;
         }
-        let is_end =
-            |entry: &&Entry| entry.own_level == Some(Level::Fatal) && self.unknown.contains(&entry.quote);
-        let Some(entry) = paste.entries.iter().rfind(is_end) else { return };
+        let is_end = |entry: &&Entry| {
+            entry.own_level == Some(Level::Fatal) && self.unknown.contains(&entry.quote)
+        };
+        let Some(entry) = paste.entries.iter().rfind(is_end) else {
+            return;
+        };
         self.unknown.retain(|quote| *quote != entry.quote);
-        let summary = format!("a program fails with an error that the doctor does not know: {}", entry.text);
+        let summary = format!(
+            "a program fails with an error that the doctor does not know: {}",
+            entry.text
+        );
         let text = "Look these words up for that program.".to_owned();
-        let advice = vec![Advice { text, commands: Vec::new() }];
+        let advice = vec![Advice {
+            text,
+            commands: Vec::new(),
+        }];
         self.answers.push(ExplainedError {
             advice,
             ..ExplainedError::new(meta(CRASHING), Severity::Error, summary, entry)
@@ -403,11 +486,17 @@ impl Explained {
             .filter(|entry| entry.text.starts_with("API listen on"))
             .filter_map(last)
             .max();
-        for answer in
-            self.answers.iter_mut().filter(|answer| answer.role().shows.contains(&Condition::Engine))
+        for answer in self
+            .answers
+            .iter_mut()
+            .filter(|answer| answer.role().shows.contains(&Condition::Engine))
         {
-            let entry = paste.entries.iter().find(|entry| entry.numbers.first() == Some(&answer.line));
-            answer.over = ready.filter(|ready| entry.and_then(last).is_some_and(|last| last < *ready));
+            let entry = paste
+                .entries
+                .iter()
+                .find(|entry| entry.numbers.first() == Some(&answer.line));
+            answer.over =
+                ready.filter(|ready| entry.and_then(last).is_some_and(|last| last < *ready));
         }
     }
 }

@@ -27,7 +27,10 @@ struct Rank {
 
 /// Sorts the answers, and marks those that may follow from the first.
 pub(super) fn ordered(answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
-    let ranks: Vec<Rank> = answers.iter().map(|answer| rank(answer, &answers)).collect();
+    let ranks: Vec<Rank> = answers
+        .iter()
+        .map(|answer| rank(answer, &answers))
+        .collect();
     let mut ranked: Vec<_> = ranks.into_iter().zip(answers).collect();
     ranked.sort_by_key(|(rank, _)| *rank);
     let mut answers: Vec<ExplainedError> = ranked.into_iter().map(|(_, answer)| answer).collect();
@@ -40,15 +43,26 @@ pub(super) fn ordered(answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
 }
 
 fn rank(answer: &ExplainedError, all: &[ExplainedError]) -> Rank {
-    let has_fatal_line = all.iter().any(|other| other.level == Some(Level::Fatal) && !is_pointer(other));
+    let has_fatal_line = all
+        .iter()
+        .any(|other| other.level == Some(Level::Fatal) && !is_pointer(other));
     // A program that goes on after a common error, such as a missing file, logs it below the level of errors.
     // Next to a fatal line, that holds for any warning.
-    let is_survived = answer.is_mild() && (has_fatal_line || answer.is_vague && answer.own_level.is_some());
+    let is_survived =
+        answer.is_mild() && (has_fatal_line || answer.is_vague && answer.own_level.is_some());
     let is_weak = is_survived || is_pointer(answer) || answer.is_assumed;
-    let severity = if is_weak { answer.severity.min(Severity::Warning) } else { answer.severity };
+    let severity = if is_weak {
+        answer.severity.min(Severity::Warning)
+    } else {
+        answer.severity
+    };
     let effects = all.iter().filter(|other| leads_to(answer, other));
     Rank {
-        worst_effect: Reverse(effects.map(|effect| effect.severity).fold(severity, Severity::max)),
+        worst_effect: Reverse(
+            effects
+                .map(|effect| effect.severity)
+                .fold(severity, Severity::max),
+        ),
         is_consequence: all.iter().any(|other| leads_to(other, answer)),
         is_notice: is_notice(answer),
         is_survived,
@@ -66,9 +80,16 @@ fn rank(answer: &ExplainedError, all: &[ExplainedError]) -> Rank {
 /// Puts the meanings first for which another line speaks.
 pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
     let is_shown = |meaning: &Meaning| {
-        meaning.shown_by.as_ref().is_some_and(|it| paste.entries.iter().any(|entry| it.matches(&entry.text)))
+        meaning
+            .shown_by
+            .as_ref()
+            .is_some_and(|it| paste.entries.iter().any(|entry| it.matches(&entry.text)))
     };
-    let shown = answer.row.into_iter().flat_map(|row| &row.meanings).map(is_shown);
+    let shown = answer
+        .row
+        .into_iter()
+        .flat_map(|row| &row.meanings)
+        .map(is_shown);
     let mut ranked: Vec<_> = shown.zip(answer.meanings.drain(..)).collect();
     ranked.sort_by_key(|(is_shown, _)| !is_shown);
     answer.meanings = ranked.into_iter().map(|(_, meaning)| meaning).collect();
@@ -76,8 +97,9 @@ pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
 
 /// Whether it is a warning of a command that went on, such as that about ignored options. A failure comes before it.
 fn is_notice(answer: &ExplainedError) -> bool {
-    let is_of_command =
-        answer.row.is_some_and(|row| row.place() == Some(ErrorSource::Output) && row.meanings.is_empty());
+    let is_of_command = answer
+        .row
+        .is_some_and(|row| row.place() == Some(ErrorSource::Output) && row.meanings.is_empty());
     is_of_command && answer.severity == Severity::Warning
 }
 
@@ -90,7 +112,10 @@ fn is_pointer(answer: &ExplainedError) -> bool {
 /// The position of its row among the symptoms, where specific rows come first: a lookup that failed, then the 502 that follows.
 fn generality(answer: &ExplainedError) -> Option<usize> {
     let row = answer.row?;
-    ErrorSource::Symptom.rows().iter().position(|other| other.id == row.id)
+    ErrorSource::Symptom
+        .rows()
+        .iter()
+        .position(|other| other.id == row.id)
 }
 
 fn leads_to(cause: &ExplainedError, effect: &ExplainedError) -> bool {

@@ -76,9 +76,15 @@ pub(super) struct Entry {
 impl Entry {
     /// The error in the message, without what the engine and the docker command put around it.
     pub(super) fn error(&self) -> &str {
-        let field = self.logged.as_ref().map(Line::error).filter(|error| !error.is_empty());
+        let field = self
+            .logged
+            .as_ref()
+            .map(Line::error)
+            .filter(|error| !error.is_empty());
         let text = field.unwrap_or(&self.text);
-        let answer = text.split_once(ANSWER).map(|(_, it)| it.trim_end_matches('.'));
+        let answer = text
+            .split_once(ANSWER)
+            .map(|(_, it)| it.trim_end_matches('.'));
         answer.unwrap_or(text).trim_start_matches("Error: ")
     }
 
@@ -86,7 +92,9 @@ impl Entry {
     /// and what it has in quotes.
     pub(super) fn inner_errors(&self) -> impl Iterator<Item = Self> {
         let text = self.text.replace('\\', "");
-        let starts = [": ", "] ", " - "].iter().flat_map(|mark| text.match_indices(mark).take(INNER.1));
+        let starts = [": ", "] ", " - "]
+            .iter()
+            .flat_map(|mark| text.match_indices(mark).take(INNER.1));
         let ends = starts.map(|(at, mark)| &text[at + mark.len()..]);
         let parts = ends.chain(text.split('"').skip(1).step_by(2));
         let mut parts: Vec<String> = parts
@@ -95,7 +103,11 @@ impl Entry {
             .filter(|part| part.split(' ').count() >= INNER.0)
             .collect();
         parts.sort_by_key(|part| Reverse(part.len()));
-        parts.into_iter().take(INNER.1).map(|text| Self { text, logged: None, ..self.clone() })
+        parts.into_iter().take(INNER.1).map(|text| Self {
+            text,
+            logged: None,
+            ..self.clone()
+        })
     }
 
     /// Whether the docker command passes on an error of the engine with it.
@@ -105,12 +117,20 @@ impl Entry {
 
     /// The level that its line names, in whatever format.
     pub(super) fn named_level(&self) -> Option<Level> {
-        self.logged.as_ref().map(|line| line.level).filter(|it| *it != Level::Unknown).or(self.own_level)
+        self.logged
+            .as_ref()
+            .map(|line| line.level)
+            .filter(|it| *it != Level::Unknown)
+            .or(self.own_level)
     }
 
     /// Its level; a text without one may be an error.
     pub(super) fn level(&self) -> Level {
-        self.logged.as_ref().map(|line| line.level).filter(|it| *it != Level::Unknown).unwrap_or(Level::Error)
+        self.logged
+            .as_ref()
+            .map(|line| line.level)
+            .filter(|it| *it != Level::Unknown)
+            .unwrap_or(Level::Error)
     }
 }
 
@@ -185,12 +205,21 @@ impl Shapes {
 
     /// A line without colours, quote marks and table borders of Markdown, and the framing of JSON streams.
     fn bare(&self, line: &str) -> String {
-        let end = (0..=LONGEST.min(line.len())).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0);
+        let end = (0..=LONGEST.min(line.len()))
+            .rfind(|at| line.is_char_boundary(*at))
+            .unwrap_or(0);
         let line = self.colour.replace_all(&line[..end], "");
-        let line = line.trim_start_matches(['>', ' ', '\x1e', '\u{feff}']).trim_matches('`');
-        let line =
-            line.strip_prefix("data: ").unwrap_or(line).replace(['“', '”'], "\"").replace('\u{a0}', " ");
-        let line = HTML_ESCAPES.iter().fold(line, |line, (escape, char)| line.replace(escape, char));
+        let line = line
+            .trim_start_matches(['>', ' ', '\x1e', '\u{feff}'])
+            .trim_matches('`');
+        let line = line
+            .strip_prefix("data: ")
+            .unwrap_or(line)
+            .replace(['“', '”'], "\"")
+            .replace('\u{a0}', " ");
+        let line = HTML_ESCAPES
+            .iter()
+            .fold(line, |line, (escape, char)| line.replace(escape, char));
         // `docker service logs --timestamps`
         if let Some((time, rest)) = line.split_once(' ')
             && self.lead.is_match(&line)
@@ -198,21 +227,33 @@ impl Shapes {
         {
             return rest.to_owned();
         }
-        let cells = line.trim_end().strip_prefix("| ").and_then(|row| row.strip_suffix(" |"));
+        let cells = line
+            .trim_end()
+            .strip_prefix("| ")
+            .and_then(|row| row.strip_suffix(" |"));
         let line = cells.map_or_else(|| line.clone(), |cells| cells.replace(" | ", "  "));
         // The ellipsis of a cut column, read in another encoding.
         let line = ["â€¦", "â\u{80}¦", "â¦", "ΓÇª", "\u{fffd}"]
             .iter()
             .fold(line, |line, it| line.replace(&format!("{it}\""), "…\""));
-        let Some(found) = self.monotonic.captures(&line) else { return line };
-        format!("{}{}", found.get(1).map_or("[0.0] ", |tag| tag.as_str()), &line[found[0].len()..])
+        let Some(found) = self.monotonic.captures(&line) else {
+            return line;
+        };
+        format!(
+            "{}{}",
+            found.get(1).map_or("[0.0] ", |tag| tag.as_str()),
+            &line[found[0].len()..]
+        )
     }
 
     /// A message as the docker command would have written it.
     fn unframed(&self, text: &str) -> String {
         let text = self.frame.replace_all(text, "");
         let text = self.source.replace(&text, "$1");
-        let relayed = self.relayed.captures(&text).and_then(|found| found.iter().skip(1).flatten().next());
+        let relayed = self
+            .relayed
+            .captures(&text)
+            .and_then(|found| found.iter().skip(1).flatten().next());
         match (relayed, self.status.captures(&text)) {
             (Some(error), _) => format!("{ANSWER}{}", error.as_str().trim()),
             (None, Some(status)) => status[1].to_owned(),
@@ -223,7 +264,11 @@ impl Shapes {
     fn own_level(&self, text: &str) -> Option<Level> {
         let found = self.level.captures(text)?;
         let levels = [Level::Fatal, Level::Error, Level::Warning, Level::Info];
-        found.iter().skip(1).zip(levels).find_map(|(group, level)| group.and(Some(level)))
+        found
+            .iter()
+            .skip(1)
+            .zip(levels)
+            .find_map(|(group, level)| group.and(Some(level)))
     }
 
     /// The line as one of a log. Where the reader does not know its beginning, that is removed.
@@ -244,7 +289,11 @@ impl Shapes {
 
 /// One line of a log. Only a time that the engine wrote is kept.
 pub(super) fn parsed(text: &str) -> Option<Line> {
-    let reading = Reading { written: Timestamp::UNIX_EPOCH, offset_seconds: 0, since: None };
+    let reading = Reading {
+        written: Timestamp::UNIX_EPOCH,
+        offset_seconds: 0,
+        since: None,
+    };
     let mut line = read(ORIGIN, text, &reading).lines.pop()?;
     line.at = line.at.filter(|at| at.as_second() > 366 * 86_400);
     Some(line)
@@ -255,11 +304,17 @@ impl Paste {
         static SHAPES: LazyLock<Result<Shapes, regex::Error>> = LazyLock::new(Shapes::new);
         let shapes = SHAPES.as_ref()?;
         let text = swarm_facts::encoding::decode(bytes).0.replace("\r\n", "\n");
-        let start = text.rmatch_indices(['\n', '\r']).nth(MAX_LINES).map_or(0, |(at, _)| at + 1);
+        let start = text
+            .rmatch_indices(['\n', '\r'])
+            .nth(MAX_LINES)
+            .map_or(0, |(at, _)| at + 1);
         let unread_lines = text[..start].matches(['\n', '\r']).count();
         let first_number = u32::try_from(unread_lines + 1).unwrap_or(1);
         let text = swarm_redaction::redact_output(&text[start..]);
-        let mut lines: Vec<String> = text.split(['\n', '\r']).map(|line| shapes.bare(line)).collect();
+        let mut lines: Vec<String> = text
+            .split(['\n', '\r'])
+            .map(|line| shapes.bare(line))
+            .collect();
         join_records(&mut lines);
         join_wrapped(&mut lines, shapes);
         let (mut entries, mut end) = (Vec::<Entry>::new(), None);
@@ -274,37 +329,59 @@ impl Paste {
                 line.clear();
             }
             // A note of journalctl is a sentence, unlike a command that was wrapped before its `--`.
-            let is_sentence =
-                |text: &str| !text.starts_with(char::is_lowercase) && text.contains(char::is_lowercase);
-            is_note = line.strip_prefix("-- ").is_some_and(|rest| is_note || is_sentence(rest));
+            let is_sentence = |text: &str| {
+                !text.starts_with(char::is_lowercase) && text.contains(char::is_lowercase)
+            };
+            is_note = line
+                .strip_prefix("-- ")
+                .is_some_and(|rest| is_note || is_sentence(rest));
             if line.trim().is_empty() || is_note || line.contains("  CURRENT STATE  ") {
                 continue;
             }
             let context = format!("$ {command}\n{line}");
-            let mut entry = Entry { logged: shapes.logged(line), context, ..Entry::default() };
+            let mut entry = Entry {
+                logged: shapes.logged(line),
+                context,
+                ..Entry::default()
+            };
             if let Some(logged) = &entry.logged {
                 end = end.max(logged.at);
-                entry.text = if logged.message.is_empty() { line.clone() } else { logged.text() };
+                entry.text = if logged.message.is_empty() {
+                    line.clone()
+                } else {
+                    logged.text()
+                };
             } else if let Some(row) = shapes.task.captures(line.trim_end()) {
                 entry.service = Some(row[1].to_owned());
                 let error = row[2].replace("\\\"", "\"");
-                entry.text = error.strip_suffix("...").map_or_else(|| error.clone(), |cut| format!("{cut}…"));
+                entry.text = error
+                    .strip_suffix("...")
+                    .map_or_else(|| error.clone(), |cut| format!("{cut}…"));
             } else {
-                entry.service =
-                    shapes.lead.captures(line).and_then(|it| Some(it.get(1)?.as_str().to_owned()));
+                entry.service = shapes
+                    .lead
+                    .captures(line)
+                    .and_then(|it| Some(it.get(1)?.as_str().to_owned()));
                 let text = shapes.lead.replace(line, "");
                 // The log of a container may have the format of the engine's.
-                entry.logged = shapes.logrus.find(&text).and_then(|found| parsed(&text[found.start()..]));
+                entry.logged = shapes
+                    .logrus
+                    .find(&text)
+                    .and_then(|found| parsed(&text[found.start()..]));
                 let bare = || unquoted(text.trim()).replace("\\\"", "\"");
                 entry.text = entry.logged.as_ref().map_or_else(bare, Line::text);
             }
-            if let Some(error) = shapes.err.captures(line).filter(|it| !entry.text.contains(&it[1]))
+            if let Some(error) = shapes
+                .err
+                .captures(line)
+                .filter(|it| !entry.text.contains(&it[1]))
                 && entry.logged.is_some()
             {
                 entry.text = format!("{}: {}", entry.text, error[1].replace("\\\"", "\""));
             }
             entry.command.clone_from(&command);
-            entry.is_of_task = (shapes.task.is_match(line.trim_end()) || shapes.progress.is_match(line))
+            entry.is_of_task = (shapes.task.is_match(line.trim_end())
+                || shapes.progress.is_match(line))
                 && entry.text.split_whitespace().count() >= INNER.0
                 && !entry.text.ends_with('…');
             // A panic has no level of the engine, although the reader of logs knows it.
@@ -335,19 +412,37 @@ impl Paste {
             .map(|it| it.0)
             .collect();
         for entry in &mut entries {
-            entry.is_listed_twice = node_row(&entry.text).is_some_and(|(name, _)| ready.contains(name));
+            entry.is_listed_twice =
+                node_row(&entry.text).is_some_and(|(name, _)| ready.contains(name));
         }
-        Ok(Self { log: lines.join("\n"), entries, end, unread_lines })
+        Ok(Self {
+            log: lines.join("\n"),
+            entries,
+            end,
+            unread_lines,
+        })
     }
 
     /// Each few lines in a row without the form of a log or a table, as one message.
     pub(super) fn unwrapped(&self) -> impl Iterator<Item = Entry> {
-        let runs = self.entries.split(|entry| entry.logged.is_some() || entry.service.is_some());
-        runs.filter(|run| (2..=WRAPPED).contains(&run.len())).map(|run| {
-            let text = run.iter().map(|entry| entry.text.as_str()).collect::<Vec<_>>().join(" ");
-            let context = format!("{} {text}", run[0].context);
-            Entry { quote: text.clone(), text, context, ..run[0].clone() }
-        })
+        let runs = self
+            .entries
+            .split(|entry| entry.logged.is_some() || entry.service.is_some());
+        runs.filter(|run| (2..=WRAPPED).contains(&run.len()))
+            .map(|run| {
+                let text = run
+                    .iter()
+                    .map(|entry| entry.text.as_str())
+                    .collect::<Vec<_>>()
+                    .join(" ");
+                let context = format!("{} {text}", run[0].context);
+                Entry {
+                    quote: text.clone(),
+                    text,
+                    context,
+                    ..run[0].clone()
+                }
+            })
     }
 }
 
@@ -359,8 +454,14 @@ fn node_row(line: &str) -> Option<(&str, &str)> {
 
 /// A text without the quotes around it. A key of JSON with its value keeps them.
 fn unquoted(text: &str) -> &str {
-    let inner = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
-    let is_pair = |inner: &&str| inner.split_once("\": \"").is_some_and(|(key, _)| !key.contains(' '));
+    let inner = text
+        .strip_prefix('"')
+        .and_then(|text| text.strip_suffix('"'));
+    let is_pair = |inner: &&str| {
+        inner
+            .split_once("\": \"")
+            .is_some_and(|(key, _)| !key.contains(' '))
+    };
     inner.filter(|inner| !is_pair(inner)).unwrap_or(text)
 }
 
@@ -385,12 +486,17 @@ fn join_wrapped(lines: &mut [String], shapes: &Shapes) {
         // nginx ends each error about a request with its client.
         let has_client = |line: &str| line.to_ascii_lowercase().contains(", client: ");
         let ends_nginx = |before: &str| {
-            before.contains(": *") && !has_client(before) && has_client(line) && !line.contains(": *")
+            before.contains(": *")
+                && !has_client(before)
+                && has_client(line)
+                && !line.contains(": *")
         };
         let joins = |first: &usize| {
             !line.is_empty()
                 && lines[*first].len() < LONGEST
-                && (is_field() || ends_nginx(&lines[*first]) || is_open(&lines[*first]) && !begins())
+                && (is_field()
+                    || ends_nginx(&lines[*first])
+                    || is_open(&lines[*first]) && !begins())
         };
         match open.filter(joins) {
             Some(first) => {

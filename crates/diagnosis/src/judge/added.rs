@@ -13,17 +13,31 @@ impl Diagnosis {
             return;
         }
         if let Some(severity) = policy.severities.get(out.meta.id.as_ref()) {
-            out.found.iter_mut().for_each(|finding| finding.severity = *severity);
+            out.found
+                .iter_mut()
+                .for_each(|finding| finding.severity = *severity);
         }
         let (excuses, _) = policy.excuses(&out.found, self.header.taken, |_| false);
         let counting: Vec<bool> = excuses.iter().map(Option::is_none).collect();
-        self.verdicts.push(verdict(&out, out.found.iter().zip(&counting), Duration::ZERO));
+        self.verdicts.push(verdict(
+            &out,
+            out.found.iter().zip(&counting),
+            Duration::ZERO,
+        ));
         for (finding, excuse) in out.found.into_iter().zip(excuses).rev() {
             match excuse {
                 Some(excuse) => self.ignored.push(Ignored { finding, excuse }),
                 None => {
-                    let at = self.findings.partition_point(|cause| cause.severity() > finding.severity);
-                    self.findings.insert(at, Cause { finding, consequences: Vec::new() });
+                    let at = self
+                        .findings
+                        .partition_point(|cause| cause.severity() > finding.severity);
+                    self.findings.insert(
+                        at,
+                        Cause {
+                            finding,
+                            consequences: Vec::new(),
+                        },
+                    );
                 }
             }
         }

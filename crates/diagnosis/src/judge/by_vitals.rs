@@ -16,11 +16,15 @@ pub(super) fn follow_vitals(
 ) {
     for out in results.iter_mut() {
         let meta = out.meta;
-        out.found.retain_mut(|finding| stands(finding, meta, vitals, ctx));
+        out.found
+            .retain_mut(|finding| stands(finding, meta, vitals, ctx));
     }
     // A check that only runs as a possible cause is not shown by itself, so it cannot stand in for a vital.
-    let mut asked: Vec<_> =
-        results.iter_mut().filter(|out| selection.asks(out.meta)).map(|out| &mut **out).collect();
+    let mut asked: Vec<_> = results
+        .iter_mut()
+        .filter(|out| selection.asks(out.meta))
+        .map(|out| &mut **out)
+        .collect();
     make_errors_of_explanations(&mut asked, vitals);
     if selection.note().is_some() {
         wait_for_services(&mut asked, vitals);
@@ -29,10 +33,19 @@ pub(super) fn follow_vitals(
 
 /// A selected check of tasks cannot pass while a service starts, even if the check that usually says so is not selected.
 fn wait_for_services(asked: &mut [&mut Findings<'_>], vitals: &Vitals) {
-    let is_of_tasks = |meta: &Meta| meta.role.broken().any(|condition| condition.layer() == Layer::Task);
-    let Some(first) = asked.iter().position(|out| is_of_tasks(out.meta)) else { return };
-    let open: BTreeSet<_> =
-        asked.iter().flat_map(|out| &out.unknown).map(|(subject, _)| subject.clone()).collect();
+    let is_of_tasks = |meta: &Meta| {
+        meta.role
+            .broken()
+            .any(|condition| condition.layer() == Layer::Task)
+    };
+    let Some(first) = asked.iter().position(|out| is_of_tasks(out.meta)) else {
+        return;
+    };
+    let open: BTreeSet<_> = asked
+        .iter()
+        .flat_map(|out| &out.unknown)
+        .map(|(subject, _)| subject.clone())
+        .collect();
     for vital in vitals
         .iter()
         .filter(|vital| matches!(vital.part, Part::Service(_)) && vital.health == Health::Starting)
@@ -50,15 +63,27 @@ fn stands(finding: &mut Finding, check: &Meta, vitals: &Vitals, ctx: &CheckConte
     if is_service_restored(finding, vitals, ctx) {
         return false;
     }
-    let tried: Vec<_> = finding.outages.iter().map(|outage| vitals.tried_for(outage)).collect();
-    if tried.is_empty() || tried.iter().flatten().any(|(_, health)| *health == Health::Broken) {
+    let tried: Vec<_> = finding
+        .outages
+        .iter()
+        .map(|outage| vitals.tried_for(outage))
+        .collect();
+    if tried.is_empty()
+        || tried
+            .iter()
+            .flatten()
+            .any(|(_, health)| *health == Health::Broken)
+    {
         return true;
     }
     let holds = |trials: &Vec<(&Vital, Health)>| {
         !trials.is_empty() && trials.iter().all(|(_, health)| *health == Health::Holds)
     };
     if tried.iter().all(holds) {
-        debug!("{} on {} yields to a measurement", finding.check, finding.subject);
+        debug!(
+            "{} on {} yields to a measurement",
+            finding.check, finding.subject
+        );
         give_way(finding, check, tried[0][0].0);
         return finding.last_logged().is_none();
     }
@@ -78,7 +103,9 @@ fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_
         return false;
     };
     ctx.service(id).is_none_or(|service| {
-        vitals.of_service(&service.name).is_some_and(|vital| vital.health == Health::Holds)
+        vitals
+            .of_service(&service.name)
+            .is_some_and(|vital| vital.health == Health::Holds)
     })
 }
 
@@ -87,7 +114,9 @@ fn give_way(finding: &mut Finding, check: &Meta, working: &Vital) {
     finding.summary = format!("{}, but {}", check.title, working.part.success());
     finding.severity = finding.severity.min(Severity::Warning);
     finding.role = Role::NONE;
-    finding.remedy.take_if(|remedy| matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive));
+    finding
+        .remedy
+        .take_if(|remedy| matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive));
     if finding.last_logged().is_none() {
         finding.with(working.as_evidence());
     }
@@ -98,10 +127,13 @@ fn make_errors_of_explanations(results: &mut [&mut Findings<'_>], vitals: &Vital
     let all: Vec<&Finding> = results.iter().flat_map(|out| &out.found).collect();
     let (mut explained, mut raised) = (BTreeSet::<&Part>::new(), BTreeSet::new());
     for (part, positions) in vitals.explanations(&all) {
-        let has_error = positions.iter().any(|at| all[*at].severity == Severity::Error);
+        let has_error = positions
+            .iter()
+            .any(|at| all[*at].severity == Severity::Error);
         // A warning about a node may be about something else. It becomes the cause if the model links the two.
         let own_warning = positions.iter().find(|at| {
-            all[**at].subject == part.subject() && matches!(part.subject(), swarm_model::Subject::Service(_))
+            all[**at].subject == part.subject()
+                && matches!(part.subject(), swarm_model::Subject::Service(_))
         });
         if has_error || own_warning.is_some() {
             explained.insert(part);
@@ -110,7 +142,11 @@ fn make_errors_of_explanations(results: &mut [&mut Findings<'_>], vitals: &Vital
             }
         }
     }
-    for (position, finding) in results.iter_mut().flat_map(|out| &mut out.found).enumerate() {
+    for (position, finding) in results
+        .iter_mut()
+        .flat_map(|out| &mut out.found)
+        .enumerate()
+    {
         if raised.contains(&position) {
             finding.severity = Severity::Error;
         }

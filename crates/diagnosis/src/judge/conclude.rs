@@ -4,7 +4,8 @@ use super::by_vitals::follow_vitals;
 use super::map::OnHosts;
 use super::runner::TimedFindings;
 use super::{
-    Diagnosis, Header, Ignored, Map, MountedSecrets, Requested, ServiceMap, Status, Verdict, too_early,
+    Diagnosis, Header, Ignored, Map, MountedSecrets, Requested, ServiceMap, Status, Verdict,
+    too_early,
 };
 use crate::policy::{IgnoreReason, Policy};
 use std::collections::BTreeMap;
@@ -19,7 +20,10 @@ use swarm_model::{CheckContext, Finding, Findings};
 /// Builds the diagnosis from the results of all checks.
 pub(super) fn conclude(
     mut results: Vec<TimedFindings<'_>>,
-    OnHosts { mut observed, links }: OnHosts,
+    OnHosts {
+        mut observed,
+        links,
+    }: OnHosts,
     ctx: &CheckContext<'_>,
     header: Header,
     map: Map,
@@ -62,11 +66,19 @@ pub(super) fn conclude(
     }
 
     // Decide which findings count.
-    let is_complete = |id: &str| results.iter().any(|(out, _)| out.meta.id == id && !is_incomplete(out));
+    let is_complete = |id: &str| {
+        results
+            .iter()
+            .any(|(out, _)| out.meta.id == id && !is_incomplete(out))
+    };
     let (ignore_reasons, ignore_notes) = policy.excuses(&found, manifest.taken, is_complete);
     let counts: Vec<bool> = ignore_reasons.iter().map(Option::is_none).collect();
-    let counting: Vec<&Finding> =
-        found.iter().zip(&counts).filter(|(_, counts)| **counts).map(|(finding, _)| finding).collect();
+    let counting: Vec<&Finding> = found
+        .iter()
+        .zip(&counts)
+        .filter(|(_, counts)| **counts)
+        .map(|(finding, _)| finding)
+        .collect();
     vitals.settle(&counting, has_postponed);
     vitals.withhold(&withheld);
     let accepted = accept_ignored_doubts(found.iter().zip(&counts), &mut vitals);
@@ -78,11 +90,17 @@ pub(super) fn conclude(
     }
 
     let checks: Vec<_> = results.iter().map(|(out, _)| out.meta).collect();
-    let model = Model { ctx, observed: &observed, found: &found };
+    let model = Model {
+        ctx,
+        observed: &observed,
+        found: &found,
+    };
     let mut causes = model.root_causes(&counts, &checks);
     keep_selected(&mut causes, &verdicts);
     model.log_ranking(&causes);
-    let upgrade = causes.first_mut().and_then(|first| super::upgrades::mention(first, snapshot));
+    let upgrade = causes
+        .first_mut()
+        .and_then(|first| super::upgrades::mention(first, snapshot));
 
     let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
     let secrets = MountedSecrets::new(ctx, !manifest.unprivileged);
@@ -115,7 +133,9 @@ pub(super) fn conclude(
 }
 
 fn override_severity(out: &mut Findings<'_>, policy: &Policy) {
-    let Some(severity) = policy.severities.get(out.meta.id.as_ref()) else { return };
+    let Some(severity) = policy.severities.get(out.meta.id.as_ref()) else {
+        return;
+    };
     for finding in &mut out.found {
         finding.severity = *severity;
     }
@@ -127,7 +147,10 @@ fn accept_ignored_doubts<'f>(
     vitals: &mut Vitals,
 ) -> Vec<GapReason> {
     let ignored = found.filter(|(finding, counts)| !**counts && !finding.doubts.is_empty());
-    ignored.flat_map(|(finding, _)| vitals.accept_doubts(finding)).map(|gap| gap.why).collect()
+    ignored
+        .flat_map(|(finding, _)| vitals.accept_doubts(finding))
+        .map(|gap| gap.why)
+        .collect()
 }
 
 /// False for a check whose facts this run did not collect at all, such as a preflight check in a normal run.
@@ -136,8 +159,10 @@ fn is_part_of_run(out: &Findings<'_>, manifest: &Manifest) -> bool {
         return true;
     }
     for (_, gap) in &out.unknown {
-        let was_collected =
-            manifest.entries.iter().any(|entry| entry.need == gap.source.need && was_attempted(entry));
+        let was_collected = manifest
+            .entries
+            .iter()
+            .any(|entry| entry.need == gap.source.need && was_attempted(entry));
         if was_collected || !matches!(gap.why, GapReason::NotAsked { .. }) {
             return true;
         }
@@ -146,7 +171,12 @@ fn is_part_of_run(out: &Findings<'_>, manifest: &Manifest) -> bool {
 }
 
 fn was_attempted(entry: &Entry) -> bool {
-    !matches!(entry.status, ArtifactStatus::Failed { why: GapReason::NotAsked { .. } })
+    !matches!(
+        entry.status,
+        ArtifactStatus::Failed {
+            why: GapReason::NotAsked { .. }
+        }
+    )
 }
 
 fn is_incomplete(out: &Findings<'_>) -> bool {
@@ -187,7 +217,11 @@ pub(super) fn verdict<'f>(
 
 /// Removes the findings of checks that the user did not select, unless one is the root cause of a selected finding.
 fn keep_selected(causes: &mut Vec<Cause>, selected: &[Verdict]) {
-    let is_selected = |finding: &Finding| selected.iter().any(|verdict| verdict.check == finding.check);
+    let is_selected = |finding: &Finding| {
+        selected
+            .iter()
+            .any(|verdict| verdict.check == finding.check)
+    };
     for cause in causes.iter_mut() {
         cause.consequences.retain(is_selected);
     }
@@ -202,7 +236,11 @@ fn ignored_findings(found: Vec<Finding>, reasons: Vec<Option<IgnoreReason>>) -> 
         }
     }
     ignored.sort_by_cached_key(|Ignored { finding, .. }| {
-        (finding.check.clone(), finding.subject.clone(), finding.summary.clone())
+        (
+            finding.check.clone(),
+            finding.subject.clone(),
+            finding.summary.clone(),
+        )
     });
     ignored
 }

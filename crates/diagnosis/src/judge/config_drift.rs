@@ -53,7 +53,9 @@ pub(super) type Options = BTreeMap<&'static str, Value>;
 /// parsed.
 pub(super) fn options(host: &Host) -> Option<Options> {
     let file = &host.daemon_json.get().ok()?.value;
-    let Some(file) = file else { return Some(Options::new()) };
+    let Some(file) = file else {
+        return Some(Options::new());
+    };
     let config = file.parsed.as_ref().ok()?;
     Some(
         OPTIONS
@@ -71,10 +73,16 @@ pub(super) fn differences<'a>(nodes: &[(&'a str, &Options)]) -> Vec<Difference<'
     let of_option = |option: &'static str| {
         let mut values: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for (name, options) in nodes {
-            let value = options.get(option).map_or_else(|| "not set".to_owned(), Value::to_string);
+            let value = options
+                .get(option)
+                .map_or_else(|| "not set".to_owned(), Value::to_string);
             values.entry(value).or_default().push(name);
         }
         (option, values)
     };
-    OPTIONS.iter().map(|option| of_option(option)).filter(|(_, values)| values.len() > 1).collect()
+    OPTIONS
+        .iter()
+        .map(|option| of_option(option))
+        .filter(|(_, values)| values.len() > 1)
+        .collect()
 }

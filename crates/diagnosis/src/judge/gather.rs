@@ -28,12 +28,18 @@ impl Member {
     /// A machine's bundle, read; the bytes are not needed any more.
     pub fn of(bundle: Bundle) -> Self {
         let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
-        Self { snapshot, manifest: bundle.manifest }
+        Self {
+            snapshot,
+            manifest: bundle.manifest,
+        }
     }
 
     /// The same for a bundle that was just collected. Checks see its values, and reports withhold what a written bundle would.
     pub fn collected(bundle: Bundle) -> Self {
-        let (mut snapshot, manifest) = (swarm_facts::Snapshot::from_bundle(&bundle), bundle.manifest.clone());
+        let (mut snapshot, manifest) = (
+            swarm_facts::Snapshot::from_bundle(&bundle),
+            bundle.manifest.clone(),
+        );
         snapshot.withhold(swarm_bundle::withheld_words(bundle, &snapshot));
         Self { snapshot, manifest }
     }
@@ -95,9 +101,15 @@ const PROFILED: [FactGroup; 9] = [
 impl Profile {
     /// The profile of a node whose bundle is read again when it is judged.
     pub fn of_bundle(mut bundle: Bundle) -> Self {
-        let entries = bundle.manifest.entries.iter().filter(|entry| PROFILED.contains(&entry.need));
+        let entries = bundle
+            .manifest
+            .entries
+            .iter()
+            .filter(|entry| PROFILED.contains(&entry.need));
         let wanted: BTreeSet<&str> = entries.map(|entry| entry.artifact.as_str()).collect();
-        bundle.artifacts.retain(|artifact, _| wanted.contains(artifact.as_str()));
+        bundle
+            .artifacts
+            .retain(|artifact, _| wanted.contains(artifact.as_str()));
         Self::of(&Member::of(bundle))
     }
 
@@ -107,7 +119,10 @@ impl Profile {
         let host = snapshot.hosts.first();
         let node_id = host.and_then(particulars::node_id);
         let nodes = snapshot.nodes.items();
-        let mut firewall = manifest.entries.iter().filter(|entry| entry.need == FactGroup::Firewall);
+        let mut firewall = manifest
+            .entries
+            .iter()
+            .filter(|entry| entry.need == FactGroup::Firewall);
         Self {
             identity: host.map(Identity::of_host),
             known: known_to(snapshot),
@@ -119,7 +134,9 @@ impl Profile {
             host: manifest.host.clone(),
             taken: manifest.taken,
             cluster: host.and_then(particulars::cluster_id),
-            leads: nodes.iter().any(|node| node.is_leader() && Some(node.id.as_str()) == node_id.as_deref()),
+            leads: nodes
+                .iter()
+                .any(|node| node.is_leader() && Some(node.id.as_str()) == node_id.as_deref()),
             lists_nodes: !nodes.is_empty(),
             listed: names_by_address(nodes),
             addr: host.and_then(advertised_and_held),
@@ -157,7 +174,9 @@ impl Gathered {
         let mut notes = Vec::new();
         let mut places = vec![None; profiles.len()];
         let mut members: Vec<(usize, Profile)> = profiles.into_iter().enumerate().collect();
-        members.sort_by(|(_, one), (_, other)| (&one.host, one.taken).cmp(&(&other.host, other.taken)));
+        members.sort_by(|(_, one), (_, other)| {
+            (&one.host, one.taken).cmp(&(&other.host, other.taken))
+        });
         once(&mut members, &mut notes);
         for (place, (came, _)) in members.iter().enumerate() {
             if let Some(it) = places.get_mut(*came) {
@@ -173,7 +192,11 @@ impl Gathered {
         notes.extend(shared_ids(&members).chain(host_drift(&members)));
         let lead = (0..members.len()).max_by_key(|at| {
             let member = &members[*at];
-            (member.cluster == swarm, member.authority(), std::cmp::Reverse(*at))
+            (
+                member.cluster == swarm,
+                member.authority(),
+                std::cmp::Reverse(*at),
+            )
         });
         if let Some(lead) = lead
             && members.len() > 1
@@ -185,13 +208,19 @@ impl Gathered {
             );
         }
         let names = names(&members);
-        let with_firewall =
-            members.iter().filter(|member| member.has_firewall).map(|member| member.host.clone()).collect();
+        let with_firewall = members
+            .iter()
+            .filter(|member| member.has_firewall)
+            .map(|member| member.host.clone())
+            .collect();
         let (mut hosts, mut examined, mut known) = (Vec::new(), Vec::new(), Vec::new());
         for member in members {
             // The nodes of another swarm may have the same addresses.
             if member.cluster.is_none() || member.cluster == swarm {
-                examined.extend(member.identity.map(|own| Identity { name: member.host.clone(), ..own }));
+                examined.extend(member.identity.map(|own| Identity {
+                    name: member.host.clone(),
+                    ..own
+                }));
                 known.extend(member.known);
             }
             hosts.push(member.host);
@@ -234,8 +263,12 @@ pub fn names(members: &[Profile]) -> BTreeMap<IpAddr, NodeName> {
 fn once(members: &mut Vec<(usize, Profile)>, notes: &mut Vec<String>) {
     let mut kept: Vec<(usize, Profile)> = Vec::new();
     for (came, member) in members.drain(..) {
-        let mut of_name = kept.iter_mut().rev().take_while(|(_, other)| other.host == member.host);
-        let same = of_name.find(|(_, other)| other.node_id == member.node_id && other.macs == member.macs);
+        let mut of_name = kept
+            .iter_mut()
+            .rev()
+            .take_while(|(_, other)| other.host == member.host);
+        let same =
+            of_name.find(|(_, other)| other.node_id == member.node_id && other.macs == member.macs);
         match same {
             Some(other) => {
                 notes.push(format!(
@@ -259,7 +292,10 @@ fn twins(members: &[Profile], notes: &mut Vec<String>) {
         let names: Vec<_> = members.iter().map(|member| member.host.as_str()).collect();
         let machines: BTreeSet<_> = members.iter().map(|member| &member.macs).collect();
         notes.push(if machines.len() > 1 {
-            format!("{} are different machines and all pass for node {id}", listed(&names))
+            format!(
+                "{} are different machines and all pass for node {id}",
+                listed(&names)
+            )
         } else {
             format!("{} are one node, {id}, under several names", listed(&names))
         });
@@ -270,7 +306,10 @@ fn twins(members: &[Profile], notes: &mut Vec<String>) {
 fn distinct(members: &mut [Profile]) {
     let mut seen = BTreeMap::new();
     for member in members {
-        let number = seen.entry(member.host.clone()).and_modify(|n| *n += 1).or_insert(1);
+        let number = seen
+            .entry(member.host.clone())
+            .and_modify(|n| *n += 1)
+            .or_insert(1);
         if *number > 1 {
             member.host = NodeName(format!("{} ({number})", member.host));
         }
@@ -280,9 +319,16 @@ fn distinct(members: &mut [Profile]) {
 /// The swarm that most of them are in; those of another are named.
 fn of_one_swarm(members: &[Profile], notes: &mut Vec<String>) -> Option<String> {
     let swarms = by_value(members, |it| &it.cluster);
-    let most = swarms.iter().max_by_key(|(_, names)| names.len()).map(|(id, _)| *id);
+    let most = swarms
+        .iter()
+        .max_by_key(|(_, names)| names.len())
+        .map(|(id, _)| *id);
     for (id, names) in swarms.iter().filter(|(id, _)| Some(**id) != most) {
-        let (are, be) = if names.len() == 1 { ("is", "it is") } else { ("are", "they are") };
+        let (are, be) = if names.len() == 1 {
+            ("is", "it is")
+        } else {
+            ("are", "they are")
+        };
         notes.push(format!(
             "{} {are} in another swarm, {id}, than the others, {}: {be} judged with no more than what was seen there",
             hostnames(names), most.unwrap_or_default()
@@ -294,8 +340,10 @@ fn of_one_swarm(members: &[Profile], notes: &mut Vec<String>) -> Option<String> 
 /// What was seen at different times may disagree for no other reason.
 fn apart(members: &[Profile], notes: &mut Vec<String>) {
     let by_time = |member: &&Profile| member.taken;
-    let (Some(first), Some(last)) = (members.iter().min_by_key(by_time), members.iter().max_by_key(by_time))
-    else {
+    let (Some(first), Some(last)) = (
+        members.iter().min_by_key(by_time),
+        members.iter().max_by_key(by_time),
+    ) else {
         return;
     };
     let seconds = last.taken.duration_since(first.taken).as_secs();
@@ -329,12 +377,23 @@ const UNIQUE: [Property; 2] = [
 ];
 /// What is usually the same on all hosts.
 const ALIKE: [Property; 2] = [
-    ("kernel", |it| &it.kernel, "VXLAN, IPVS and cgroups may behave differently"),
-    ("MTU of the advertised interface", |it| &it.mtu, "the packets of each overlay have to fit the smallest"),
+    (
+        "kernel",
+        |it| &it.kernel,
+        "VXLAN, IPVS and cgroups may behave differently",
+    ),
+    (
+        "MTU of the advertised interface",
+        |it| &it.mtu,
+        "the packets of each overlay have to fit the smallest",
+    ),
 ];
 
 /// The hosts with each value.
-fn by_value(members: &[Profile], value: fn(&Profile) -> &Option<String>) -> BTreeMap<&str, Vec<&Profile>> {
+fn by_value(
+    members: &[Profile],
+    value: fn(&Profile) -> &Option<String>,
+) -> BTreeMap<&str, Vec<&Profile>> {
     let mut hosts: BTreeMap<&str, Vec<&Profile>> = BTreeMap::new();
     for member in members {
         if let Some(value) = value(member) {
@@ -345,14 +404,21 @@ fn by_value(members: &[Profile], value: fn(&Profile) -> &Option<String>) -> BTre
 }
 
 fn hostnames(members: &[&Profile]) -> String {
-    listed(&members.iter().map(|member| member.host.as_str()).collect::<Vec<_>>())
+    listed(
+        &members
+            .iter()
+            .map(|member| member.host.as_str())
+            .collect::<Vec<_>>(),
+    )
 }
 
 /// IDs that different nodes on different hosts share.
 fn shared_ids(members: &[Profile]) -> impl Iterator<Item = String> {
     let differ = |two: &[&Profile]| two[0].node_id != two[1].node_id && two[0].addr != two[1].addr;
     UNIQUE.into_iter().flat_map(move |(name, value, effect)| {
-        let shared = by_value(members, value).into_values().filter(move |hosts| hosts.windows(2).any(differ));
+        let shared = by_value(members, value)
+            .into_values()
+            .filter(move |hosts| hosts.windows(2).any(differ));
         shared
             .take(MAX_LISTED)
             .map(move |hosts| format!("{} have the same {name}: {effect}", hostnames(&hosts)))
@@ -363,27 +429,35 @@ fn shared_ids(members: &[Profile]) -> impl Iterator<Item = String> {
 fn host_drift(members: &[Profile]) -> impl Iterator<Item = String> {
     ALIKE.into_iter().filter_map(|(name, value, effect)| {
         let values = by_value(members, value).into_iter();
-        let values: Vec<String> =
-            values.map(|(value, hosts)| format!("{value} on {}", hostnames(&hosts))).collect();
+        let values: Vec<String> = values
+            .map(|(value, hosts)| format!("{value} on {}", hostnames(&hosts)))
+            .collect();
         (values.len() > 1).then(|| format!("the {name} is {}: {effect}", values.join(" and ")))
     })
 }
 
 /// The options of daemon.json that differ, if any do.
 fn config_drift(members: &[Profile]) -> Option<String> {
-    let with_options =
-        members.iter().filter_map(|member| Some((member.host.as_str(), member.options.as_ref()?)));
+    let with_options = members
+        .iter()
+        .filter_map(|member| Some((member.host.as_str(), member.options.as_ref()?)));
     let differences = config_drift::differences(&with_options.collect::<Vec<_>>());
     let differences: Vec<String> = differences
         .iter()
         .map(|(option, values)| {
-            let values: Vec<String> =
-                values.iter().map(|(value, nodes)| format!("{value} on {}", listed(nodes))).collect();
+            let values: Vec<String> = values
+                .iter()
+                .map(|(value, nodes)| format!("{value} on {}", listed(nodes)))
+                .collect();
             format!("{option} is {}", values.join(" and "))
         })
         .collect();
-    (!differences.is_empty())
-        .then(|| format!("daemon.json differs between the nodes: {}", differences.join("; ")))
+    (!differences.is_empty()).then(|| {
+        format!(
+            "daemon.json differs between the nodes: {}",
+            differences.join("; ")
+        )
+    })
 }
 
 fn clock(at: Timestamp) -> String {
@@ -399,7 +473,11 @@ fn span(seconds: i64) -> String {
 }
 
 fn listed(names: &[&str]) -> String {
-    let mut shown: Vec<String> = names.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    let mut shown: Vec<String> = names
+        .iter()
+        .take(MAX_LISTED)
+        .map(ToString::to_string)
+        .collect();
     if let more @ 1.. = names.len().saturating_sub(MAX_LISTED) {
         shown.push(format!("{more} more"));
     }
@@ -419,5 +497,11 @@ fn names_by_address(nodes: &[Node]) -> Vec<(IpAddr, NodeName)> {
 /// The advertise address, and whether an interface of the node has it.
 fn advertised_and_held(host: &Host) -> Option<(IpAddr, bool)> {
     let addr = particulars::advertise_addr(host)?;
-    Some((addr, host.interfaces.items().iter().any(|interface| interface.holds(addr))))
+    Some((
+        addr,
+        host.interfaces
+            .items()
+            .iter()
+            .any(|interface| interface.holds(addr)),
+    ))
 }

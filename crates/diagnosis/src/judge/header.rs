@@ -69,12 +69,18 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
     let info = host.and_then(|host| host.info.get().ok());
     let version = host.and_then(|host| host.version.get().ok());
     let os = host.and_then(|host| host.os.get().ok());
-    let is_inactive =
-        |host: &Host| host.info.peek().is_some_and(|info| info.swarm.state == LocalState::Inactive);
+    let is_inactive = |host: &Host| {
+        host.info
+            .peek()
+            .is_some_and(|info| info.swarm.state == LocalState::Inactive)
+    };
     Header {
         host: manifest.host.clone(),
         members: Vec::new(),
-        engine: version.map(|version| &version.engine).or(info.map(|info| &info.server_version)).cloned(),
+        engine: version
+            .map(|version| &version.engine)
+            .or(info.map(|info| &info.server_version))
+            .cloned(),
         api: version.map(|version| version.api.clone()),
         role: role(snapshot),
         is_outside_swarm: info.is_some() && snapshot.hosts.iter().all(is_inactive),
@@ -92,8 +98,16 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
 }
 
 fn other_task_nodes(snapshot: &Snapshot) -> usize {
-    let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(swarm_facts::Host::own_id).collect();
-    let running = snapshot.tasks.items().iter().filter(|task| task.state == TaskState::Running);
+    let examined: BTreeSet<_> = snapshot
+        .hosts
+        .iter()
+        .filter_map(swarm_facts::Host::own_id)
+        .collect();
+    let running = snapshot
+        .tasks
+        .items()
+        .iter()
+        .filter(|task| task.state == TaskState::Running);
     running
         .filter_map(|task| task.node.as_ref())
         .filter(|node| !examined.contains(node))
@@ -102,7 +116,9 @@ fn other_task_nodes(snapshot: &Snapshot) -> usize {
 }
 
 fn role(snapshot: &Snapshot) -> String {
-    let Some(host) = snapshot.hosts.first() else { return "unknown".into() };
+    let Some(host) = snapshot.hosts.first() else {
+        return "unknown".into();
+    };
     let certified = || {
         let certificate = host.certificate.get().ok()?.value.clone()?;
         Some(certificate.unit.trim_start_matches("swarm-").to_owned())
@@ -113,11 +129,21 @@ fn role(snapshot: &Snapshot) -> String {
             // A copied log comes without state files, and may be that of a member.
             let is_copy = matches!(gap.why, GapReason::NotApplicable { .. });
             let stateless = !is_copy && host.swarm_state.get().is_ok_and(|state| state.is_none());
-            return certified()
-                .unwrap_or_else(|| if stateless { "not in a swarm" } else { "unknown" }.into());
+            return certified().unwrap_or_else(|| {
+                if stateless {
+                    "not in a swarm"
+                } else {
+                    "unknown"
+                }
+                .into()
+            });
         }
     };
-    let own = snapshot.nodes.get().ok().and_then(|nodes| nodes.iter().find(|n| n.id == info.swarm.node_id));
+    let own = snapshot
+        .nodes
+        .get()
+        .ok()
+        .and_then(|nodes| nodes.iter().find(|n| n.id == info.swarm.node_id));
     match info.swarm.state.as_str() {
         "active" if own.is_some_and(|n| n.is_leader()) => "manager (leader)".into(),
         "active" if info.swarm.control_available => "manager".into(),
@@ -133,8 +159,14 @@ fn role(snapshot: &Snapshot) -> String {
 /// How many echoes a machine sent to each of the others over the overlays.
 fn echoes(host: &Host) -> BTreeMap<IpAddr, u32> {
     let mut sent = BTreeMap::new();
-    let overlays = host.overlays.get().map(|overlays| overlays.value.as_slice()).unwrap_or_default();
-    let planes = overlays.iter().filter_map(|one| one.data_plane.as_ref().ok());
+    let overlays = host
+        .overlays
+        .get()
+        .map(|overlays| overlays.value.as_slice())
+        .unwrap_or_default();
+    let planes = overlays
+        .iter()
+        .filter_map(|one| one.data_plane.as_ref().ok());
     for peer in planes.flat_map(|plane| &plane.peers) {
         if let Some(packets) = peer.packets {
             *sent.entry(peer.node).or_default() += packets;
@@ -149,7 +181,9 @@ pub(super) fn peers(snapshot: &Snapshot, thresholds: swarm_model::Thresholds) ->
     for host in &snapshot.hosts {
         let echoes = echoes(host);
         for (probes, row) in rows(host, thresholds) {
-            let Some(first) = probes.first() else { continue };
+            let Some(first) = probes.first() else {
+                continue;
+            };
             let broken = row.paths.iter().any(|path| path.state == State::Refuted);
             peers.push(PeerAnswers {
                 name: name(host, &first.peer),
@@ -157,7 +191,9 @@ pub(super) fn peers(snapshot: &Snapshot, thresholds: swarm_model::Thresholds) ->
                 answers: probes.iter().map(answer).collect(),
                 paths: row.paths,
                 all_open: !broken
-                    && probes.iter().all(|probe| probe.outcome == Outcome::Open || muted(probe)),
+                    && probes
+                        .iter()
+                        .all(|probe| probe.outcome == Outcome::Open || muted(probe)),
                 echoes: echoes.get(&first.peer.addr).copied(),
             });
         }
@@ -170,8 +206,15 @@ fn name(host: &Host, peer: &Peer) -> String {
     if peer.name.is_some() {
         return peer.label();
     }
-    let hosts = host.hosts_file.get().map(|file| file.0.as_slice()).unwrap_or_default();
-    let named = hosts.iter().find(|line| line.addr == peer.addr).and_then(|line| line.names.first());
+    let hosts = host
+        .hosts_file
+        .get()
+        .map(|file| file.0.as_slice())
+        .unwrap_or_default();
+    let named = hosts
+        .iter()
+        .find(|line| line.addr == peer.addr)
+        .and_then(|line| line.names.first());
     named.map_or_else(|| peer.label(), ToString::to_string)
 }
 

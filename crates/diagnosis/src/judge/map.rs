@@ -110,7 +110,9 @@ pub(super) fn observe_host(
     let observer = Observer::on(host);
     let mut all = Vec::new();
     for (probes, Row { mut paths, .. }) in rows(host, ctx.thresholds) {
-        let Some(peer) = probes.first().map(|probe| probe.peer.clone()) else { continue };
+        let Some(peer) = probes.first().map(|probe| probe.peer.clone()) else {
+            continue;
+        };
         let name = ctx.name_of_peer(&peer);
         paths.retain(|path| matches!(path.state, State::Proven | State::Refuted));
         for path in &mut paths {
@@ -122,7 +124,11 @@ pub(super) fn observe_host(
                 (path.says, path.why) = (String::new(), String::new());
             }
         }
-        all.push(PathsTo { peer, paths, echo_us: echo(probes) });
+        all.push(PathsTo {
+            peer,
+            paths,
+            echo_us: echo(probes),
+        });
     }
     all
 }
@@ -144,11 +150,25 @@ impl Map {
             gathering.node(node);
         }
         // Examined hosts first, because they know their own names; other nodes may only know their addresses.
-        let hosts: Vec<usize> = snapshot.hosts.iter().map(|host| gathering.host(host)).collect();
+        let hosts: Vec<usize> = snapshot
+            .hosts
+            .iter()
+            .map(|host| gathering.host(host))
+            .collect();
         let mut links = Vec::new();
         for (from, paths) in hosts.into_iter().zip(paths) {
-            for PathsTo { peer, paths, echo_us } in paths {
-                links.push(Link { from, to: gathering.peer(&peer), paths, echo_us });
+            for PathsTo {
+                peer,
+                paths,
+                echo_us,
+            } in paths
+            {
+                links.push(Link {
+                    from,
+                    to: gathering.peer(&peer),
+                    paths,
+                    echo_us,
+                });
             }
         }
         gathering.sorted(links)
@@ -162,7 +182,11 @@ fn echo(probes: &[Probe]) -> Option<u64> {
 
 impl Gathering {
     fn node(&mut self, node: &Node) {
-        let addr = node.manager.as_ref().and_then(|manager| Some(manager.addr?.ip())).or(node.addr);
+        let addr = node
+            .manager
+            .as_ref()
+            .and_then(|manager| Some(manager.addr?.ip()))
+            .or(node.addr);
         let role = match &node.manager {
             Some(manager) if manager.leader => Role::Leader,
             Some(_) => Role::Manager,
@@ -185,8 +209,12 @@ impl Gathering {
     /// The machine that was looked at.
     fn host(&mut self, host: &Host) -> usize {
         let info = host.info.get().ok();
-        let id = info.map(|info| info.swarm.node_id.as_str().to_owned()).unwrap_or_default();
-        let addr = info.and_then(|info| info.swarm.node_addr).map(|addr| addr.to_string());
+        let id = info
+            .map(|info| info.swarm.node_id.as_str().to_owned())
+            .unwrap_or_default();
+        let addr = info
+            .and_then(|info| info.swarm.node_addr)
+            .map(|addr| addr.to_string());
         let found = self.find(&id, addr.as_deref(), host.name.as_str());
         let at = found.unwrap_or_else(|| {
             let role = match info {
@@ -195,7 +223,17 @@ impl Gathering {
                 _ => Role::Unknown,
             };
             let label = host.name.to_string();
-            self.add(MapNode { label, addr, role, state: None, availability: None, looked_at: false }, &id)
+            self.add(
+                MapNode {
+                    label,
+                    addr,
+                    role,
+                    state: None,
+                    availability: None,
+                    looked_at: false,
+                },
+                &id,
+            )
         });
         if let Some((map_node, _)) = self.spots.get_mut(at) {
             map_node.looked_at = true;
@@ -205,19 +243,37 @@ impl Gathering {
 
     /// A node that another knows of.
     fn peer(&mut self, peer: &Peer) -> usize {
-        let id = peer.node_id.as_ref().map(|id| id.as_str()).unwrap_or_default();
+        let id = peer
+            .node_id
+            .as_ref()
+            .map(|id| id.as_str())
+            .unwrap_or_default();
         let (addr, label) = (peer.addr.to_string(), peer.label());
         self.find(id, Some(&addr), &label).unwrap_or_else(|| {
-            let role = if peer.manager_port.is_some() { Role::Manager } else { Role::Unknown };
-            let map_node =
-                MapNode { label, addr: Some(addr), role, state: None, availability: None, looked_at: false };
+            let role = if peer.manager_port.is_some() {
+                Role::Manager
+            } else {
+                Role::Unknown
+            };
+            let map_node = MapNode {
+                label,
+                addr: Some(addr),
+                role,
+                state: None,
+                availability: None,
+                looked_at: false,
+            };
             self.add(map_node, id)
         })
     }
 
     fn find(&self, id: &str, addr: Option<&str>, label: &str) -> Option<usize> {
         let by_addr = || addr.and_then(|addr| self.by_addr.get(addr));
-        self.by_id.get(id).or_else(by_addr).or_else(|| self.by_label.get(label)).copied()
+        self.by_id
+            .get(id)
+            .or_else(by_addr)
+            .or_else(|| self.by_label.get(label))
+            .copied()
     }
 
     fn add(&mut self, map_node: MapNode, id: &str) -> usize {
@@ -235,9 +291,19 @@ impl Gathering {
 
     /// The map in an order that does not hang on who was looked at first.
     fn sorted(self, mut links: Vec<Link>) -> Map {
-        let mut spots: Vec<(usize, MapNode, String)> =
-            self.spots.into_iter().enumerate().map(|(at, (map_node, id))| (at, map_node, id)).collect();
-        let group = |role: Role| if role == Role::Leader { Role::Manager } else { role };
+        let mut spots: Vec<(usize, MapNode, String)> = self
+            .spots
+            .into_iter()
+            .enumerate()
+            .map(|(at, (map_node, id))| (at, map_node, id))
+            .collect();
+        let group = |role: Role| {
+            if role == Role::Leader {
+                Role::Manager
+            } else {
+                role
+            }
+        };
         spots.sort_by(|(_, one, one_id), (_, other, other_id)| {
             let key = |map_node: &MapNode| (group(map_node.role), natural(&map_node.label));
             key(one).cmp(&key(other)).then_with(|| one_id.cmp(other_id))
@@ -253,7 +319,10 @@ impl Gathering {
             (link.from, link.to) = (place(link.from), place(link.to));
         }
         links.sort_by_key(|link| (link.from, link.to));
-        Map { spots: spots.into_iter().map(|(_, map_node, _)| map_node).collect(), links }
+        Map {
+            spots: spots.into_iter().map(|(_, map_node, _)| map_node).collect(),
+            links,
+        }
     }
 }
 
@@ -261,7 +330,9 @@ impl Gathering {
 fn natural(label: &str) -> Vec<(u64, String)> {
     let mut parts = Vec::new();
     for part in label.split_inclusive(|char: char| !char.is_ascii_digit()) {
-        let end = part.find(|char: char| !char.is_ascii_digit()).unwrap_or(part.len());
+        let end = part
+            .find(|char: char| !char.is_ascii_digit())
+            .unwrap_or(part.len());
         let (digits, rest) = part.split_at(end);
         parts.push((digits.parse().unwrap_or_default(), rest.to_owned()));
     }

@@ -54,16 +54,28 @@ pub fn judge<'a>(
         interest: policy.interest.clone(),
         ..CheckContext::new(snapshot)
     };
-    let checks: Vec<&dyn Check> =
-        checks.into_iter().filter(|check| policy.selection.judges(check.meta())).collect();
+    let checks: Vec<&dyn Check> = checks
+        .into_iter()
+        .filter(|check| policy.selection.judges(check.meta()))
+        .collect();
     let (mut paths, mut measured) = (Vec::new(), OnHosts::default());
     for host in &snapshot.hosts {
         paths.push(map::observe_host(host, &ctx, 1, &mut measured));
     }
-    let header =
-        Header { peers: header::peers(snapshot, policy.thresholds), ..header::header(snapshot, manifest) };
+    let header = Header {
+        peers: header::peers(snapshot, policy.thresholds),
+        ..header::header(snapshot, manifest)
+    };
     let results = run_all(&checks, &ctx);
-    let diagnosis = conclude(results, measured, &ctx, header, Map::of(snapshot, paths), manifest, policy);
+    let diagnosis = conclude(
+        results,
+        measured,
+        &ctx,
+        header,
+        Map::of(snapshot, paths),
+        manifest,
+        policy,
+    );
     // The report does not wait while the index of thousands of tasks is freed.
     let index = ctx.index;
     drop(std::thread::Builder::new().spawn(move || drop(index)));

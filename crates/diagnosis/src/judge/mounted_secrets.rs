@@ -9,8 +9,12 @@ use swarm_facts::{FactGroup, TaskState};
 use swarm_model::{CheckContext, Finding, Subject};
 
 /// The kinds of facts that have the output of programs and of their health checks.
-const WITH_OUTPUT: [FactGroup; 4] =
-    [FactGroup::Apps, FactGroup::Connections, FactGroup::Containers, FactGroup::Programs];
+const WITH_OUTPUT: [FactGroup; 4] = [
+    FactGroup::Apps,
+    FactGroup::Connections,
+    FactGroup::Containers,
+    FactGroup::Programs,
+];
 
 /// What is known about the secrets of each service, by its name.
 #[derive(Clone, Debug, Default)]
@@ -26,22 +30,36 @@ enum Mounted {
 
 impl MountedSecrets {
     pub(super) fn new(ctx: &CheckContext<'_>, is_root: bool) -> Self {
-        let examined: BTreeSet<_> = ctx.snapshot.hosts.iter().filter_map(swarm_facts::Host::own_id).collect();
+        let examined: BTreeSet<_> = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(swarm_facts::Host::own_id)
+            .collect();
         let is_unreadable = |task: &Task| match &task.state {
-            TaskState::Running => !is_root || task.node.as_ref().is_none_or(|node| !examined.contains(node)),
+            TaskState::Running => {
+                !is_root
+                    || task
+                        .node
+                        .as_ref()
+                        .is_none_or(|node| !examined.contains(node))
+            }
             state => matches!(state, TaskState::Failed | TaskState::Complete),
         };
         let mounted = |service: &Service| {
             // After a rollback, the output is that of tasks with the other specification.
-            let is_secret =
-                |change: &Changed| matches!(change, Changed::File(path) if path.starts_with("/run/secrets/"));
+            let is_secret = |change: &Changed| matches!(change, Changed::File(path) if path.starts_with("/run/secrets/"));
             if service.secrets.is_empty()
                 && service.secret_files.is_empty()
                 && !service.changed.iter().any(is_secret)
             {
                 return Mounted::Nothing;
             }
-            if ctx.tasks_of(service).any(is_unreadable) { Mounted::Unreadable } else { Mounted::Readable }
+            if ctx.tasks_of(service).any(is_unreadable) {
+                Mounted::Unreadable
+            } else {
+                Mounted::Readable
+            }
         };
         Self(
             ctx.snapshot
@@ -58,21 +76,36 @@ impl MountedSecrets {
     /// It does not rely on the secrets having been read, so it is fit for text that leaves the host unseen.
     pub fn may_be_quoted_in(&self, finding: &Finding) -> bool {
         let check = swarm_checks::built_in().find(|check| check.meta.id == finding.check);
-        let reads_output =
-            check.is_none_or(|check| check.meta.needs.iter().any(|need| WITH_OUTPUT.contains(need)));
+        let reads_output = check.is_none_or(|check| {
+            check
+                .meta
+                .needs
+                .iter()
+                .any(|need| WITH_OUTPUT.contains(need))
+        });
         (reads_output || has_output(finding))
-            && self.involved(finding).any(|name| self.0.get(name) != Some(&Mounted::Nothing))
+            && self
+                .involved(finding)
+                .any(|name| self.0.get(name) != Some(&Mounted::Nothing))
     }
 
     /// A warning for the reader, if these findings rest on output that could not be cleaned.
-    pub(crate) fn warning_for<'a>(&'a self, findings: impl Iterator<Item = &'a Finding>) -> Option<String> {
+    pub(crate) fn warning_for<'a>(
+        &'a self,
+        findings: impl Iterator<Item = &'a Finding>,
+    ) -> Option<String> {
         self.warning(
-            findings.filter(|finding| has_output(finding)).flat_map(|finding| self.involved(finding)),
+            findings
+                .filter(|finding| has_output(finding))
+                .flat_map(|finding| self.involved(finding)),
         )
     }
 
     /// The same for the output of these services.
-    pub(crate) fn warning<'a>(&self, services: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    pub(crate) fn warning<'a>(
+        &self,
+        services: impl IntoIterator<Item = &'a str>,
+    ) -> Option<String> {
         let unread = services
             .into_iter()
             .filter(|name| self.0.get(*name) == Some(&Mounted::Unreadable))
@@ -83,11 +116,16 @@ impl MountedSecrets {
 
     /// The services that a finding is about, and those that its summary names.
     fn involved<'a>(&'a self, finding: &'a Finding) -> impl Iterator<Item = &'a str> {
-        let subjects = finding.places().chain(&finding.needs).filter_map(|place| match place {
-            Subject::Service(name) => Some(name.as_str()),
-            _ => None,
-        });
-        let words = finding.summary.split(|char: char| !char.is_alphanumeric() && !"-_".contains(char));
+        let subjects = finding
+            .places()
+            .chain(&finding.needs)
+            .filter_map(|place| match place {
+                Subject::Service(name) => Some(name.as_str()),
+                _ => None,
+            });
+        let words = finding
+            .summary
+            .split(|char: char| !char.is_alphanumeric() && !"-_".contains(char));
         subjects.chain(words.filter(|word| self.0.contains_key(*word)))
     }
 }

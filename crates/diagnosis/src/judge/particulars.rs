@@ -44,14 +44,24 @@ pub(super) fn kernel_series(host: &Host) -> Option<String> {
 /// The MTU of the interface with the address that its engine advertises.
 pub(super) fn underlay_mtu(host: &Host) -> Option<String> {
     let addr = host.info.get().ok()?.swarm.node_addr?;
-    let underlay = host.interfaces.items().iter().find(|interface| interface.holds(addr))?;
+    let underlay = host
+        .interfaces
+        .items()
+        .iter()
+        .find(|interface| interface.holds(addr))?;
     Some(underlay.mtu.to_string())
 }
 
 /// The MAC addresses of its plain interfaces, sorted.
 pub(super) fn macs(host: &Host) -> Vec<String> {
-    let plain = host.interfaces.items().iter().filter(|interface| interface.kind.is_empty());
-    let mut macs: Vec<String> = plain.filter_map(|interface| non_empty(&interface.mac)).collect();
+    let plain = host
+        .interfaces
+        .items()
+        .iter()
+        .filter(|interface| interface.kind.is_empty());
+    let mut macs: Vec<String> = plain
+        .filter_map(|interface| non_empty(&interface.mac))
+        .collect();
     macs.sort();
     macs
 }

@@ -123,7 +123,9 @@ impl Verdict {
 
     /// The subjects that it could not judge, each with the reason.
     pub fn open(&self) -> impl Iterator<Item = &(Subject, Gap)> {
-        self.unknown.iter().filter(|(_, gap)| gap.why.is_inconclusive())
+        self.unknown
+            .iter()
+            .filter(|(_, gap)| gap.why.is_inconclusive())
     }
 }
 
@@ -135,14 +137,24 @@ impl Diagnosis {
 
     /// The nodes that were to be examined and were not, and why.
     pub fn not_examined(&self) -> impl Iterator<Item = &(Subject, Gap)> {
-        let verdicts = self.verdicts.iter().filter(|verdict| verdict.check == NOT_EXAMINED);
+        let verdicts = self
+            .verdicts
+            .iter()
+            .filter(|verdict| verdict.check == NOT_EXAMINED);
         verdicts.flat_map(Verdict::open)
     }
 
     /// How to see the nodes that this run has not examined.
     pub fn hint_for_other_nodes(&self) -> &'static str {
-        let has_tried = self.verdicts.iter().any(|verdict| verdict.check == NOT_EXAMINED);
-        if has_tried { "run swarm-doctor on the node itself" } else { "add --all-nodes" }
+        let has_tried = self
+            .verdicts
+            .iter()
+            .any(|verdict| verdict.check == NOT_EXAMINED);
+        if has_tried {
+            "run swarm-doctor on the node itself"
+        } else {
+            "add --all-nodes"
+        }
     }
 
     /// Whether it is too early for a verdict, because a host, an engine or a task is still starting.
@@ -180,8 +192,10 @@ impl Diagnosis {
             .verdicts
             .iter()
             .any(|verdict| verdict.check == swarm_checks::service::UNEXPLAINED_FAILURE.id);
-        let of_workloads =
-            self.vitals.iter().filter(|vital| !matches!(vital.part, Part::Node(_) | Part::Link { .. }));
+        let of_workloads = self
+            .vitals
+            .iter()
+            .filter(|vital| !matches!(vital.part, Part::Node(_) | Part::Link { .. }));
         of_workloads.filter(move |vital| is_asked && vital.is_awaited())
     }
 
@@ -222,7 +236,10 @@ impl Diagnosis {
 
     /// Counts the checks with this status.
     pub fn count(&self, status: Status) -> usize {
-        self.verdicts.iter().filter(|verdict| verdict.status == status).count()
+        self.verdicts
+            .iter()
+            .filter(|verdict| verdict.status == status)
+            .count()
     }
 
     /// All findings, each cause followed by its consequences.

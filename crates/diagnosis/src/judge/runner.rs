@@ -9,9 +9,14 @@ use swarm_model::{Check, CheckContext, Finding, Findings, Subject};
 pub(super) type TimedFindings<'c> = (Findings<'c>, Duration);
 
 /// Returns the result of each check, in the order of the checks.
-pub(super) fn run_all<'c>(checks: &[&'c dyn Check], ctx: &CheckContext<'_>) -> Vec<TimedFindings<'c>> {
-    let mut results: Vec<TimedFindings<'c>> =
-        checks.iter().map(|check| (Findings::new(check.meta()), Duration::ZERO)).collect();
+pub(super) fn run_all<'c>(
+    checks: &[&'c dyn Check],
+    ctx: &CheckContext<'_>,
+) -> Vec<TimedFindings<'c>> {
+    let mut results: Vec<TimedFindings<'c>> = checks
+        .iter()
+        .map(|check| (Findings::new(check.meta()), Duration::ZERO))
+        .collect();
 
     let mut jobs: Vec<parallel::Job<'_>> = Vec::new();
     for (check, result) in checks.iter().zip(&mut results) {
@@ -22,7 +27,11 @@ pub(super) fn run_all<'c>(checks: &[&'c dyn Check], ctx: &CheckContext<'_>) -> V
     parallel::run(jobs);
 
     // Some checks report only what the others have left unexplained, so they run last.
-    let earlier: Vec<Finding> = results.iter().flat_map(|(out, _)| &out.found).cloned().collect();
+    let earlier: Vec<Finding> = results
+        .iter()
+        .flat_map(|(out, _)| &out.found)
+        .cloned()
+        .collect();
     for (check, result) in checks.iter().zip(&mut results) {
         if check.meta().remaining {
             *result = run_timed(*check, ctx, &earlier);
@@ -31,7 +40,11 @@ pub(super) fn run_all<'c>(checks: &[&'c dyn Check], ctx: &CheckContext<'_>) -> V
     results
 }
 
-fn run_timed<'c>(check: &'c dyn Check, ctx: &CheckContext<'_>, earlier: &[Finding]) -> TimedFindings<'c> {
+fn run_timed<'c>(
+    check: &'c dyn Check,
+    ctx: &CheckContext<'_>,
+    earlier: &[Finding],
+) -> TimedFindings<'c> {
     let began = Instant::now();
     (run_check(check, ctx, earlier), began.elapsed())
 }
@@ -43,7 +56,11 @@ pub(super) fn run_check<'c>(
     earlier: &[Finding],
 ) -> Findings<'c> {
     let mut out = Findings::new(check.meta());
-    if catch_unwind(AssertUnwindSafe(|| check.judge_after(ctx, earlier, &mut out))).is_err() {
+    if catch_unwind(AssertUnwindSafe(|| {
+        check.judge_after(ctx, earlier, &mut out)
+    }))
+    .is_err()
+    {
         out = Findings::new(check.meta());
         out.inconclusive(Subject::Cluster, gap_after_panic(check));
     }
@@ -51,8 +68,20 @@ pub(super) fn run_check<'c>(
 }
 
 fn gap_after_panic(check: &dyn Check) -> Gap {
-    let need = check.meta().needs.first().copied().unwrap_or(FactGroup::Ping);
-    let source = Source { need, artifact: check.meta().id.to_string(), origin: "the check itself".into() };
+    let need = check
+        .meta()
+        .needs
+        .first()
+        .copied()
+        .unwrap_or(FactGroup::Ping);
+    let source = Source {
+        need,
+        artifact: check.meta().id.to_string(),
+        origin: "the check itself".into(),
+    };
     let what = "the check panicked; this is a bug in swarm-doctor".into();
-    Gap { source, why: GapReason::Malformed { line: 0, what } }
+    Gap {
+        source,
+        why: GapReason::Malformed { line: 0, what },
+    }
 }

@@ -10,8 +10,12 @@ const EXPLAINED: usize = 90;
 
 /// A note where they do not: then no single node or rule is the place to begin.
 pub(super) fn scattered(causes: &[Cause]) -> Option<String> {
-    let of_cause =
-        |cause: &Cause| std::iter::once(&cause.finding).chain(&cause.consequences).map(paths).sum();
+    let of_cause = |cause: &Cause| {
+        std::iter::once(&cause.finding)
+            .chain(&cause.consequences)
+            .map(paths)
+            .sum()
+    };
     note(causes.iter().map(of_cause).collect())
 }
 
@@ -24,7 +28,9 @@ fn note(mut paths_by_cause: Vec<usize>) -> Option<String> {
     paths_by_cause.sort();
     let all: usize = paths_by_cause.iter().sum();
     let explained: usize = paths_by_cause.iter().rev().take(FEW).sum();
-    let percent = (100 * explained).checked_div(all).filter(|percent| *percent < EXPLAINED)?;
+    let percent = (100 * explained)
+        .checked_div(all)
+        .filter(|percent| *percent < EXPLAINED)?;
     Some(format!(
         "no {FEW} causes explain more than {percent} % of the broken paths: look at what the nodes share, such as a switch \
          or a security group; `swarm-doctor matrix --all-nodes` shows each path"

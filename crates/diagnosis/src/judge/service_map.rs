@@ -71,12 +71,20 @@ impl Branch<'_> {
 
 impl ServiceMap {
     /// `None` without the lists of a manager.
-    pub(super) fn find(ctx: &CheckContext<'_>, vitals: &Vitals, found: &[&Finding]) -> Option<Self> {
+    pub(super) fn find(
+        ctx: &CheckContext<'_>,
+        vitals: &Vitals,
+        found: &[&Finding],
+    ) -> Option<Self> {
         ctx.snapshot.tasks.peek().and(ctx.snapshot.nodes.peek())?;
         let listed = ctx.snapshot.services.peek()?;
-        let errors = found.iter().rev().filter(|finding| finding.severity == Severity::Error);
-        let errors: BTreeMap<&Subject, &String> =
-            errors.map(|finding| (&finding.subject, &finding.summary)).collect();
+        let errors = found
+            .iter()
+            .rev()
+            .filter(|finding| finding.severity == Severity::Error);
+        let errors: BTreeMap<&Subject, &String> = errors
+            .map(|finding| (&finding.subject, &finding.summary))
+            .collect();
         let mut services = Vec::new();
         for service in listed {
             let state = ctx.state_of(service);
@@ -88,7 +96,11 @@ impl ServiceMap {
             services.push(Mapped {
                 name: service.name.clone(),
                 tasks: state.nodes.clone(),
-                wanted: if state.lacks_tasks() { state.wanted } else { state.running.len() },
+                wanted: if state.lacks_tasks() {
+                    state.wanted
+                } else {
+                    state.running.len()
+                },
                 ports: BTreeSet::from_iter(service.ports.iter().map(|port| port.published))
                     .into_iter()
                     .collect(),
@@ -96,16 +108,27 @@ impl ServiceMap {
                 calls,
             });
         }
-        let clients = ctx.snapshot.hosts.iter().flat_map(|host| host.clients.items());
+        let clients = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .flat_map(|host| host.clients.items());
         let plain = clients.filter(|client| client.service.is_empty() && client.routing.is_some());
         let names: BTreeSet<&str> = plain.map(|client| client.label()).collect();
         let mut proxies = Vec::new();
-        for proxy in names.into_iter().filter_map(|name| ClientService::called(name, ctx)) {
+        for proxy in names
+            .into_iter()
+            .filter_map(|name| ClientService::called(name, ctx))
+        {
             proxies.push(Mapped {
                 name: proxy.name.to_owned(),
                 tasks: Vec::from_iter(proxy.container.map(|(_, node)| node.clone())),
                 wanted: 1,
-                ports: proxy.published().into_iter().map(|(published, _)| published).collect(),
+                ports: proxy
+                    .published()
+                    .into_iter()
+                    .map(|(published, _)| published)
+                    .collect(),
                 error: errors.get(&Subject::workload(proxy.name)).copied().cloned(),
                 calls: calls(proxy.name, vitals, listed),
             });
@@ -119,23 +142,40 @@ impl ServiceMap {
             .iter()
             .filter(|network| network.driver == "overlay")
             .count();
-        Some(Self { services, proxies, networks })
+        Some(Self {
+            services,
+            proxies,
+            networks,
+        })
     }
 
     /// All services as trees: first those with a fault, then those with a published port.
     pub fn trees(&self) -> Vec<Branch<'_>> {
-        let called: BTreeSet<usize> =
-            self.services.iter().flat_map(|service| service.calls.keys().copied()).collect();
+        let called: BTreeSet<usize> = self
+            .services
+            .iter()
+            .flat_map(|service| service.calls.keys().copied())
+            .collect();
         let mut roots: Vec<usize> = (0..self.services.len()).collect();
         roots.sort_by_cached_key(|at| {
             let service = &self.services[*at];
-            (service.ports.is_empty(), called.contains(at), service.calls.is_empty())
+            (
+                service.ports.is_empty(),
+                called.contains(at),
+                service.calls.is_empty(),
+            )
         });
         let (mut shown, mut trees) = (BTreeSet::new(), Vec::new());
         for proxy in &self.proxies {
-            let below =
-                proxy.calls.iter().map(|(server, state)| self.branch(*server, Some(*state), &mut shown));
-            trees.push(Branch { service: proxy, hop: None, below: below.collect() });
+            let below = proxy
+                .calls
+                .iter()
+                .map(|(server, state)| self.branch(*server, Some(*state), &mut shown));
+            trees.push(Branch {
+                service: proxy,
+                hop: None,
+                below: below.collect(),
+            });
         }
         for root in roots {
             if !shown.contains(&root) {
@@ -149,18 +189,34 @@ impl ServiceMap {
     fn branch(&self, at: usize, hop: Option<State>, shown: &mut BTreeSet<usize>) -> Branch<'_> {
         let (service, is_new) = (&self.services[at], shown.insert(at));
         if !is_new {
-            return Branch { service, hop, below: Vec::new() };
+            return Branch {
+                service,
+                hop,
+                below: Vec::new(),
+            };
         }
-        let below = service.calls.iter().map(|(server, state)| self.branch(*server, Some(*state), shown));
-        Branch { service, hop, below: below.collect() }
+        let below = service
+            .calls
+            .iter()
+            .map(|(server, state)| self.branch(*server, Some(*state), shown));
+        Branch {
+            service,
+            hop,
+            below: below.collect(),
+        }
     }
 }
 
 /// The services that a workload connects to, by their position, with the state of each connection.
 fn calls(client: &str, vitals: &Vitals, listed: &[Service]) -> BTreeMap<usize, State> {
     let mut calls = BTreeMap::new();
-    for (vital, to) in vitals.connections().filter(|(_, to)| to.client == client && to.server != client) {
-        let Some(at) = listed.iter().position(|service| service.name == to.server) else { continue };
+    for (vital, to) in vitals
+        .connections()
+        .filter(|(_, to)| to.client == client && to.server != client)
+    {
+        let Some(at) = listed.iter().position(|service| service.name == to.server) else {
+            continue;
+        };
         let state = vital.state();
         // Several settings may name one server, and only some of them have a port to probe.
         let known = calls.entry(at).or_insert(state);

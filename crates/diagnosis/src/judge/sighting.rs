@@ -23,12 +23,22 @@ impl Requested {
         let mut all = Vec::new();
         for request in visits(ctx).iter().map(|visit| visit.sent.request) {
             // A rate limit says nothing about the site behind it.
-            let is_answered = matches!(request.front.reply, Reply::Status(..429) | Reply::Unfinished(_));
-            all.push(Self { digest: request.digest.clone(), is_answered });
+            let is_answered = matches!(
+                request.front.reply,
+                Reply::Status(..429) | Reply::Unfinished(_)
+            );
+            all.push(Self {
+                digest: request.digest.clone(),
+                is_answered,
+            });
         }
-        let missed =
-            unsent(ctx).into_iter().filter(|(url, _)| !matches!(url.why, GapReason::NotAsked { .. }));
-        all.extend(missed.map(|(url, _)| Self { digest: url.digest.clone(), is_answered: false }));
+        let missed = unsent(ctx)
+            .into_iter()
+            .filter(|(url, _)| !matches!(url.why, GapReason::NotAsked { .. }));
+        all.extend(missed.map(|(url, _)| Self {
+            digest: url.digest.clone(),
+            is_answered: false,
+        }));
         all
     }
 }
@@ -69,19 +79,36 @@ impl Sighting {
 
     /// That of a problem of which only the check and the subject are known. The subject may be a node.
     pub fn named(check: &str, subject: &str) -> Self {
-        let witnesses = (check != NOT_EXAMINED).then(|| subject.into()).into_iter().collect::<BTreeSet<_>>();
-        Self { check: check.to_owned(), subject: subject.to_owned(), witnesses, ..Self::default() }
+        let witnesses = (check != NOT_EXAMINED)
+            .then(|| subject.into())
+            .into_iter()
+            .collect::<BTreeSet<_>>();
+        Self {
+            check: check.to_owned(),
+            subject: subject.to_owned(),
+            witnesses,
+            ..Self::default()
+        }
     }
 
     /// Whether a later run would have the finding if the problem were still there.
     pub fn is_rechecked_by(&self, later: &Diagnosis) -> bool {
-        if self.witnesses.iter().any(|node| is_out_of_sight(node, later)) {
+        if self
+            .witnesses
+            .iter()
+            .any(|node| is_out_of_sight(node, later))
+        {
             return false;
         }
         if !self.urls.is_empty() || self.check == swarm_checks::service::REQUEST_FAILED.id {
-            let is_own =
-                |requested: &&Requested| self.urls.is_empty() || self.urls.contains(&requested.digest);
-            return later.requested.iter().filter(is_own).all(|requested| requested.is_answered);
+            let is_own = |requested: &&Requested| {
+                self.urls.is_empty() || self.urls.contains(&requested.digest)
+            };
+            return later
+                .requested
+                .iter()
+                .filter(is_own)
+                .all(|requested| requested.is_answered);
         }
         !gaps(later, &self.check).any(|unknown| self.is_hidden_by(unknown))
     }
@@ -89,7 +116,8 @@ impl Sighting {
     fn is_hidden_by(&self, unknown: &(Subject, Gap)) -> bool {
         let (subject, gap) = unknown;
         // A manager that was demoted skips the checks of the swarm.
-        let lacks_manager = self.needs_manager && of_cluster(gap.source.need) && *subject == Subject::Cluster;
+        let lacks_manager =
+            self.needs_manager && of_cluster(gap.source.need) && *subject == Subject::Cluster;
         if !gap.why.is_inconclusive() && !lacks_manager {
             return false;
         }
@@ -98,7 +126,8 @@ impl Sighting {
             Subject::Node(node) | Subject::Link { from: node, .. } => self.witnesses.contains(node),
             Subject::Service(_) | Subject::Network(_) => false,
         };
-        subject.to_string() == self.subject || is_related && !self.harmless_gaps.contains(&digest(unknown))
+        subject.to_string() == self.subject
+            || is_related && !self.harmless_gaps.contains(&digest(unknown))
     }
 }
 
@@ -114,12 +143,20 @@ pub(super) fn sources(finding: &Finding) -> impl Iterator<Item = FactGroup> {
 
 fn examined(diagnosis: &Diagnosis) -> &[NodeName] {
     let header = &diagnosis.header;
-    if header.members.is_empty() { std::slice::from_ref(&header.host) } else { &header.members }
+    if header.members.is_empty() {
+        std::slice::from_ref(&header.host)
+    } else {
+        &header.members
+    }
 }
 
 /// A node that was removed from the swarm is not out of sight. One that ssh missed may be listed by its address alone.
 fn is_out_of_sight(node: &NodeName, diagnosis: &Diagnosis) -> bool {
-    let is_member = diagnosis.map.spots.iter().any(|map_node| map_node.label == node.as_str());
+    let is_member = diagnosis
+        .map
+        .spots
+        .iter()
+        .any(|map_node| map_node.label == node.as_str());
     !examined(diagnosis).contains(node) && (is_member || diagnosis.not_examined().next().is_some())
 }
 
@@ -132,5 +169,8 @@ fn gaps<'a>(diagnosis: &'a Diagnosis, check: &'a str) -> impl Iterator<Item = &'
 }
 
 fn digest((subject, gap): &(Subject, Gap)) -> String {
-    format!("{:.16}", swarm_os::sha256::of(format!("{subject} {}", gap.why)))
+    format!(
+        "{:.16}",
+        swarm_os::sha256::of(format!("{subject} {}", gap.why))
+    )
 }

@@ -17,13 +17,22 @@ pub(super) fn notes(ctx: &CheckContext<'_>, is_asked: bool) -> Vec<String> {
     let mut by_remark: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (site, _) in unsent(ctx) {
         if let GapReason::NotAsked { reason } = &site.why {
-            by_remark.entry(format!("not requested, because {reason}")).or_default().push(&site.site);
+            by_remark
+                .entry(format!("not requested, because {reason}"))
+                .or_default()
+                .push(&site.site);
         }
     }
-    for visit in visits.iter().filter(|visit| visit.sent.request.is_discovered) {
+    for visit in visits
+        .iter()
+        .filter(|visit| visit.sent.request.is_discovered)
+    {
         let remark = match (visit.answer(ctx).state, visit.certificate()) {
             (State::Unknown, _) => {
-                format!("not judged, because the request {}", describe(&visit.sent.request.front))
+                format!(
+                    "not judged, because the request {}",
+                    describe(&visit.sent.request.front)
+                )
             }
             (_, Some((State::Unknown, _))) => {
                 "served with a certificate that this node cannot verify".to_owned()
@@ -39,7 +48,10 @@ pub(super) fn notes(ctx: &CheckContext<'_>, is_asked: bool) -> Vec<String> {
         } else {
             String::new()
         };
-        notes.push(format!("{}{more}: {remark}", sites[..sites.len().min(MAX_LISTED)].join(", ")));
+        notes.push(format!(
+            "{}{more}: {remark}",
+            sites[..sites.len().min(MAX_LISTED)].join(", ")
+        ));
     }
     notes
 }

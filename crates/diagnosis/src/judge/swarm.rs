@@ -78,10 +78,16 @@ pub fn judge_each<'a, M: Into<Member> + Send, E>(
             let (judging, judged) = (&judging, &judged);
             scope.spawn(move || {
                 loop {
-                    let next = receiver.lock().unwrap_or_else(PoisonError::into_inner).recv();
+                    let next = receiver
+                        .lock()
+                        .unwrap_or_else(PoisonError::into_inner)
+                        .recv();
                     let Ok((place, member)) = next else { break };
                     if let Some(host) = judging.host(place, member.into()) {
-                        judged.lock().unwrap_or_else(PoisonError::into_inner).add(host);
+                        judged
+                            .lock()
+                            .unwrap_or_else(PoisonError::into_inner)
+                            .add(host);
                     }
                 }
             });
@@ -149,13 +155,22 @@ struct Whole<'a> {
 }
 
 impl<'a, 'p> Judging<'a, 'p> {
-    fn new(checks: impl IntoIterator<Item = &'a dyn Check>, gathered: Gathered, policy: &'p Policy) -> Self {
+    fn new(
+        checks: impl IntoIterator<Item = &'a dyn Check>,
+        gathered: Gathered,
+        policy: &'p Policy,
+    ) -> Self {
         let judges = |check: &&dyn Check| policy.selection.judges(check.meta());
         let checks: Vec<&dyn Check> = checks.into_iter().filter(judges).collect();
         let of_swarm = checks.iter().filter(|check| !check.each_host());
         let needs = of_swarm.flat_map(|check| check.meta().needs.iter().copied());
         let kept = needs.chain(ALWAYS_KEPT).collect::<BTreeSet<_>>();
-        Self { checks, gathered, kept, policy }
+        Self {
+            checks,
+            gathered,
+            kept,
+            policy,
+        }
     }
 
     fn begin(&self) -> Judged<'a> {
@@ -176,13 +191,20 @@ impl<'a, 'p> Judging<'a, 'p> {
 
     /// Runs the checks of one host, and drops the facts that no other check reads.
     fn host(&self, place: usize, member: Member) -> Option<JudgedHost<'a>> {
-        let Member { mut snapshot, mut manifest } = member;
+        let Member {
+            mut snapshot,
+            mut manifest,
+        } = member;
         if let Some(name) = self.gathered.hosts.get(place) {
             manifest.host.clone_from(name);
-            snapshot.hosts.iter_mut().for_each(|host| host.name.clone_from(name));
+            snapshot
+                .hosts
+                .iter_mut()
+                .for_each(|host| host.name.clone_from(name));
         }
         let ctx = ctx(&snapshot, &self.gathered, self.policy);
-        let mut outs: Vec<Option<(Findings<'_>, Duration)>> = self.checks.iter().map(|_| None).collect();
+        let mut outs: Vec<Option<(Findings<'_>, Duration)>> =
+            self.checks.iter().map(|_| None).collect();
         let mut found = Vec::new();
         for remaining in [false, true] {
             for (check, out) in self.checks.iter().zip(&mut outs) {
@@ -194,13 +216,22 @@ impl<'a, 'p> Judging<'a, 'p> {
                 locate_on(&mut judged, ctx.snapshot.hosts.first());
                 *out = Some((judged, began.elapsed()));
             }
-            found = outs.iter().flatten().flat_map(|(out, _)| out.found.iter().cloned()).collect();
+            found = outs
+                .iter()
+                .flatten()
+                .flat_map(|(out, _)| out.found.iter().cloned())
+                .collect();
         }
         let unexplained = self.checks.iter().zip(&outs).any(|(check, out)| {
             check.meta().remaining && out.as_ref().is_some_and(|(out, _)| !out.found.is_empty())
         });
         let mut measured = OnHosts::default();
-        let paths = observe_host(snapshot.hosts.first()?, &ctx, self.gathered.hosts.len(), &mut measured);
+        let paths = observe_host(
+            snapshot.hosts.first()?,
+            &ctx,
+            self.gathered.hosts.len(),
+            &mut measured,
+        );
         snapshot.keep(&self.kept);
         let mut host = snapshot.hosts.pop()?;
         if let Fact::Seen(log) = &mut host.log
@@ -214,18 +245,41 @@ impl<'a, 'p> Judging<'a, 'p> {
             });
             log.value.lines.shrink_to_fit();
         }
-        let host = JudgedFacts { place, host, paths, measured, unexplained };
-        Some(JudgedHost { host, cluster: snapshot, manifest, outs })
+        let host = JudgedFacts {
+            place,
+            host,
+            paths,
+            measured,
+            unexplained,
+        };
+        Some(JudgedHost {
+            host,
+            cluster: snapshot,
+            manifest,
+            outs,
+        })
     }
 
     /// Runs the checks of the swarm over all hosts.
     fn conclude(self, judged: Judged<'a>) -> Option<(Snapshot, Diagnosis)> {
-        let Judged { hosts: mut seen, speaker, lead, mut outs } = judged;
+        let Judged {
+            hosts: mut seen,
+            speaker,
+            lead,
+            mut outs,
+        } = judged;
         let (mut whole, manifest) = speaker?;
         // The host with the best view of the swarm comes first. They ended in no order.
         seen.sort_by_key(|host| (host.place != lead, host.place));
         let (mut paths, mut places, mut measured) = (Vec::new(), Vec::new(), OnHosts::default());
-        for JudgedFacts { place, host, paths: from_host, measured: on_host, unexplained } in seen {
+        for JudgedFacts {
+            place,
+            host,
+            paths: from_host,
+            measured: on_host,
+            unexplained,
+        } in seen
+        {
             measured.observed.extend(on_host.observed);
             measured.links.extend(on_host.links);
             whole.hosts.push(host);
@@ -246,7 +300,10 @@ impl<'a, 'p> Judging<'a, 'p> {
         }
         explain_remaining(&mut whole, &places, &mut outs, &self.gathered, self.policy);
         let looked = outs.into_iter().map(|out| out.united(hosts)).collect();
-        let header = Header { members: hosts.clone(), ..header::header(&whole, &manifest) };
+        let header = Header {
+            members: hosts.clone(),
+            ..header::header(&whole, &manifest)
+        };
         let map = Map::of(&whole, paths);
         let ctx = self::ctx(&whole, &self.gathered, self.policy);
         let mut diagnosis = conclude(looked, measured, &ctx, header, map, &manifest, self.policy);
@@ -258,7 +315,12 @@ impl<'a, 'p> Judging<'a, 'p> {
 
 impl<'a> Judged<'a> {
     fn add(&mut self, host: JudgedHost<'a>) {
-        let JudgedHost { host, cluster, manifest, outs } = host;
+        let JudgedHost {
+            host,
+            cluster,
+            manifest,
+            outs,
+        } = host;
         for (whole, out) in self.outs.iter_mut().zip(outs) {
             if let Some((out, took)) = out {
                 whole.add(host.place, out, took);
@@ -283,13 +345,19 @@ fn explain_remaining(
         return;
     }
     let others = outs.iter().filter(|out| !out.check.meta().remaining);
-    let found: Vec<Finding> = others.flat_map(|out| &out.found).map(|(_, finding)| finding.clone()).collect();
+    let found: Vec<Finding> = others
+        .flat_map(|out| &out.found)
+        .map(|(_, finding)| finding.clone())
+        .collect();
     let taken = whole.taken;
     let mut seen = Vec::new();
     for (host, (place, unexplained)) in std::mem::take(&mut whole.hosts).into_iter().zip(places) {
         whole.taken = host.taken;
         whole.hosts.push(host);
-        for out in outs.iter_mut().filter(|out| *unexplained && out.check.meta().remaining) {
+        for out in outs
+            .iter_mut()
+            .filter(|out| *unexplained && out.check.meta().remaining)
+        {
             let began = Instant::now();
             let ctx = ctx(whole, gathered, policy);
             let mut judged = run_check(out.check, &ctx, &found);
@@ -309,7 +377,8 @@ impl<'a> Whole<'a> {
             self.healthy = true;
             self.unknown.retain(|(_, gap)| gap.why.is_inconclusive());
         }
-        self.found.extend(out.found.into_iter().map(|finding| (place, finding)));
+        self.found
+            .extend(out.found.into_iter().map(|finding| (place, finding)));
         let counts = |(_, gap): &(Subject, Gap)| !self.healthy || gap.why.is_inconclusive();
         self.unknown.extend(out.unknown.into_iter().filter(counts));
     }
@@ -318,9 +387,12 @@ impl<'a> Whole<'a> {
     fn united(mut self, hosts: &[NodeName]) -> (Findings<'a>, Duration) {
         // The hosts ended in no order.
         self.found.sort_by_key(|(place, _)| *place);
-        let mut reported: BTreeMap<&Subject, (usize, (Severity, Confidence, bool))> = BTreeMap::new();
+        let mut reported: BTreeMap<&Subject, (usize, (Severity, Confidence, bool))> =
+            BTreeMap::new();
         for (place, finding) in &self.found {
-            let own = hosts.get(*place).is_some_and(|host| finding.subject == Subject::Node(host.clone()));
+            let own = hosts
+                .get(*place)
+                .is_some_and(|host| finding.subject == Subject::Node(host.clone()));
             let rank = (finding.severity, finding.confidence, own);
             let best = reported.entry(&finding.subject).or_insert((*place, rank));
             if rank > best.1 {
@@ -328,10 +400,16 @@ impl<'a> Whole<'a> {
             }
         }
         let best = |(place, finding): &(usize, Finding)| {
-            reported.get(&finding.subject).is_some_and(|best| best.0 == *place)
+            reported
+                .get(&finding.subject)
+                .is_some_and(|best| best.0 == *place)
         };
         let stays: Vec<bool> = self.found.iter().map(best).collect();
-        let found = self.found.into_iter().zip(stays).filter(|(_, stays)| *stays);
+        let found = self
+            .found
+            .into_iter()
+            .zip(stays)
+            .filter(|(_, stays)| *stays);
         let mut whole = Findings::new(self.check.meta());
         whole.found = found.map(|((_, finding), _)| finding).collect();
         whole.unknown = self.unknown;
@@ -341,20 +419,29 @@ impl<'a> Whole<'a> {
 
 /// Whether an artifact is about the swarm, and not about one host.
 pub(super) fn of_cluster(need: FactGroup) -> bool {
-    matches!(need, FactGroup::Swarm | FactGroup::Nodes | FactGroup::Services | FactGroup::Tasks)
+    matches!(
+        need,
+        FactGroup::Swarm | FactGroup::Nodes | FactGroup::Services | FactGroup::Tasks
+    )
 }
 
 /// Adds the name of the host that was judged to each source.
 fn locate_on(out: &mut Findings<'_>, host: Option<&Host>) {
     let name = host.map(|host| host.name.as_str()).unwrap_or_default();
-    out.found.iter_mut().for_each(|finding| finding.vantage = Some(name.into()));
+    out.found
+        .iter_mut()
+        .for_each(|finding| finding.vantage = Some(name.into()));
     locate(out, |source| source.set_node(name));
 }
 
 /// Changes where each thing was seen.
 fn locate(out: &mut Findings<'_>, place: impl Fn(&mut Source)) {
-    out.found.iter_mut().for_each(|finding| finding.sources(&place));
-    out.unknown.iter_mut().for_each(|(_, gap)| place(&mut gap.source));
+    out.found
+        .iter_mut()
+        .for_each(|finding| finding.sources(&place));
+    out.unknown
+        .iter_mut()
+        .for_each(|(_, gap)| place(&mut gap.source));
 }
 
 /// What checks see of a snapshot, with the names and identities of all nodes.

@@ -16,13 +16,17 @@ pub(super) fn sort_out(
     ctx: &CheckContext<'_>,
 ) -> bool {
     let has_postponed = postpone_symptoms(&mut results, observed, ctx);
-    let errors =
-        results.iter().flat_map(|out| &out.found).filter(|finding| finding.severity == Severity::Error);
+    let errors = results
+        .iter()
+        .flat_map(|out| &out.found)
+        .filter(|finding| finding.severity == Severity::Error);
     let broken: BTreeSet<Subject> = errors.map(|finding| finding.subject.clone()).collect();
     for out in results {
         out.unknown.retain(|(subject, gap)| {
-            !(matches!((subject, &gap.why), (Subject::Service(_), GapReason::Starting { .. }))
-                && broken.contains(subject))
+            !(matches!(
+                (subject, &gap.why),
+                (Subject::Service(_), GapReason::Starting { .. })
+            ) && broken.contains(subject))
         });
     }
     has_postponed
@@ -50,13 +54,28 @@ fn postpone_symptoms(
     let mut has_postponed = false;
     let found: Vec<Finding> = results.iter().flat_map(|out| out.found.clone()).collect();
     let checks: Vec<_> = results.iter().map(|out| out.meta).collect();
-    for cause in (Model { ctx, observed, found: &found }).root_causes(&vec![true; found.len()], &checks) {
-        let Some(gap) = settling.postpones(&cause.finding, ctx) else { continue };
+    for cause in (Model {
+        ctx,
+        observed,
+        found: &found,
+    })
+    .root_causes(&vec![true; found.len()], &checks)
+    {
+        let Some(gap) = settling.postpones(&cause.finding, ctx) else {
+            continue;
+        };
         has_postponed = true;
-        debug!("cause {} on {} is postponed: {}", cause.finding.check, cause.finding.subject, gap.why);
+        debug!(
+            "cause {} on {} is postponed: {}",
+            cause.finding.check, cause.finding.subject, gap.why
+        );
         for postponed in cause.findings() {
-            for out in results.iter_mut().filter(|out| out.meta.id == postponed.check) {
-                out.found.retain(|finding| !finding.is_same_problem(postponed));
+            for out in results
+                .iter_mut()
+                .filter(|out| out.meta.id == postponed.check)
+            {
+                out.found
+                    .retain(|finding| !finding.is_same_problem(postponed));
                 out.inconclusive(postponed.subject.clone(), gap.clone());
             }
         }

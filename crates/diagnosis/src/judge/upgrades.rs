@@ -16,28 +16,40 @@ pub(super) fn mention(cause: &mut Cause, snapshot: &Snapshot) -> Option<String> 
         return None;
     }
     let finding = &mut cause.finding;
-    let is_concerned =
-        |host: &&Host| snapshot.hosts.len() == 1 || finding.affected_by(&Subject::Node(host.name.clone()));
+    let is_concerned = |host: &&Host| {
+        snapshot.hosts.len() == 1 || finding.affected_by(&Subject::Node(host.name.clone()))
+    };
     let mut concerned = snapshot.hosts.iter().filter(is_concerned);
-    let (host, all) =
-        concerned.find_map(|host| Some((host, host.upgrades.peek().filter(|all| !all.is_empty())?)))?;
+    let (host, all) = concerned
+        .find_map(|host| Some((host, host.upgrades.peek().filter(|all| !all.is_empty())?)))?;
     let last = all.last()?.at;
-    let together =
-        all.iter().rev().take(MAX_NAMED).filter(|upgrade| last.duration_since(upgrade.at) <= MAX_DELAY);
-    let names = join_names(&Vec::from_iter(
-        together.map(|Upgrade { package, version, .. }| format!("{package} to {version}")),
-    ));
-
-    let logged = finding
-        .evidence()
+    let together = all
         .iter()
-        .filter_map(|piece| if let Evidence::Line { at, .. } = piece { *at } else { None });
-    if logged
-        .min()
-        .is_some_and(|first| (SignedDuration::ZERO..=MAX_DELAY).contains(&first.duration_since(last)))
-    {
+        .rev()
+        .take(MAX_NAMED)
+        .filter(|upgrade| last.duration_since(upgrade.at) <= MAX_DELAY);
+    let names = join_names(&Vec::from_iter(together.map(
+        |Upgrade {
+             package, version, ..
+         }| format!("{package} to {version}"),
+    )));
+
+    let logged = finding.evidence().iter().filter_map(|piece| {
+        if let Evidence::Line { at, .. } = piece {
+            *at
+        } else {
+            None
+        }
+    });
+    if logged.min().is_some_and(|first| {
+        (SignedDuration::ZERO..=MAX_DELAY).contains(&first.duration_since(last))
+    }) {
         finding.summary += &format!("; this came right after the upgrade of {names}");
         return None;
     }
-    Some(format!("{} upgraded {names} at {}", host.name, minute(last)))
+    Some(format!(
+        "{} upgraded {names} at {}",
+        host.name,
+        minute(last)
+    ))
 }

@@ -32,11 +32,15 @@ impl Matrix {
     pub fn of(snapshot: &Snapshot, took_ms: u64) -> Self {
         let host = snapshot.hosts.first();
         let why = match host.map(|host| host.probes.get()) {
-            Some(Ok(probes)) => probes.is_empty().then(|| "this node knows no other node".to_owned()),
+            Some(Ok(probes)) => probes
+                .is_empty()
+                .then(|| "this node knows no other node".to_owned()),
             Some(Err(gap)) => Some(gap.why.to_string()),
             None => Some("no host was examined".to_owned()),
         };
-        let rows = host.into_iter().flat_map(|host| rows(host, Thresholds::default()));
+        let rows = host
+            .into_iter()
+            .flat_map(|host| rows(host, Thresholds::default()));
         Self {
             host: host.map_or_else(|| "unknown".into(), |host| host.name.clone()),
             taken: snapshot.taken,
@@ -50,7 +54,12 @@ impl Matrix {
     /// Adds the names of nodes that this node knows by address only.
     pub fn named(mut self, names: &BTreeMap<IpAddr, NodeName>) -> Self {
         for row in self.peers.iter_mut().filter(|row| row.name == row.addr) {
-            if let Some(name) = row.addr.parse().ok().and_then(|addr: IpAddr| names.get(&addr)) {
+            if let Some(name) = row
+                .addr
+                .parse()
+                .ok()
+                .and_then(|addr: IpAddr| names.get(&addr))
+            {
                 row.name = name.to_string();
             }
         }
@@ -70,7 +79,12 @@ pub fn exit_code(matrices: &[Matrix]) -> ExitCode {
         State::Unknown => !matches!(path.layer, Layer::Icmp | Layer::Clock),
         State::Proven | State::None => false,
     };
-    let worst = matrices.iter().flat_map(Matrix::paths).filter(counts).map(|path| path.state).min();
+    let worst = matrices
+        .iter()
+        .flat_map(Matrix::paths)
+        .filter(counts)
+        .map(|path| path.state)
+        .min();
     match worst {
         Some(State::Refuted) => ExitCode::Errors,
         None if matrices.iter().all(|matrix| matrix.why.is_none()) => ExitCode::Healthy,

@@ -21,7 +21,11 @@ fn paths(put: &[(FactGroup, &str, &str)]) -> Matrix {
 }
 
 fn of(matrix: &Matrix, layer: Layer) -> (State, &str, &str) {
-    let path = matrix.peers[0].paths.iter().find(|path| path.layer == layer).unwrap();
+    let path = matrix.peers[0]
+        .paths
+        .iter()
+        .find(|path| path.layer == layer)
+        .unwrap();
     (path.state, path.says.as_str(), path.why.as_str())
 }
 
@@ -46,41 +50,80 @@ fn each_layer_has_its_state_and_reason() {
     let matrix = paths(&[
         (FactGroup::Probes, "probes.json", PROBES),
         (FactGroup::Overlays, "overlays.json", OVERLAYS),
-        (FactGroup::GossipCapture, "gossip-capture.json", GOSSIP_CAPTURE),
+        (
+            FactGroup::GossipCapture,
+            "gossip-capture.json",
+            GOSSIP_CAPTURE,
+        ),
         (FactGroup::Clocks, "clocks.json", CLOCKS),
     ]);
     assert_eq!(matrix.peers.len(), 1);
-    assert_eq!(of(&matrix, Layer::Icmp), (State::Proven, "0.2 ms", "icmp echo open"));
-    assert_eq!(of(&matrix, Layer::Manager), (State::None, "", "not a manager"));
-    assert_eq!(of(&matrix, Layer::GossipTcp), (State::Refuted, "silent", "7946/tcp filtered (no answer)"));
+    assert_eq!(
+        of(&matrix, Layer::Icmp),
+        (State::Proven, "0.2 ms", "icmp echo open")
+    );
+    assert_eq!(
+        of(&matrix, Layer::Manager),
+        (State::None, "", "not a manager")
+    );
+    assert_eq!(
+        of(&matrix, Layer::GossipTcp),
+        (State::Refuted, "silent", "7946/tcp filtered (no answer)")
+    );
     assert_eq!(
         of(&matrix, Layer::GossipUdp),
-        (State::Refuted, "silent", "captured for 5.0 s: 0 datagrams received, 3 sent")
+        (
+            State::Refuted,
+            "silent",
+            "captured for 5.0 s: 0 datagrams received, 3 sent"
+        )
     );
     assert_eq!(
         of(&matrix, Layer::Vxlan),
-        (State::Refuted, "no tcp", "echo answered over ingress, port 4789/udp, TCP SYN lost")
+        (
+            State::Refuted,
+            "no tcp",
+            "echo answered over ingress, port 4789/udp, TCP SYN lost"
+        )
     );
     let loss = "over ingress: 3 of 10 echoes lost (30 %), RTT 0.4 ms, jitter 0.1 ms";
     assert_eq!(of(&matrix, Layer::Loss), (State::Refuted, "30 %", loss));
     assert_eq!(
         of(&matrix, Layer::Mtu),
-        (State::Refuted, "1350", "ingress has MTU 1450, and 1370 bytes do not pass")
+        (
+            State::Refuted,
+            "1350",
+            "ingress has MTU 1450, and 1370 bytes do not pass"
+        )
     );
-    assert_eq!(of(&matrix, Layer::Esp), (State::None, "", "this node has no encrypted overlay"));
-    assert_eq!(of(&matrix, Layer::Clock), (State::Refuted, "-75 s", "clock offset to this node: -75 s"));
+    assert_eq!(
+        of(&matrix, Layer::Esp),
+        (State::None, "", "this node has no encrypted overlay")
+    );
+    assert_eq!(
+        of(&matrix, Layer::Clock),
+        (State::Refuted, "-75 s", "clock offset to this node: -75 s")
+    );
     assert_eq!(exit_code(std::slice::from_ref(&matrix)).number(), 1);
 }
 
 #[test]
 fn a_layer_that_was_not_observed_is_unknown_with_the_reason() {
-    let matrix =
-        paths(&[(FactGroup::Probes, "probes.json", PROBES), (FactGroup::Overlays, "overlays.json", "[]")]);
+    let matrix = paths(&[
+        (FactGroup::Probes, "probes.json", PROBES),
+        (FactGroup::Overlays, "overlays.json", "[]"),
+    ]);
     let not_asked = "not collected: not in the bundle";
-    assert_eq!(of(&matrix, Layer::GossipUdp), (State::Unknown, "", not_asked));
+    assert_eq!(
+        of(&matrix, Layer::GossipUdp),
+        (State::Unknown, "", not_asked)
+    );
     assert_eq!(of(&matrix, Layer::Clock), (State::Unknown, "", not_asked));
     assert_eq!(matrix.listened_ms, None);
     let alone = paths(&[(FactGroup::Probes, "probes.json", "[]")]);
-    assert_eq!((alone.peers.len(), alone.why.as_deref()), (0, Some("this node knows no other node")));
+    assert_eq!(
+        (alone.peers.len(), alone.why.as_deref()),
+        (0, Some("this node knows no other node"))
+    );
     assert_eq!(exit_code(std::slice::from_ref(&alone)).number(), 3);
 }

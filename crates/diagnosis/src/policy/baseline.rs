@@ -72,13 +72,16 @@ impl Baseline {
                 "cannot read the baseline {file}: {why}; `swarm-doctor run -o json > {file}` writes one"
             ))
         };
-        let report: Report =
-            serde_json::from_str(&text).map_err(|error| refused(format!("not a report: {error}")))?;
+        let report: Report = serde_json::from_str(&text)
+            .map_err(|error| refused(format!("not a report: {error}")))?;
         if report.schema != "swarm-doctor.report/v1" {
             return Err(refused(format!("unknown schema {:?}", report.schema)));
         }
         // Findings that an earlier baseline ignored belong to the next one. Those that a rule ignores do not.
-        let excused = report.ignored.into_iter().filter(|found| found.by.starts_with(BY));
+        let excused = report
+            .ignored
+            .into_iter()
+            .filter(|found| found.by.starts_with(BY));
         let mut found: Vec<Found> = report.findings.into_iter().chain(excused).collect();
         let mut entries = Vec::new();
         while let Some(one) = found.pop() {
@@ -90,7 +93,11 @@ impl Baseline {
                 summary: one.summary,
             });
         }
-        Ok(Self { file: path.display().to_string(), taken: report.taken, entries })
+        Ok(Self {
+            file: path.display().to_string(),
+            taken: report.taken,
+            entries,
+        })
     }
 
     /// Which of these are in the baseline and not worse, and a note on those that are resolved. One finding of the baseline
@@ -104,7 +111,11 @@ impl Baseline {
         let mut known = vec![None; found.len()];
         // Numbers in a summary change. Equal summaries are matched first.
         for exact in [true, false] {
-            for (finding, known) in found.iter().zip(&mut known).filter(|(_, known)| known.is_none()) {
+            for (finding, known) in found
+                .iter()
+                .zip(&mut known)
+                .filter(|(_, known)| known.is_none())
+            {
                 let same = |entry: &&Entry| {
                     entry.check == finding.check
                         && entry.subject == finding.subject
@@ -120,7 +131,10 @@ impl Baseline {
             until: None,
             by: format!("{BY}{}", self.file),
         };
-        let known = known.into_iter().map(|known| (known == Some(true)).then(|| excuse.clone())).collect();
+        let known = known
+            .into_iter()
+            .map(|known| (known == Some(true)).then(|| excuse.clone()))
+            .collect();
         left.retain(|entry| complete(&entry.check));
         let mut names: Vec<String> = left
             .iter()
@@ -130,8 +144,13 @@ impl Baseline {
         if left.len() > MAX_LISTED {
             names.push(format!("{} more", left.len() - MAX_LISTED));
         }
-        let gone = (!left.is_empty())
-            .then(|| format!("resolved, and still in the baseline {}: {}", self.file, names.join(", ")));
+        let gone = (!left.is_empty()).then(|| {
+            format!(
+                "resolved, and still in the baseline {}: {}",
+                self.file,
+                names.join(", ")
+            )
+        });
         (known, gone)
     }
 }
@@ -144,9 +163,10 @@ impl From<SavedSubject> for Subject {
         match saved {
             SavedSubject::Cluster => Self::Cluster,
             SavedSubject::Node { name } => Self::Node(name.as_str().into()),
-            SavedSubject::Link { from, to } => {
-                Self::Link { from: from.as_str().into(), to: to.as_str().into() }
-            }
+            SavedSubject::Link { from, to } => Self::Link {
+                from: from.as_str().into(),
+                to: to.as_str().into(),
+            },
             SavedSubject::Service { name } => Self::Service(name),
             SavedSubject::Network { name } => Self::Network(name),
         }

@@ -82,47 +82,79 @@ impl File {
     pub(super) fn parse(text: &str, path: &Path, catalogue: &Catalogue) -> Result<Self, Wrong> {
         let written: Written = toml::from_str(text).map_err(|error| wrong(text, &error))?;
         let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
-        let at_line =
-            |at: usize| format!("{}:{}", path.display(), line_ends.partition_point(|end| *end < at) + 1);
-        let mut file =
-            Self { allow_unknown: written.allow_unknown, baseline: written.baseline, ..Self::default() };
+        let at_line = |at: usize| {
+            format!(
+                "{}:{}",
+                path.display(),
+                line_ends.partition_point(|end| *end < at) + 1
+            )
+        };
+        let mut file = Self {
+            allow_unknown: written.allow_unknown,
+            baseline: written.baseline,
+            ..Self::default()
+        };
         if let Some(value) = written.fail_on {
             let severity = FailOn::from_str(value.as_ref(), false);
             let why = format!("{:?} is not one of error, warning, never", value.as_ref());
             file.fail_on = Some(severity.map_err(|_| (value.span().start, why))?);
         }
         for (check, value) in written.severity {
-            let found =
-                check_id::exact(check.as_ref(), catalogue).map_err(|why| (check.span().start, why))?;
-            let severity = severity_named(value.as_ref()).map_err(|why| (value.span().start, why))?;
+            let found = check_id::exact(check.as_ref(), catalogue)
+                .map_err(|why| (check.span().start, why))?;
+            let severity =
+                severity_named(value.as_ref()).map_err(|why| (value.span().start, why))?;
             file.notices.extend(found.notice());
             file.severities.insert(found.id().to_owned(), severity);
         }
         for (name, value) in written.threshold {
-            let set =
-                file.thresholds.set(current(name.as_ref(), catalogue, &mut file.notices), value.as_ref());
+            let set = file.thresholds.set(
+                current(name.as_ref(), catalogue, &mut file.notices),
+                value.as_ref(),
+            );
             set.map_err(|why| (name.span().start, why))?;
         }
         for url in written.urls {
             if file.urls.len() == MAX_URLS {
-                return Err((url.span().start, format!("a run requests at most {MAX_URLS} URLs")));
+                return Err((
+                    url.span().start,
+                    format!("a run requests at most {MAX_URLS} URLs"),
+                ));
             }
-            file.urls.push(url.as_ref().parse().map_err(|why| (url.span().start, why))?);
+            file.urls.push(
+                url.as_ref()
+                    .parse()
+                    .map_err(|why| (url.span().start, why))?,
+            );
         }
         for entry in written.ignore {
             let at = entry.span().start;
-            let Entry { check, subject, reason, until } = entry.into_inner();
+            let Entry {
+                check,
+                subject,
+                reason,
+                until,
+            } = entry.into_inner();
             let until = match until {
                 Some(until) => {
                     let date = until.as_ref().to_string().parse();
-                    let why =
-                        || (until.span().start, "a day is expected, such as until = 2027-01-31".to_owned());
+                    let why = || {
+                        (
+                            until.span().start,
+                            "a day is expected, such as until = 2027-01-31".to_owned(),
+                        )
+                    };
                     Some(date.map_err(|_| why())?)
                 }
                 None => None,
             };
-            let excuse = IgnoreReason { reason, until, by: at_line(at) };
-            file.ignores.push(Ignore::new(check, subject, excuse, catalogue).map_err(|why| (at, why))?);
+            let excuse = IgnoreReason {
+                reason,
+                until,
+                by: at_line(at),
+            };
+            file.ignores
+                .push(Ignore::new(check, subject, excuse, catalogue).map_err(|why| (at, why))?);
         }
         file.checks = written
             .checks

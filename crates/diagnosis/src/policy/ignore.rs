@@ -27,15 +27,23 @@ impl Ignore {
     ) -> Result<Self, String> {
         let found = check_id::exact(&check, catalogue)?;
         if excuse.reason.trim().is_empty() {
-            return Err(format!("a reason is expected, such as {check}=\"until the new disks are here\""));
+            return Err(format!(
+                "a reason is expected, such as {check}=\"until the new disks are here\""
+            ));
         }
-        Ok(Self { check: found.id().to_owned(), subject, excuse, notice: found.notice() })
+        Ok(Self {
+            check: found.id().to_owned(),
+            subject,
+            excuse,
+            notice: found.notice(),
+        })
     }
 
     /// Parses `CHECK[@SUBJECT]=REASON`, where the reason may end with `until YYYY-MM-DD`.
     pub fn parse(text: &str, catalogue: &Catalogue) -> Result<Self, String> {
-        let (what, reason) =
-            text.split_once('=').ok_or("CHECK[@SUBJECT]=REASON is expected; a reason is required")?;
+        let (what, reason) = text
+            .split_once('=')
+            .ok_or("CHECK[@SUBJECT]=REASON is expected; a reason is required")?;
         let (check, subject) = match what.split_once('@') {
             Some((check, subject)) => (check, Some(subject.to_owned())),
             None => (what, None),
@@ -47,14 +55,21 @@ impl Ignore {
             },
             None => (reason, None),
         };
-        let excuse = IgnoreReason { reason: reason.to_owned(), until, by: "--ignore".into() };
+        let excuse = IgnoreReason {
+            reason: reason.to_owned(),
+            until,
+            by: "--ignore".into(),
+        };
         Self::new(check.to_owned(), subject, excuse, catalogue)
     }
 
     /// Whether it applies to this finding.
     pub(super) fn covers(&self, finding: &Finding) -> bool {
         finding.check == self.check
-            && self.subject.as_deref().is_none_or(|subject| is_named(&finding.subject, subject))
+            && self
+                .subject
+                .as_deref()
+                .is_none_or(|subject| is_named(&finding.subject, subject))
     }
 
     /// Whether it still applies on this day.
@@ -73,9 +88,14 @@ impl Ignore {
             return None;
         }
         let may_be_meant = |finding: &&Finding| {
-            written.contains(['*', ',']) || is_named(&finding.subject, written.trim().to_lowercase().as_str())
+            written.contains(['*', ','])
+                || is_named(&finding.subject, written.trim().to_lowercase().as_str())
         };
-        let meant = &found.iter().filter(|finding| finding.check == self.check).find(may_be_meant)?.subject;
+        let meant = &found
+            .iter()
+            .filter(|finding| finding.check == self.check)
+            .find(may_be_meant)?
+            .subject;
         Some(format!(
             "{}: the subject {written:?} matches no finding; write one exact name, such as \"{meant}\"",
             self.excuse.by

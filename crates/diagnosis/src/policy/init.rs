@@ -16,11 +16,14 @@ pub fn init(path: &Path, force: bool) -> Result<(), ExpectedError> {
     } else {
         options.write(true).create_new(true)
     };
-    let written = options.open(path).and_then(|mut file| file.write_all(TEMPLATE.as_bytes()));
+    let written = options
+        .open(path)
+        .and_then(|mut file| file.write_all(TEMPLATE.as_bytes()));
     written.map_err(|error| match error.kind() {
-        ErrorKind::AlreadyExists => {
-            ExpectedError::usage(format!("{} already exists; use --force to overwrite it", path.display()))
-        }
+        ErrorKind::AlreadyExists => ExpectedError::usage(format!(
+            "{} already exists; use --force to overwrite it",
+            path.display()
+        )),
         _ => ExpectedError::file("write", path, &error),
     })
 }

@@ -74,21 +74,24 @@ impl Policy {
     /// The policy of the command line and the file. Checks that the command line names replace those of the file.
     pub fn of(gate: &Gate, chosen: &[String]) -> Result<Self, ExpectedError> {
         let catalogue = Catalogue::load(&gate.rules.rules)?;
-        catalogue.faults.iter().for_each(|fault| notice(&fault.to_string()));
+        catalogue
+            .faults
+            .iter()
+            .for_each(|fault| notice(&fault.to_string()));
         let (file, path) = File::find(gate.config.as_deref(), &catalogue)?;
         let flag = |name: &str, why: String| ExpectedError::usage(format!("{name}: {why}"));
         let selection = match (chosen, file.checks) {
             ([], Some((checks, by))) => Selection::of(&checks, &by, &catalogue)
                 .map_err(|why| ExpectedError::usage(format!("{by}: {why}")))?,
             ([], None) => Selection::default(),
-            (chosen, _) => {
-                Selection::of(chosen, "the command line", &catalogue).map_err(ExpectedError::usage)?
-            }
+            (chosen, _) => Selection::of(chosen, "the command line", &catalogue)
+                .map_err(ExpectedError::usage)?,
         };
         let mut notices = file.notices;
         let mut severities = file.severities;
         for text in &gate.severity {
-            let (check, severity) = severity(text, &catalogue).map_err(|why| flag("--severity", why))?;
+            let (check, severity) =
+                severity(text, &catalogue).map_err(|why| flag("--severity", why))?;
             notices.extend(check.notice());
             severities.insert(check.id().to_owned(), severity);
         }
@@ -96,7 +99,9 @@ impl Policy {
         for text in &gate.threshold {
             let (name, value) = text.split_once('=').unwrap_or((text, ""));
             let name = current(name, &catalogue, &mut notices);
-            thresholds.set(name, value).map_err(|why| flag("--threshold", why))?;
+            thresholds
+                .set(name, value)
+                .map_err(|why| flag("--threshold", why))?;
         }
         let mut ignores = Vec::new();
         for text in &gate.ignore {
@@ -117,7 +122,11 @@ impl Policy {
             baseline: baseline.map(|path| Baseline::read(&path)).transpose()?,
             fail_on: gate.fail_on.or(file.fail_on).unwrap_or_default(),
             allow_unknown: gate.allow_unknown || file.allow_unknown,
-            urls: if chosen.iter().all(|check| check.starts_with('!')) { file.urls } else { Vec::new() },
+            urls: if chosen.iter().all(|check| check.starts_with('!')) {
+                file.urls
+            } else {
+                Vec::new()
+            },
             sites: false,
             interest: Interest::default(),
             notices,
@@ -146,23 +155,37 @@ impl Policy {
 
     /// The policy that runs these checks.
     pub fn of_checks(catalogue: Catalogue, selection: Selection) -> Self {
-        Self { catalogue, selection, ..Self::default() }
+        Self {
+            catalogue,
+            selection,
+            ..Self::default()
+        }
     }
 
     /// The same with every check: a preflight must not leave one out because of a file.
     pub fn asking_all(self) -> Self {
-        Self { selection: Selection::default(), ..self }
+        Self {
+            selection: Selection::default(),
+            ..self
+        }
     }
 
     /// The same with the checks of one category; `by` says who chose it.
     pub fn asking_only(self, category: &str, by: &str) -> Result<Self, ExpectedError> {
         let selection = Selection::of(&[category.to_owned()], by, &self.catalogue);
-        Ok(Self { selection: selection.map_err(ExpectedError::usage)?, ..self })
+        Ok(Self {
+            selection: selection.map_err(ExpectedError::usage)?,
+            ..self
+        })
     }
 
     /// The same for one check that the user names: none of its findings is ignored.
     pub fn for_one(self) -> Self {
-        Self { ignores: Vec::new(), baseline: None, ..self.asking_all() }
+        Self {
+            ignores: Vec::new(),
+            baseline: None,
+            ..self.asking_all()
+        }
     }
 
     /// Why each finding is ignored, if it is; and notes on old ids, expired rules and resolved findings. `complete` is whether
@@ -177,19 +200,29 @@ impl Policy {
         let mut notes: Vec<String> = self.notices.iter().cloned().collect();
         let ignored = |finding: &Finding| {
             let mut covering = self.ignores.iter().filter(|ignore| ignore.covers(finding));
-            covering.find(|ignore| ignore.holds(today)).map(Ignore::excuse)
+            covering
+                .find(|ignore| ignore.holds(today))
+                .map(Ignore::excuse)
         };
         let (known, stale) = match &self.baseline {
             Some(baseline) => baseline.known(found, complete),
             None => (vec![None; found.len()], None),
         };
-        let excuses = found.iter().zip(known).map(|(finding, known)| ignored(finding).or(known)).collect();
+        let excuses = found
+            .iter()
+            .zip(known)
+            .map(|(finding, known)| ignored(finding).or(known))
+            .collect();
         for ignore in self.ignores.iter().filter(|ignore| !ignore.holds(today)) {
             if let Some(finding) = found.iter().find(|finding| ignore.covers(finding)) {
                 notes.push(ignore.expired(finding));
             }
         }
-        notes.extend(self.ignores.iter().filter_map(|ignore| ignore.near_miss(found)));
+        notes.extend(
+            self.ignores
+                .iter()
+                .filter_map(|ignore| ignore.near_miss(found)),
+        );
         notes.extend(stale);
         (excuses, notes)
     }
@@ -197,15 +230,22 @@ impl Policy {
 
 impl From<Selection> for Policy {
     fn from(selection: Selection) -> Self {
-        Self { selection, ..Self::default() }
+        Self {
+            selection,
+            ..Self::default()
+        }
     }
 }
 
 /// Parses `CHECK=SEVERITY`.
 fn severity(text: &str, catalogue: &Catalogue) -> Result<(Resolved, Severity), String> {
-    let (check, severity) =
-        text.split_once('=').ok_or("CHECK=SEVERITY is expected, such as host/ipvs-missing=info")?;
-    Ok((check_id::exact(check, catalogue)?, severity_named(severity)?))
+    let (check, severity) = text
+        .split_once('=')
+        .ok_or("CHECK=SEVERITY is expected, such as host/ipvs-missing=info")?;
+    Ok((
+        check_id::exact(check, catalogue)?,
+        severity_named(severity)?,
+    ))
 }
 
 /// The severity of this name.
@@ -218,7 +258,9 @@ fn severity_named(name: &str) -> Result<Severity, String> {
 
 /// The present id of a check that may be named by an old one; a notice tells of it. Another text stays as it is.
 fn current<'a>(text: &'a str, catalogue: &Catalogue, notices: &mut BTreeSet<String>) -> &'a str {
-    let Ok(found) = check_id::exact(text, catalogue) else { return text };
+    let Ok(found) = check_id::exact(text, catalogue) else {
+        return text;
+    };
     notices.extend(found.notice());
     found.id()
 }

@@ -46,11 +46,15 @@ impl Selection {
         let mut notices = BTreeSet::new();
         for word in words {
             match word.strip_prefix('!') {
-                Some(word) => refused.extend(named(current(word, catalogue, &mut notices), catalogue)?),
+                Some(word) => {
+                    refused.extend(named(current(word, catalogue, &mut notices), catalogue)?)
+                }
                 None => {
                     any = true;
                     let exact = named(current(word, catalogue, &mut notices), catalogue);
-                    wanted.extend(exact.or_else(|error| about(word, catalogue, &mut notices).ok_or(error))?);
+                    wanted.extend(
+                        exact.or_else(|error| about(word, catalogue, &mut notices).ok_or(error))?,
+                    );
                 }
             }
         }
@@ -68,12 +72,20 @@ impl Selection {
         let mut behind = BTreeSet::new();
         let mut next: Vec<&'static str> = asked.iter().copied().collect();
         while let Some(check) = next.pop() {
-            let remaining = catalogue.metas().any(|other| id(other) == check && other.remaining);
-            let causes =
-                catalogue.metas().filter(|other| id(other) == check).flat_map(swarm_checks::possible_causes);
+            let remaining = catalogue
+                .metas()
+                .any(|other| id(other) == check && other.remaining);
+            let causes = catalogue
+                .metas()
+                .filter(|other| id(other) == check)
+                .flat_map(swarm_checks::possible_causes);
             // What remains unexplained depends on all other checks.
             let others: Vec<_> = if remaining {
-                catalogue.metas().map(id).filter(|other| *other != check).collect()
+                catalogue
+                    .metas()
+                    .map(id)
+                    .filter(|other| *other != check)
+                    .collect()
             } else {
                 Vec::new()
             };
@@ -84,7 +96,9 @@ impl Selection {
             let of_workloads = catalogue
                 .metas()
                 .filter(|other| {
-                    is_on_route && other.role.layer() >= Some(Layer::Data) && category(other) != ON_REQUEST
+                    is_on_route
+                        && other.role.layer() >= Some(Layer::Data)
+                        && category(other) != ON_REQUEST
                 })
                 .map(id);
             // A finding names the known regression that explains it.
@@ -102,12 +116,24 @@ impl Selection {
             .flat_map(|meta| meta.needs.iter().copied())
             .collect::<BTreeSet<_>>();
         let all = catalogue.metas().count();
-        Ok(Self(Some(Chosen { asked, behind, refused, needs, all, by: by.to_owned(), notices })))
+        Ok(Self(Some(Chosen {
+            asked,
+            behind,
+            refused,
+            needs,
+            all,
+            by: by.to_owned(),
+            notices,
+        })))
     }
 
     /// Adds a check, unless it is excluded.
     pub(super) fn add(&mut self, check: &'static Meta) {
-        if let Some(chosen) = self.0.as_mut().filter(|chosen| !chosen.refused.contains(id(check))) {
+        if let Some(chosen) = self
+            .0
+            .as_mut()
+            .filter(|chosen| !chosen.refused.contains(id(check)))
+        {
             chosen.asked.insert(id(check));
             chosen.needs.extend(check.needs.iter());
         }
@@ -118,7 +144,11 @@ impl Selection {
         let Some(chosen) = self.0.as_ref().filter(|chosen| !chosen.refused.is_empty()) else {
             return Self::default();
         };
-        let words: Vec<String> = chosen.refused.iter().map(|check| format!("!{check}")).collect();
+        let words: Vec<String> = chosen
+            .refused
+            .iter()
+            .map(|check| format!("!{check}"))
+            .collect();
         Self::of(&words, &chosen.by, catalogue).unwrap_or_default()
     }
 
@@ -138,28 +168,45 @@ impl Selection {
 
     /// Whether this check was excluded with `!`.
     pub fn excludes(&self, check: &Meta) -> bool {
-        self.0.as_ref().is_some_and(|chosen| chosen.refused.contains(check.id.as_ref()))
+        self.0
+            .as_ref()
+            .is_some_and(|chosen| chosen.refused.contains(check.id.as_ref()))
     }
 
     /// Whether this check runs: it was requested, or may be the cause of one that was.
     pub fn judges(&self, check: &Meta) -> bool {
-        self.asks(check) || self.0.as_ref().is_some_and(|chosen| chosen.behind.contains(check.id.as_ref()))
+        self.asks(check)
+            || self
+                .0
+                .as_ref()
+                .is_some_and(|chosen| chosen.behind.contains(check.id.as_ref()))
     }
 
     /// Whether a check that runs needs this kind of artifact.
     pub fn needs(&self, need: FactGroup) -> bool {
-        self.0.as_ref().is_none_or(|chosen| HEAD.contains(&need) || chosen.needs.contains(&need))
+        self.0
+            .as_ref()
+            .is_none_or(|chosen| HEAD.contains(&need) || chosen.needs.contains(&need))
     }
 
     /// The note on what was left out.
     pub fn note(&self) -> Option<String> {
-        let Chosen { asked, behind, all, by, .. } = self.0.as_ref()?;
+        let Chosen {
+            asked,
+            behind,
+            all,
+            by,
+            ..
+        } = self.0.as_ref()?;
         let behind = match behind.len() {
             0 => String::new(),
             1 => "; 1 more ran as a possible cause".to_owned(),
             more => format!("; {more} more ran as possible causes"),
         };
-        Some(format!("{} of {all} checks selected by {by}{behind}", asked.len()))
+        Some(format!(
+            "{} of {all} checks selected by {by}{behind}",
+            asked.len()
+        ))
     }
 }
 
@@ -172,27 +219,52 @@ fn category(meta: &'static Meta) -> &'static str {
 }
 
 /// The checks about a topic, with a notice that names them. An exclusion has to be exact, so that it hides nothing by chance.
-fn about(word: &str, catalogue: &Catalogue, notices: &mut BTreeSet<String>) -> Option<Vec<&'static str>> {
+fn about(
+    word: &str,
+    catalogue: &Catalogue,
+    notices: &mut BTreeSet<String>,
+) -> Option<Vec<&'static str>> {
     const MAX_NAMED: usize = 6;
-    let ids: Vec<_> =
-        check_id::about(word, catalogue).filter(|meta| category(meta) != ON_REQUEST).map(id).collect();
+    let ids: Vec<_> = check_id::about(word, catalogue)
+        .filter(|meta| category(meta) != ON_REQUEST)
+        .map(id)
+        .collect();
     let (first, others) = ids.split_at(ids.len().min(MAX_NAMED));
     if first.is_empty() {
         return None;
     }
-    let hint = if others.is_empty() { String::new() } else { format!("; `list {word}` has all") };
-    notices.insert(format!("{word:?} selects {}{}{hint}", first.join(", "), and_more(others.len())));
+    let hint = if others.is_empty() {
+        String::new()
+    } else {
+        format!("; `list {word}` has all")
+    };
+    notices.insert(format!(
+        "{word:?} selects {}{}{hint}",
+        first.join(", "),
+        and_more(others.len())
+    ));
     Some(ids)
 }
 
 /// The ids that an id or a category selects.
 fn named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String> {
-    let all =
-        catalogue.metas().chain([&swarm_checks::interrupted_fix::META, &swarm_checks::temporary_fix::META]);
-    let found: Vec<_> = all.filter(|meta| id(meta) == word || category(meta) == word).map(id).collect();
+    let all = catalogue.metas().chain([
+        &swarm_checks::interrupted_fix::META,
+        &swarm_checks::temporary_fix::META,
+    ]);
+    let found: Vec<_> = all
+        .filter(|meta| id(meta) == word || category(meta) == word)
+        .map(id)
+        .collect();
     if found.is_empty() {
-        let known: BTreeSet<_> = catalogue.metas().flat_map(|meta| [category(meta), id(meta)]).collect();
-        return Err(format!("there is no check or category {word:?}{}", hint(word, known.into_iter())));
+        let known: BTreeSet<_> = catalogue
+            .metas()
+            .flat_map(|meta| [category(meta), id(meta)])
+            .collect();
+        return Err(format!(
+            "there is no check or category {word:?}{}",
+            hint(word, known.into_iter())
+        ));
     }
     Ok(found)
 }

@@ -4,8 +4,12 @@ use swarm_facts::FactGroup;
 use swarm_model::Meta;
 
 fn parsed(text: &str) -> Result<File, String> {
-    File::parse(text, Path::new("/etc/swarm-doctor.toml"), &Catalogue::default())
-        .map_err(|(at, what)| format!("{}: {what}", text[..at].matches('\n').count() + 1))
+    File::parse(
+        text,
+        Path::new("/etc/swarm-doctor.toml"),
+        &Catalogue::default(),
+    )
+    .map_err(|(at, what)| format!("{}: {what}", text[..at].matches('\n').count() + 1))
 }
 
 #[track_caller]
@@ -18,7 +22,11 @@ fn refused(text: &str, why: &str) {
 fn the_template_can_be_read_as_it_is_and_with_its_examples() {
     assert!(parsed(TEMPLATE).unwrap().ignores.is_empty());
     let example = |line: &str| {
-        line.strip_prefix('#').filter(|rest| !rest.starts_with(' ')).unwrap_or(line).to_owned() + "\n"
+        line.strip_prefix('#')
+            .filter(|rest| !rest.starts_with(' '))
+            .unwrap_or(line)
+            .to_owned()
+            + "\n"
     };
     let file = parsed(&TEMPLATE.lines().map(example).collect::<String>()).unwrap();
     assert_eq!(file.fail_on, Some(FailOn::Error));
@@ -26,16 +34,31 @@ fn the_template_can_be_read_as_it_is_and_with_its_examples() {
     assert_eq!(file.thresholds.disk_free_percent, Some(10));
     let excuse = file.ignores[0].excuse();
     assert_eq!(excuse.until, Some("2027-01-31".parse().unwrap()));
-    assert!(excuse.by.starts_with("/etc/swarm-doctor.toml:"), "{}", excuse.by);
+    assert!(
+        excuse.by.starts_with("/etc/swarm-doctor.toml:"),
+        "{}",
+        excuse.by
+    );
     let (checks, by) = file.checks.unwrap();
     Selection::of(&checks, &by, &Catalogue::default()).unwrap();
 }
 
 #[test]
 fn what_is_wrong_in_a_file_is_said_with_its_line_and_what_may_have_been_meant() {
-    refused("\nchekcs = []", "2: unknown field `chekcs`, expected one of");
-    assert!(parsed("chekcs = []").err().unwrap().ends_with("; did you mean checks?"));
-    refused("fail-on = \"warn\"", "1: \"warn\" is not one of error, warning, never");
+    refused(
+        "\nchekcs = []",
+        "2: unknown field `chekcs`, expected one of",
+    );
+    assert!(
+        parsed("chekcs = []")
+            .err()
+            .unwrap()
+            .ends_with("; did you mean checks?")
+    );
+    refused(
+        "fail-on = \"warn\"",
+        "1: \"warn\" is not one of error, warning, never",
+    );
     refused(
         "[severity]\n\"swarm/even-manager\" = \"info\"",
         "2: there is no check \"swarm/even-manager\"; did you mean swarm/even-managers?",
@@ -44,9 +67,18 @@ fn what_is_wrong_in_a_file_is_said_with_its_line_and_what_may_have_been_meant() 
         "[threshold]\n\"swarm/autolock-locked\" = \"1%\"",
         "2: \"swarm/autolock-locked\" has no threshold",
     );
-    refused("[threshold]\n\"host/disk-full\" = \"200%\"", "2: \"200%\" is not a percentage, such as 10%");
-    refused("[[ignore]]\ncheck = \"swarm/autolock-locked\"", "1: missing field `reason`");
-    refused("[[ignore]]\ncheck = \"swarm/autolock-locked\"\nreason = \" \"", "1: a reason is expected");
+    refused(
+        "[threshold]\n\"host/disk-full\" = \"200%\"",
+        "2: \"200%\" is not a percentage, such as 10%",
+    );
+    refused(
+        "[[ignore]]\ncheck = \"swarm/autolock-locked\"",
+        "1: missing field `reason`",
+    );
+    refused(
+        "[[ignore]]\ncheck = \"swarm/autolock-locked\"\nreason = \" \"",
+        "1: a reason is expected",
+    );
     refused(
         "[[ignore]]\ncheck = \"swarm/autolock-locked\"\nreason = \"x\"\nuntil = 07:30:00",
         "4: a day is expected",
@@ -65,7 +97,10 @@ fn chosen(words: &[&str]) -> Result<Selection, String> {
 }
 
 fn meta(id: &str) -> &'static Meta {
-    &swarm_checks::built_in().find(|check| check.meta.id == id).unwrap().meta
+    &swarm_checks::built_in()
+        .find(|check| check.meta.id == id)
+        .unwrap()
+        .meta
 }
 
 #[test]
@@ -73,16 +108,29 @@ fn checks_are_chosen_by_id_and_category_and_left_out_with_a_bang() {
     let dns = chosen(&["dns"]).unwrap();
     assert!(dns.asks(meta("dns/vip-pinned-in-hosts")) && !dns.asks(meta("swarm/autolock-locked")));
     let rest = chosen(&["!dns", "!swarm/autolock-locked"]).unwrap();
-    assert!(!rest.asks(meta("dns/vip-pinned-in-hosts")) && !rest.judges(meta("swarm/autolock-locked")));
+    assert!(
+        !rest.asks(meta("dns/vip-pinned-in-hosts")) && !rest.judges(meta("swarm/autolock-locked"))
+    );
     assert!(rest.asks(meta("swarm/lost-quorum")));
-    for (topic, check) in [("firewall", "host/firewall-drops-swarm"), ("NiFi", "apps/binds-foreign-address")]
-    {
+    for (topic, check) in [
+        ("firewall", "host/firewall-drops-swarm"),
+        ("NiFi", "apps/binds-foreign-address"),
+    ] {
         let about = chosen(&[topic]).unwrap();
-        assert!(about.asks(meta(check)) && !about.asks(meta("swarm/lost-quorum")), "{topic}");
+        assert!(
+            about.asks(meta(check)) && !about.asks(meta("swarm/lost-quorum")),
+            "{topic}"
+        );
     }
     for (words, why) in [
-        (&["netwrok"][..], "there is no check or category \"netwrok\"; did you mean network?"),
-        (&["!path-mtu"], "there is no check or category \"path-mtu\"; did you mean network/path-mtu?"),
+        (
+            &["netwrok"][..],
+            "there is no check or category \"netwrok\"; did you mean network?",
+        ),
+        (
+            &["!path-mtu"],
+            "there is no check or category \"path-mtu\"; did you mean network/path-mtu?",
+        ),
         (&["!xyzzy"], "there is no check or category \"xyzzy\""),
         (&["dns", "!dns"], "dns !dns leaves no check to run"),
     ] {
@@ -96,7 +144,10 @@ fn the_causes_of_what_is_asked_are_judged_and_what_is_left_out_is_not() {
     let causes = swarm_checks::possible_causes(meta("swarm/session-failed"));
     assert!(!causes.is_empty());
     for cause in causes.iter() {
-        assert!(peer.judges(meta(cause)) && !peer.asks(meta(cause)), "{cause}");
+        assert!(
+            peer.judges(meta(cause)) && !peer.asks(meta(cause)),
+            "{cause}"
+        );
     }
     let category = format!("!{}", causes[0].split('/').next().unwrap());
     let without = chosen(&["swarm/session-failed", &category]);
@@ -106,7 +157,10 @@ fn the_causes_of_what_is_asked_are_judged_and_what_is_left_out_is_not() {
 #[test]
 fn only_what_the_chosen_checks_need_is_collected() {
     let disk = chosen(&["host/disk-full"]).unwrap();
-    let needs: Vec<FactGroup> = FactGroup::ALL.into_iter().filter(|need| disk.needs(*need)).collect();
+    let needs: Vec<FactGroup> = FactGroup::ALL
+        .into_iter()
+        .filter(|need| disk.needs(*need))
+        .collect();
     assert_eq!(
         needs,
         [
@@ -124,10 +178,18 @@ fn only_what_the_chosen_checks_need_is_collected() {
 fn an_ignore_names_a_check_a_subject_a_reason_and_a_last_day() {
     let ignore = ignore("swarm/node-down@node3=its disk comes, until 2027-01-31").unwrap();
     let excuse = ignore.excuse();
-    assert_eq!((excuse.reason.as_str(), excuse.by.as_str()), ("its disk comes", "--ignore"));
-    assert!(ignore.holds("2027-01-31".parse().unwrap()) && !ignore.holds("2027-02-01".parse().unwrap()));
+    assert_eq!(
+        (excuse.reason.as_str(), excuse.by.as_str()),
+        ("its disk comes", "--ignore")
+    );
+    assert!(
+        ignore.holds("2027-01-31".parse().unwrap()) && !ignore.holds("2027-02-01".parse().unwrap())
+    );
     let plain = self::ignore("swarm/node-down=wait until the end").unwrap();
-    assert_eq!((plain.excuse().reason.as_str(), plain.excuse().until), ("wait until the end", None));
+    assert_eq!(
+        (plain.excuse().reason.as_str(), plain.excuse().until),
+        ("wait until the end", None)
+    );
     for wrong in [
         "swarm/node-down",
         "swarm/node-down=",
@@ -141,7 +203,8 @@ fn an_ignore_names_a_check_a_subject_a_reason_and_a_last_day() {
 
 #[test]
 fn old_ids_are_accepted_everywhere_with_a_notice() {
-    let file = parsed("checks = [\"swarm/locked\"]\n[severity]\n\"network/vip-silent\" = \"info\"").unwrap();
+    let file = parsed("checks = [\"swarm/locked\"]\n[severity]\n\"network/vip-silent\" = \"info\"")
+        .unwrap();
     assert_eq!(file.severities["network/vip-unreachable"], Severity::Info);
     assert_eq!(
         file.notices.first().unwrap(),
@@ -157,8 +220,15 @@ fn old_ids_are_accepted_everywhere_with_a_notice() {
         ..Gate::default()
     };
     let policy = Policy::of(&gate, &["swarm/locked".to_owned()]).unwrap();
-    assert_eq!(policy.severities["service/replicas-missing"], Severity::Info);
+    assert_eq!(
+        policy.severities["service/replicas-missing"],
+        Severity::Info
+    );
     let diagnosis = crate::diagnose_by(&crate::demo::bundle().unwrap(), &policy);
-    let renamed = diagnosis.notes.iter().filter(|note| note.contains(" was renamed to ")).count();
+    let renamed = diagnosis
+        .notes
+        .iter()
+        .filter(|note| note.contains(" was renamed to "))
+        .count();
     assert_eq!(renamed, 3, "{:?}", diagnosis.notes);
 }

@@ -9,9 +9,21 @@ use swarm_model::Subject;
 impl<'a> Showing<'a> {
     pub(super) fn swarm(&self) -> Vec<Section> {
         let snapshot = self.ctx.snapshot;
-        let nodes = snapshot.nodes.items().iter().map(|node| row(&node.name, node::listed(node)));
-        let unlisted = snapshot.services.get().err().map(|_| row("", self.listing()));
-        vec![Section::new("Nodes", nodes), self.services(|_| true), Section::new("Known here", unlisted)]
+        let nodes = snapshot
+            .nodes
+            .items()
+            .iter()
+            .map(|node| row(&node.name, node::listed(node)));
+        let unlisted = snapshot
+            .services
+            .get()
+            .err()
+            .map(|_| row("", self.listing()));
+        vec![
+            Section::new("Nodes", nodes),
+            self.services(|_| true),
+            Section::new("Known here", unlisted),
+        ]
     }
 
     pub(super) fn stack(&self, name: &str) -> Vec<Section> {
@@ -36,23 +48,42 @@ impl<'a> Showing<'a> {
         vec![
             findings,
             self.services(is_member),
-            Section::new("Connections", calls.into_iter().map(|(name, to)| row(name, to))).untrusted(),
+            Section::new(
+                "Connections",
+                calls.into_iter().map(|(name, to)| row(name, to)),
+            )
+            .untrusted(),
         ]
     }
 
     /// One line for each, the one that changed last first.
     fn services(&self, is_wanted: impl Fn(&Service) -> bool) -> Section {
         const MAX_SERVICES: usize = 50;
-        let mut services: Vec<&'a Service> =
-            self.ctx.snapshot.services.items().iter().filter(|service| is_wanted(service)).collect();
+        let mut services: Vec<&'a Service> = self
+            .ctx
+            .snapshot
+            .services
+            .items()
+            .iter()
+            .filter(|service| is_wanted(service))
+            .collect();
         services.sort_by_key(|service| std::cmp::Reverse(service.updated));
         let rows = services.iter().take(MAX_SERVICES).map(|service| {
             let change = format!(
                 "{} {}",
-                if service.previous_image.is_some() { "updated" } else { "created" },
+                if service.previous_image.is_some() {
+                    "updated"
+                } else {
+                    "created"
+                },
                 self.ago(service.updated)
             );
-            let image = service.image.split('@').next().unwrap_or_default().to_owned();
+            let image = service
+                .image
+                .split('@')
+                .next()
+                .unwrap_or_default()
+                .to_owned();
             row(
                 &service.name,
                 join_present([
@@ -72,10 +103,16 @@ impl<'a> Showing<'a> {
     pub(super) fn network(&self, name: &str) -> Vec<Section> {
         let seen = || {
             self.hosts()
-                .flat_map(|host| host.networks.items().iter().map(move |network| (host, network)))
+                .flat_map(|host| {
+                    host.networks
+                        .items()
+                        .iter()
+                        .map(move |network| (host, network))
+                })
                 .filter(|(_, network)| network.name == name)
         };
-        let Some((_, network)) = seen().max_by_key(|(_, network)| network.records.as_ref().map(Vec::len))
+        let Some((_, network)) =
+            seen().max_by_key(|(_, network)| network.records.as_ref().map(Vec::len))
         else {
             return Vec::new();
         };
@@ -86,17 +123,37 @@ impl<'a> Showing<'a> {
             (network.attachable, "attachable"),
         ];
         let settings = [
-            row("driver", format!("{}, scope {}", network.driver, network.scope)),
+            row(
+                "driver",
+                format!("{}, scope {}", network.driver, network.scope),
+            ),
             row("subnets", join_present(&network.subnets)),
-            row("MTU", network.mtu.map_or_else(|| "the default".to_owned(), |mtu| mtu.to_string())),
+            row(
+                "MTU",
+                network
+                    .mtu
+                    .map_or_else(|| "the default".to_owned(), |mtu| mtu.to_string()),
+            ),
             row("VNIs", join_present(&network.vnis)),
             row(
                 "options",
-                join_present(flags.into_iter().filter_map(|(is_set, word)| is_set.then_some(word))),
+                join_present(
+                    flags
+                        .into_iter()
+                        .filter_map(|(is_set, word)| is_set.then_some(word)),
+                ),
             ),
         ];
         let peers = seen().map(|(host, own)| {
-            row(&host.name, join_present(own.peers.iter().flatten().map(|peer| self.ctx.name_of(peer.addr))))
+            row(
+                &host.name,
+                join_present(
+                    own.peers
+                        .iter()
+                        .flatten()
+                        .map(|peer| self.ctx.name_of(peer.addr)),
+                ),
+            )
         });
         let endpoints = network.records.iter().flatten().map(|record| {
             row(
@@ -123,12 +180,23 @@ impl<'a> Showing<'a> {
         let (mut users, mut nodes) = (Vec::new(), BTreeSet::new());
         for service in self.ctx.snapshot.services.items() {
             for mount in service.mounts.iter().filter(|mount| mount.source == name) {
-                users.push(row(&service.name, format!("at {} ({})", mount.target, settings::mount(mount))));
-                let started = self.ctx.tasks_of(service).filter(|task| task.container.is_some());
+                users.push(row(
+                    &service.name,
+                    format!("at {} ({})", mount.target, settings::mount(mount)),
+                ));
+                let started = self
+                    .ctx
+                    .tasks_of(service)
+                    .filter(|task| task.container.is_some());
                 nodes.extend(started.map(|task| {
                     (
                         self.node_of(task),
-                        format!("a task of {} ({} {})", service.name, task.state, self.ago(task.since)),
+                        format!(
+                            "a task of {} ({} {})",
+                            service.name,
+                            task.state,
+                            self.ago(task.since)
+                        ),
                     )
                 }));
             }

@@ -27,19 +27,33 @@ impl Showing<'_> {
         {
             return Section::new("Log", [row("not seen", why.for_log_of(name))]);
         }
-        let mut section =
-            self.log("Log", read.cloned().unwrap_or_else(|| self.errors_of(name)), containing, most);
-        section
-            .rows
-            .extend(self.examination.diagnosis.secrets.warning([name]).map(|text| row("warning", text)));
+        let mut section = self.log(
+            "Log",
+            read.cloned().unwrap_or_else(|| self.errors_of(name)),
+            containing,
+            most,
+        );
+        section.rows.extend(
+            self.examination
+                .diagnosis
+                .secrets
+                .warning([name])
+                .map(|text| row("warning", text)),
+        );
         section
     }
 
     /// The lines that each run keeps.
     fn errors_of(&self, name: &str) -> Vec<Folded> {
-        let exited = self.hosts().filter_map(|host| host.apps.peek()).flat_map(|apps| &apps.exited);
-        let own = exited
-            .filter(|exited| self.ctx.service(&exited.service).is_some_and(|service| service.name == name));
+        let exited = self
+            .hosts()
+            .filter_map(|host| host.apps.peek())
+            .flat_map(|apps| &apps.exited);
+        let own = exited.filter(|exited| {
+            self.ctx
+                .service(&exited.service)
+                .is_some_and(|service| service.name == name)
+        });
         let mut lines: Vec<&String> = own.take(1).flat_map(|exited| &exited.lines).collect();
         for (client, _) in self
             .client_services
@@ -49,16 +63,30 @@ impl Showing<'_> {
             .take(1)
         {
             lines.extend(
-                client.dependencies.iter().flat_map(|known| &known.failure).map(|failure| &failure.line),
+                client
+                    .dependencies
+                    .iter()
+                    .flat_map(|known| &known.failure)
+                    .map(|failure| &failure.line),
             );
-            lines.extend(client.errors.iter().chain(&client.repeated).chain(&client.meanwhile));
+            lines.extend(
+                client
+                    .errors
+                    .iter()
+                    .chain(&client.repeated)
+                    .chain(&client.meanwhile),
+            );
         }
         folded(lines.into_iter().map(|text| Line { at: None, text }))
     }
 
     pub(super) fn engine_log(&self, node: &str, containing: &str, most: usize) -> Section {
         const TITLE: &str = "Warnings and errors of the engine";
-        let log = match self.hosts().find(|host| host.name.as_str() == node).map(|host| host.log.get()) {
+        let log = match self
+            .hosts()
+            .find(|host| host.name.as_str() == node)
+            .map(|host| host.log.get())
+        {
             Some(Ok(log)) => log,
             Some(Err(gap)) => return Section::new(TITLE, [row("not seen", gap.why)]),
             None => {
@@ -82,15 +110,24 @@ impl Showing<'_> {
             .take(1000)
             .map(|line| (line.at, line.text()))
             .collect();
-        self.log(TITLE, folded(last.iter().rev().map(|(at, text)| Line { at: *at, text })), containing, most)
+        self.log(
+            TITLE,
+            folded(last.iter().rev().map(|(at, text)| Line { at: *at, text })),
+            containing,
+            most,
+        )
     }
 
     /// The last lines. Where there are too many, older ones stay only if they are errors.
     fn log(&self, title: &str, mut lines: Vec<Folded>, containing: &str, most: usize) -> Section {
         // A search must not find what the answer withholds.
         let withheld = swarm_facts::hidden::withheld_on(&[self.ctx.snapshot]);
-        lines
-            .retain(|folded| withheld.mask(&folded.line).to_lowercase().contains(&containing.to_lowercase()));
+        lines.retain(|folded| {
+            withheld
+                .mask(&folded.line)
+                .to_lowercase()
+                .contains(&containing.to_lowercase())
+        });
         let (omitted, mut rows) = (lines.len().saturating_sub(most), Vec::new());
         let mut to_drop = omitted;
         for Folded { at, count, line } in lines {
@@ -98,10 +135,25 @@ impl Showing<'_> {
                 to_drop -= 1;
                 continue;
             }
-            let time = at.map(|at| at.strftime("%H:%M:%S").to_string()).unwrap_or_default();
-            rows.push(row(if count > 1 { format!("{time} {count} x") } else { time }, line));
+            let time = at
+                .map(|at| at.strftime("%H:%M:%S").to_string())
+                .unwrap_or_default();
+            rows.push(row(
+                if count > 1 {
+                    format!("{time} {count} x")
+                } else {
+                    time
+                },
+                line,
+            ));
         }
-        rows.extend(rows.is_empty().then(|| row("", "(no lines, apart from requests)")));
-        Section { omitted, ..Section::up_to(most, title, rows.into_iter().skip(to_drop)).untrusted() }
+        rows.extend(
+            rows.is_empty()
+                .then(|| row("", "(no lines, apart from requests)")),
+        );
+        Section {
+            omitted,
+            ..Section::up_to(most, title, rows.into_iter().skip(to_drop)).untrusted()
+        }
     }
 }

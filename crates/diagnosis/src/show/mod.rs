@@ -38,7 +38,9 @@ struct Showing<'a> {
 /// If nothing has that name.
 pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, ExpectedError> {
     let showing = Showing::new(examination);
-    let Some(typed) = name else { return Ok(showing.sheet("swarm", String::new(), showing.swarm())) };
+    let Some(typed) = name else {
+        return Ok(showing.sheet("swarm", String::new(), showing.swarm()));
+    };
     let (kind, name) = showing.find(typed)?;
     let sections = match kind {
         ObjectKind::Service => showing.service(&name),
@@ -53,7 +55,11 @@ pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, Expe
         .any(|client_service| client_service.name == name && client_service.is_plain())
         || swarm_model::paths::stopped_container(&name, &showing.ctx).is_some();
     Ok(showing.sheet(
-        if kind == ObjectKind::Service && is_plain { "container" } else { kind.word() },
+        if kind == ObjectKind::Service && is_plain {
+            "container"
+        } else {
+            kind.word()
+        },
         name,
         sections,
     ))
@@ -63,7 +69,11 @@ pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, Expe
 ///
 /// # Errors
 /// If no service or node has that name.
-pub fn logs(name: &str, containing: &str, examination: &Examination) -> Result<Sheet, ExpectedError> {
+pub fn logs(
+    name: &str,
+    containing: &str,
+    examination: &Examination,
+) -> Result<Sheet, ExpectedError> {
     let showing = Showing::new(examination);
     let (kind, name) = showing.find(name)?;
     let section = match kind {
@@ -103,7 +113,11 @@ impl ObjectKind {
 impl<'a> Showing<'a> {
     fn new(examination: &'a Examination) -> Self {
         let ctx = CheckContext::new(&examination.snapshot);
-        Self { examination, client_services: client_services(&ctx, |_, _| ()), ctx }
+        Self {
+            examination,
+            client_services: client_services(&ctx, |_, _| ()),
+            ctx,
+        }
     }
 
     /// The examined hosts with all their facts.
@@ -116,23 +130,38 @@ impl<'a> Showing<'a> {
         for service in self.ctx.snapshot.services.items() {
             names.insert((ObjectKind::Service, service.name.as_str()));
             names.extend(service.stack().map(|stack| (ObjectKind::Stack, stack)));
-            let volumes =
-                service.mounts.iter().filter(|mount| mount.kind == "volume" && !mount.source.is_empty());
+            let volumes = service
+                .mounts
+                .iter()
+                .filter(|mount| mount.kind == "volume" && !mount.source.is_empty());
             names.extend(volumes.map(|mount| (ObjectKind::Volume, mount.source.as_str())));
         }
         names.extend(
-            self.client_services.iter().map(|client_service| (ObjectKind::Service, client_service.name)),
+            self.client_services
+                .iter()
+                .map(|client_service| (ObjectKind::Service, client_service.name)),
         );
         names.extend(
-            self.ctx.snapshot.nodes.items().iter().map(|node| (ObjectKind::Node, node.name.as_str())),
+            self.ctx
+                .snapshot
+                .nodes
+                .items()
+                .iter()
+                .map(|node| (ObjectKind::Node, node.name.as_str())),
         );
         for host in self.hosts() {
             names.insert((ObjectKind::Node, host.name.as_str()));
             names.extend(
-                host.stopped.items().iter().map(|stopped| (ObjectKind::Service, stopped.name.as_str())),
+                host.stopped
+                    .items()
+                    .iter()
+                    .map(|stopped| (ObjectKind::Service, stopped.name.as_str())),
             );
             names.extend(
-                host.networks.items().iter().map(|network| (ObjectKind::Network, network.name.as_str())),
+                host.networks
+                    .items()
+                    .iter()
+                    .map(|network| (ObjectKind::Network, network.name.as_str())),
             );
         }
         names
@@ -144,16 +173,24 @@ impl<'a> Showing<'a> {
         names.retain(|(kind, _)| wanted.is_empty() || kind.word() == wanted);
         let exact = names.iter().find(|(_, own)| *own == name);
         let suffix = format!("_{name}");
-        let short: Vec<_> = names.iter().filter(|(_, own)| own.ends_with(&suffix)).collect();
+        let short: Vec<_> = names
+            .iter()
+            .filter(|(_, own)| own.ends_with(&suffix))
+            .collect();
         match (exact, short.chunk_by(|one, next| one.0 == next.0).next()) {
-            (Some((kind, name)), _) | (None, Some([(kind, name)])) => Ok((*kind, (*name).to_owned())),
+            (Some((kind, name)), _) | (None, Some([(kind, name)])) => {
+                Ok((*kind, (*name).to_owned()))
+            }
             (None, Some(several)) => Err(ExpectedError::usage(format!(
                 "{name:?} may be any of {}",
                 join_present(several.iter().take(LISTED).map(|(_, name)| name))
             ))),
             (None, None) => {
                 let hint = hint(name, names.iter().map(|(_, name)| *name));
-                Err(ExpectedError::usage(format!("nothing is called {typed:?}{hint} ({})", self.listing())))
+                Err(ExpectedError::usage(format!(
+                    "nothing is called {typed:?}{hint} ({})",
+                    self.listing()
+                )))
             }
         }
     }
@@ -168,8 +205,13 @@ impl<'a> Showing<'a> {
                 join_present(same.iter().take(LISTED).map(|(_, name)| *name).chain(more))
             )
         });
-        let unlisted =
-            self.ctx.snapshot.services.get().err().map(|gap| format!("the list of services: {}", gap.why));
+        let unlisted = self
+            .ctx
+            .snapshot
+            .services
+            .get()
+            .err()
+            .map(|gap| format!("the list of services: {}", gap.why));
         kinds.chain(unlisted).collect::<Vec<_>>().join("; ")
     }
 
@@ -181,18 +223,40 @@ impl<'a> Showing<'a> {
                 *text = cut_end(&withheld.mask(text), WIDEST, false).into_owned();
             }
         }
-        Sheet { kind, name, taken: self.ctx.snapshot.taken, sections }
+        Sheet {
+            kind,
+            name,
+            taken: self.ctx.snapshot.taken,
+            sections,
+        }
     }
 
     fn findings(&self, is_about: impl Fn(&Subject) -> bool) -> Section {
-        let found =
-            self.examination.diagnosis.all_findings().filter(|finding| finding.places().any(&is_about));
-        Section::up_to(8, "Findings", found.map(|finding| row(finding.severity.as_str(), &finding.summary)))
-            .untrusted()
+        let found = self
+            .examination
+            .diagnosis
+            .all_findings()
+            .filter(|finding| finding.places().any(&is_about));
+        Section::up_to(
+            8,
+            "Findings",
+            found.map(|finding| row(finding.severity.as_str(), &finding.summary)),
+        )
+        .untrusted()
     }
 
     fn ago(&self, at: Option<Timestamp>) -> String {
-        let seconds = at.map(|at| self.ctx.snapshot.taken.duration_since(at).as_secs().max(1).unsigned_abs());
-        seconds.map(|seconds| format!("{} ago", duration(seconds.saturating_mul(1000)))).unwrap_or_default()
+        let seconds = at.map(|at| {
+            self.ctx
+                .snapshot
+                .taken
+                .duration_since(at)
+                .as_secs()
+                .max(1)
+                .unsigned_abs()
+        });
+        seconds
+            .map(|seconds| format!("{} ago", duration(seconds.saturating_mul(1000))))
+            .unwrap_or_default()
     }
 }

@@ -11,7 +11,12 @@ pub(super) fn routes(table: &RouteTable) -> Section {
     let mut routes: Vec<&Route> = table.routes.iter().collect();
     routes.sort_by_key(|route| (route.is_loaded != Some(false), &route.hosts));
     let unread = table.unread.iter().map(|why| row("not seen", why));
-    Section::up_to(MAX_ROUTES, "Routes", unread.chain(routes.into_iter().map(route))).untrusted()
+    Section::up_to(
+        MAX_ROUTES,
+        "Routes",
+        unread.chain(routes.into_iter().map(route)),
+    )
+    .untrusted()
 }
 
 fn route(route: &Route) -> Row {
@@ -38,7 +43,11 @@ fn route(route: &Route) -> Row {
 
 impl Showing<'_> {
     /// It is empty for a service.
-    pub(super) fn plain_container(&self, name: &str, client_service: Option<&ClientService<'_>>) -> Section {
+    pub(super) fn plain_container(
+        &self,
+        name: &str,
+        client_service: Option<&ClientService<'_>>,
+    ) -> Section {
         let mut rows = Vec::new();
         if let Some((client, node)) = client_service
             .filter(|client_service| client_service.is_plain())
@@ -48,11 +57,17 @@ impl Showing<'_> {
                 row("runs on", node),
                 row("started", self.ago(client.started)),
                 row("image", client.image.as_deref().unwrap_or_default()),
-                row("networks", join_present(client.attachments.iter().map(|attachment| &attachment.name))),
+                row(
+                    "networks",
+                    join_present(client.attachments.iter().map(|attachment| &attachment.name)),
+                ),
                 row(
                     "ports",
                     join_present(
-                        client.published.iter().map(|(outside, inside)| format!("{outside}:{inside}")),
+                        client
+                            .published
+                            .iter()
+                            .map(|(outside, inside)| format!("{outside}:{inside}")),
                     ),
                 ),
                 row("listens on", listening::shown(&client.listeners)),
@@ -72,7 +87,13 @@ impl Showing<'_> {
                 row("networks", join_present(&stopped.networks)),
                 row("ports", join_present(&stopped.ports)),
             ]);
-            rows.extend(stopped.errors.iter().chain([&stopped.start_error]).map(|error| row("error", error)));
+            rows.extend(
+                stopped
+                    .errors
+                    .iter()
+                    .chain([&stopped.start_error])
+                    .map(|error| row("error", error)),
+            );
         }
         Section::new("Plain container", rows).untrusted()
     }

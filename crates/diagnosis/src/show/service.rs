@@ -15,18 +15,37 @@ use swarm_terminal::text::count;
 
 impl<'a> Showing<'a> {
     pub(super) fn service(&self, name: &str) -> Vec<Section> {
-        let service = self.ctx.services_called(name).find(|service| service.name == name);
-        let client_service = self.client_services.iter().find(|client_service| client_service.name == name);
-        let mut sections = vec![self.findings(|place| matches!(place, Subject::Service(own) if own == name))];
-        sections.extend(service.into_iter().flat_map(|service| self.settings(service)));
+        let service = self
+            .ctx
+            .services_called(name)
+            .find(|service| service.name == name);
+        let client_service = self
+            .client_services
+            .iter()
+            .find(|client_service| client_service.name == name);
+        let mut sections =
+            vec![self.findings(|place| matches!(place, Subject::Service(own) if own == name))];
+        sections.extend(
+            service
+                .into_iter()
+                .flat_map(|service| self.settings(service)),
+        );
         sections.extend(service.map(|service| self.tasks(service)));
         sections.push(self.plain_container(name, client_service));
-        sections.extend(client_service.and_then(ClientService::routing).map(super::proxy::routes));
-        sections.push(Section::new("Inside its tasks", self.inside(name, client_service)).untrusted());
+        sections.extend(
+            client_service
+                .and_then(ClientService::routing)
+                .map(super::proxy::routes),
+        );
+        sections
+            .push(Section::new("Inside its tasks", self.inside(name, client_service)).untrusted());
         sections.push(
             Section::new(
                 "Connects to",
-                client_service.iter().flat_map(|client_service| &client_service.dependencies).map(dependency),
+                client_service
+                    .iter()
+                    .flat_map(|client_service| &client_service.dependencies)
+                    .map(dependency),
             )
             .untrusted(),
         );
@@ -49,43 +68,71 @@ impl<'a> Showing<'a> {
         sections.push(Section::new("Not seen", self.not_seen(name, service)));
         sections.push(self.service_log(name, "", log::SHORT));
         let mut paths = BTreeSet::new();
-        for file in
-            self.details(name).flat_map(|(_, detail)| &detail.files).filter(|file| paths.insert(&file.path))
+        for file in self
+            .details(name)
+            .flat_map(|(_, detail)| &detail.files)
+            .filter(|file| paths.insert(&file.path))
         {
-            let lines = (1..).zip(file.text.lines()).filter(|(_, line)| !line.trim_start().starts_with('#'));
+            let lines = (1..)
+                .zip(file.text.lines())
+                .filter(|(_, line)| !line.trim_start().starts_with('#'));
             sections.push(
-                Section::up_to(80, &file.path, lines.map(|(number, line)| row(number, line.trim_end())))
-                    .untrusted(),
+                Section::up_to(
+                    80,
+                    &file.path,
+                    lines.map(|(number, line)| row(number, line.trim_end())),
+                )
+                .untrusted(),
             );
         }
         sections
     }
 
-    pub(super) fn details(&self, service: &str) -> impl Iterator<Item = (&'a NodeName, &'a Detail)> {
-        let all =
-            self.hosts().flat_map(|host| host.details.items().iter().map(|detail| (&host.name, detail)));
+    pub(super) fn details(
+        &self,
+        service: &str,
+    ) -> impl Iterator<Item = (&'a NodeName, &'a Detail)> {
+        let all = self.hosts().flat_map(|host| {
+            host.details
+                .items()
+                .iter()
+                .map(|detail| (&host.name, detail))
+        });
         all.filter(move |(_, detail)| detail.service == service)
     }
 
     pub(super) fn replicas(&self, service: &Service) -> String {
         let running = Server::of(service, &[], &self.ctx).instances.len();
-        service.replicas.map_or_else(|| format!("{running} (global)"), |wanted| format!("{running}/{wanted}"))
+        service.replicas.map_or_else(
+            || format!("{running} (global)"),
+            |wanted| format!("{running}/{wanted}"),
+        )
     }
 
     pub(super) fn node_of(&self, task: &Task) -> &'a str {
-        task.node.as_ref().and_then(|id| self.ctx.node(id).ok()?).map_or("no node", |node| node.name.as_str())
+        task.node
+            .as_ref()
+            .and_then(|id| self.ctx.node(id).ok()?)
+            .map_or("no node", |node| node.name.as_str())
     }
 
     fn tasks(&self, service: &Service) -> Section {
         let mut tasks: Vec<&Task> = self.ctx.tasks_of(service).collect();
-        tasks.sort_by_key(|task| (task.desired != TaskState::Running, std::cmp::Reverse(task.since)));
+        tasks.sort_by_key(|task| {
+            (
+                task.desired != TaskState::Running,
+                std::cmp::Reverse(task.since),
+            )
+        });
         let rows = tasks.into_iter().map(|task| {
             let mut parts = vec![format!("{} {}", task.state, self.ago(task.since))];
             match task.state {
                 TaskState::Running => parts.push(join_present(&task.addresses)),
                 _ => parts.extend(task.exit_code.map(|code| format!("exit code {code}"))),
             }
-            parts.extend((task.template != service.template).then(|| "an earlier version".to_owned()));
+            parts.extend(
+                (task.template != service.template).then(|| "an earlier version".to_owned()),
+            );
             parts.push(task.error.clone());
             row(self.node_of(task), join_present(parts))
         });
@@ -94,11 +141,15 @@ impl<'a> Showing<'a> {
 
     fn inside(&self, name: &str, client_service: Option<&ClientService<'a>>) -> Vec<Row> {
         let mut rows = Vec::new();
-        let containers = self
-            .hosts()
-            .flat_map(|host| host.containers.items().iter().map(|container| (&host.name, container)));
-        for (node, container) in
-            containers.filter(|(_, container)| container.service_name == name && container.pid != 0).take(4)
+        let containers = self.hosts().flat_map(|host| {
+            host.containers
+                .items()
+                .iter()
+                .map(|container| (&host.name, container))
+        });
+        for (node, container) in containers
+            .filter(|(_, container)| container.service_name == name && container.pid != 0)
+            .take(4)
         {
             rows.push(row(
                 "task",
@@ -122,15 +173,32 @@ impl<'a> Showing<'a> {
                     })),
                 ));
             }
-            rows.extend(container.health.iter().filter(|health| health.streak > 0).map(|health| {
-                row("health check", format!("{} in a row", count(health.streak as usize, "failure")))
-            }));
+            rows.extend(
+                container
+                    .health
+                    .iter()
+                    .filter(|health| health.streak > 0)
+                    .map(|health| {
+                        row(
+                            "health check",
+                            format!("{} in a row", count(health.streak as usize, "failure")),
+                        )
+                    }),
+            );
             let Some((_, usage)) =
                 usage_of(name, &self.ctx).find(|(_, usage)| usage.container == container.id)
             else {
                 continue;
             };
-            rows.push(row("limits", usage.gauges.iter().map(describe_gauge).collect::<Vec<_>>().join("; ")));
+            rows.push(row(
+                "limits",
+                usage
+                    .gauges
+                    .iter()
+                    .map(describe_gauge)
+                    .collect::<Vec<_>>()
+                    .join("; "),
+            ));
             rows.push(row(
                 "processes",
                 join_present(
@@ -160,10 +228,15 @@ impl<'a> Showing<'a> {
 
     fn called_by(&self, name: &str, service: Option<&Service>) -> Vec<Row> {
         let mut calls = BTreeSet::new();
-        for client_service in self.client_services.iter().filter(|client_service| client_service.name != name)
+        for client_service in self
+            .client_services
+            .iter()
+            .filter(|client_service| client_service.name != name)
         {
             let may_be_it = |known: &&Dependency| {
-                service.is_none_or(|service| service.is_called(known.host.trim_start_matches("tasks.")))
+                service.is_none_or(|service| {
+                    service.is_called(known.host.trim_start_matches("tasks."))
+                })
             };
             let is_it = |known: &&Dependency| {
                 Server::behind(&known.host, client_service, &self.ctx)
@@ -197,9 +270,15 @@ impl<'a> Showing<'a> {
                 "what is written outside a mount is lost with its task"
             };
             rows.push(row("/", root));
-            let is_writable = service.mounts.iter().any(|mount| !mount.read_only && mount.kind == "volume");
+            let is_writable = service
+                .mounts
+                .iter()
+                .any(|mount| !mount.read_only && mount.kind == "volume");
             rows.extend((is_writable && service.update_config.start_first).then(|| {
-                row("shared", "during an update, the old and the new task both write to its volumes")
+                row(
+                    "shared",
+                    "during an update, the old and the new task both write to its volumes",
+                )
             }));
         }
         for (node, detail) in self.details(name) {
@@ -214,12 +293,12 @@ impl<'a> Showing<'a> {
                     ),
                 ));
             }
-            rows.extend(
-                detail
-                    .covered
-                    .iter()
-                    .map(|path| row(path, format!("the image has a newer file than the volume on {node}"))),
-            );
+            rows.extend(detail.covered.iter().map(|path| {
+                row(
+                    path,
+                    format!("the image has a newer file than the volume on {node}"),
+                )
+            }));
         }
         rows
     }
@@ -233,8 +312,14 @@ impl<'a> Showing<'a> {
             .map(|task| self.node_of(task))
             .filter(|node| self.hosts().all(|host| host.name.as_str() != *node))
             .collect();
-        let mut rows =
-            Vec::from_iter(self.ctx.snapshot.services.get().err().map(|gap| row("settings", gap.why)));
+        let mut rows = Vec::from_iter(
+            self.ctx
+                .snapshot
+                .services
+                .get()
+                .err()
+                .map(|gap| row("settings", gap.why)),
+        );
         rows.extend((!nodes.is_empty()).then(|| {
             row(
                 "tasks",
@@ -252,7 +337,10 @@ impl<'a> Showing<'a> {
                 .unprivileged
                 .then(|| row("inside", "only root sees into a task; run with sudo")),
         );
-        if self.details(name).all(|(_, detail)| detail.output.is_none()) {
+        if self
+            .details(name)
+            .all(|(_, detail)| detail.output.is_none())
+        {
             rows.push(row(
                 "log",
                 "only its errors are known; a bundle has more if it was collected with --focus",
@@ -273,13 +361,19 @@ fn dependency(dependency: &Dependency) -> Row {
         Origin::Socket => "a socket".to_owned(),
         Origin::Asked => "the question".to_owned(),
     };
-    let probed = match dependency.probe.as_ref().map(|probe| (&probe.resolved, &probe.connects[..])) {
+    let probed = match dependency
+        .probe
+        .as_ref()
+        .map(|probe| (&probe.resolved, &probe.connects[..]))
+    {
         None => "not probed".to_owned(),
         Some((Err(error), _)) => format!("does not resolve ({error})"),
         Some((Ok(addrs), [])) => format!("resolves to {}", join_present(addrs)),
-        Some((_, connects)) => {
-            join_present(connects.iter().map(|connect| format!("{} {}", connect.addr, connect.outcome)))
-        }
+        Some((_, connects)) => join_present(
+            connects
+                .iter()
+                .map(|connect| format!("{} {}", connect.addr, connect.outcome)),
+        ),
     };
     row(dependency, format!("from {origin}; {probed}"))
 }

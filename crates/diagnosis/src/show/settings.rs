@@ -11,20 +11,45 @@ use swarm_redaction::Harmless;
 impl Showing<'_> {
     pub(super) fn settings(&self, service: &Service) -> Vec<Section> {
         let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
-        let order = if service.update_config.start_first { "start-first" } else { "stop-first" };
-        let attempts =
-            (service.restart_attempts > 0).then(|| format!(", at most {} times", service.restart_attempts));
+        let order = if service.update_config.start_first {
+            "start-first"
+        } else {
+            "stop-first"
+        };
+        let attempts = (service.restart_attempts > 0)
+            .then(|| format!(", at most {} times", service.restart_attempts));
         let vips = join_present(service.vips.iter().map(|(_, vip)| vip));
         let rows = [
             row("image", &service.image),
             row("replicas", self.replicas(service)),
-            row("command", command(&mut harmless, &[&service.command[..], &service.args].concat())),
+            row(
+                "command",
+                command(
+                    &mut harmless,
+                    &[&service.command[..], &service.args].concat(),
+                ),
+            ),
             row("health check", command(&mut harmless, &service.health_test)),
             row("user", &service.user),
             row("hostname", service.hostname.as_deref().unwrap_or_default()),
-            row("networks", join_present(service.networks.iter().map(|id| network_name(id, &self.ctx)))),
+            row(
+                "networks",
+                join_present(
+                    service
+                        .networks
+                        .iter()
+                        .map(|id| network_name(id, &self.ctx)),
+                ),
+            ),
             row("aliases", join_present(service.aliases())),
-            row("endpoint", if service.dnsrr { "dnsrr".to_owned() } else { format!("vip {vips}") }),
+            row(
+                "endpoint",
+                if service.dnsrr {
+                    "dnsrr".to_owned()
+                } else {
+                    format!("vip {vips}")
+                },
+            ),
             row("ports", join_present(service.ports.iter().map(port))),
             row("extra hosts", join_present(&service.hosts)),
             row("constraints", join_present(&service.placement.constraints)),
@@ -33,16 +58,30 @@ impl Showing<'_> {
             row("capabilities", join_present(&service.capabilities)),
             row(
                 "secrets",
-                join_present(service.secrets.iter().map(|(name, path)| format!("{name} as {path}"))),
+                join_present(
+                    service
+                        .secrets
+                        .iter()
+                        .map(|(name, path)| format!("{name} as {path}")),
+                ),
             ),
             row(
                 "configs",
                 join_present(
-                    service.configs.iter().map(|config| format!("{} as {}", config.name, config.path)),
+                    service
+                        .configs
+                        .iter()
+                        .map(|config| format!("{} as {}", config.name, config.path)),
                 ),
             ),
-            row("log driver", service.log_driver.as_deref().unwrap_or_default()),
-            row("restart", format!("{}{}", service.restart, attempts.unwrap_or_default())),
+            row(
+                "log driver",
+                service.log_driver.as_deref().unwrap_or_default(),
+            ),
+            row(
+                "restart",
+                format!("{}{}", service.restart, attempts.unwrap_or_default()),
+            ),
             row("update order", order),
         ];
         let mut sections = vec![Section::new("Settings", rows).untrusted()];
@@ -51,7 +90,9 @@ impl Showing<'_> {
             ("Labels", &service.labels),
             ("Container labels", &service.container_labels),
         ] {
-            let own = entries.iter().filter(|(name, _)| !name.starts_with("com.docker.stack."));
+            let own = entries
+                .iter()
+                .filter(|(name, _)| !name.starts_with("com.docker.stack."));
             sections.push(
                 Section::up_to(
                     60,
@@ -69,18 +110,31 @@ impl Showing<'_> {
         if service.previous_image.is_none() {
             return Section::new(
                 "Last update",
-                [row("", format!("none; it was created {}", self.ago(service.updated)))],
+                [row(
+                    "",
+                    format!("none; it was created {}", self.ago(service.updated)),
+                )],
             );
         }
         let mut shown = service.clone();
         for Edit { name, old, new } in shown.edits.iter_mut().filter(|edit| edit.name != "image") {
-            [old, new].into_iter().flatten().for_each(|value| *value = harmless.value(name, value));
+            [old, new]
+                .into_iter()
+                .flatten()
+                .for_each(|value| *value = harmless.value(name, value));
         }
         let state = service.update.as_ref().map(|update| update.message.clone());
-        let mut rows = vec![row("", join_present([self.ago(service.updated)].into_iter().chain(state)))];
-        rows.extend(edits(&shown, &self.ctx).into_iter().map(|edit| row("", edit)));
-        for file in
-            changed_files(service, &self.ctx).filter(|file| file.added.len().max(file.removed.len()) > 2)
+        let mut rows = vec![row(
+            "",
+            join_present([self.ago(service.updated)].into_iter().chain(state)),
+        )];
+        rows.extend(
+            edits(&shown, &self.ctx)
+                .into_iter()
+                .map(|edit| row("", edit)),
+        );
+        for file in changed_files(service, &self.ctx)
+            .filter(|file| file.added.len().max(file.removed.len()) > 2)
         {
             rows.extend(file.removed.iter().map(|line| row("", format!("- {line}"))));
             rows.extend(file.added.iter().map(|line| row("", format!("+ {line}"))));
@@ -91,28 +145,51 @@ impl Showing<'_> {
 
 fn command(harmless: &mut Harmless, words: &[String]) -> String {
     let kept = words.iter().enumerate().map(|(at, word)| {
-        if at == 0 { harmless.command(word) } else { harmless.argument(&words[..at], word) }
+        if at == 0 {
+            harmless.command(word)
+        } else {
+            harmless.argument(&words[..at], word)
+        }
     });
     kept.collect::<Vec<_>>().join(" ")
 }
 
 pub(super) fn port(port: &PublishedPort) -> String {
-    let protocol = port.protocol.map(|protocol| format!("/{protocol}")).unwrap_or_default();
+    let protocol = port
+        .protocol
+        .map(|protocol| format!("/{protocol}"))
+        .unwrap_or_default();
     format!(
         "{}:{}{protocol} ({})",
         port.published,
         port.target,
-        if port.ingress { "routing mesh" } else { "host mode" }
+        if port.ingress {
+            "routing mesh"
+        } else {
+            "host mode"
+        }
     )
 }
 
-pub(super) fn resources(Resources { nano_cpus, memory_bytes }: Resources) -> String {
+pub(super) fn resources(
+    Resources {
+        nano_cpus,
+        memory_bytes,
+    }: Resources,
+) -> String {
     let cpus = (nano_cpus > 0).then(|| format!("{} CPUs", nano_cpus as f64 / 1e9));
-    join_present(cpus.into_iter().chain((memory_bytes > 0).then(|| bytes(memory_bytes.unsigned_abs()))))
+    join_present(
+        cpus.into_iter()
+            .chain((memory_bytes > 0).then(|| bytes(memory_bytes.unsigned_abs()))),
+    )
 }
 
 pub(super) fn mount(mount: &Mount) -> String {
-    let size = if mount.size_bytes > 0 { bytes(mount.size_bytes) } else { String::new() };
+    let size = if mount.size_bytes > 0 {
+        bytes(mount.size_bytes)
+    } else {
+        String::new()
+    };
     let kind = mount.options.get("type").map_or("", String::as_str);
     join_present([
         format!("{} {}", mount.kind, mount.source).trim(),

@@ -42,12 +42,18 @@ pub struct Row {
 }
 
 pub(super) fn row(key: impl ToString, value: impl ToString) -> Row {
-    Row { key: key.to_string(), value: value.to_string() }
+    Row {
+        key: key.to_string(),
+        value: value.to_string(),
+    }
 }
 
 /// Joins the items that are not empty with commas.
 pub(super) fn join_present(items: impl IntoIterator<Item: ToString>) -> String {
-    let texts = items.into_iter().map(|item| item.to_string()).filter(|text| !text.is_empty());
+    let texts = items
+        .into_iter()
+        .map(|item| item.to_string())
+        .filter(|text| !text.is_empty());
     swarm_model::phrase::joined(texts)
 }
 
@@ -57,7 +63,11 @@ impl Section {
         Self::up_to(ROWS, title, rows)
     }
 
-    pub(super) fn up_to(most: usize, title: impl Into<String>, rows: impl IntoIterator<Item = Row>) -> Self {
+    pub(super) fn up_to(
+        most: usize,
+        title: impl Into<String>,
+        rows: impl IntoIterator<Item = Row>,
+    ) -> Self {
         let mut all = rows.into_iter().filter(|row| !row.value.is_empty());
         Self {
             title: title.into(),
@@ -68,6 +78,9 @@ impl Section {
     }
 
     pub(super) fn untrusted(self) -> Self {
-        Self { untrusted: true, ..self }
+        Self {
+            untrusted: true,
+            ..self
+        }
     }
 }

@@ -27,7 +27,11 @@ pub(super) enum Seen {
     /// Its own log shows that dockerd did not run.
     Engine(Ending),
     /// Gossip on another node lost it.
-    Gossip { by: String, left: bool, restarted: bool },
+    Gossip {
+        by: String,
+        left: bool,
+        restarted: bool,
+    },
     /// Its gossip lost the other nodes.
     Isolated,
     /// The managers marked it Down.
@@ -72,13 +76,28 @@ fn engine(history: &NodeHistory<'_>) -> Vec<Absence> {
     let mut all = Vec::new();
     let mut open: Option<(&Sign<'_>, Ending)> = None;
     let mut close = |(first, ending): (&Sign<'_>, Ending), end| {
-        let (period, proof) = (Period { start: first.at, end }, history.proof(first));
-        all.push(Absence { node: history.name.clone(), period, seen: Seen::Engine(ending), proof });
+        let (period, proof) = (
+            Period {
+                start: first.at,
+                end,
+            },
+            history.proof(first),
+        );
+        all.push(Absence {
+            node: history.name.clone(),
+            period,
+            seen: Seen::Engine(ending),
+            proof,
+        });
     };
     for sign in &history.signs {
         // containerd dates some lines of the same start in whole seconds.
         let last_line = || {
-            history.written[..history.written.partition_point(|at| *at < after(sign.at, -1))].last().copied()
+            history.written[..history
+                .written
+                .partition_point(|at| *at < after(sign.at, -1))]
+                .last()
+                .copied()
         };
         let how = match sign.kind {
             // SIGHUP reloads, and SIGPIPE is ignored.
@@ -96,7 +115,9 @@ fn engine(history: &NodeHistory<'_>) -> Vec<Absence> {
             SignKind::Starting if open.is_none() && last_line().is_none() => continue,
             SignKind::Starting | SignKind::Boot | SignKind::StartFailed => None,
             SignKind::Ready => {
-                open.take().into_iter().for_each(|down| close(down, Some(sign.at)));
+                open.take()
+                    .into_iter()
+                    .for_each(|down| close(down, Some(sign.at)));
                 continue;
             }
             _ => continue,
@@ -133,21 +154,47 @@ fn engine(history: &NodeHistory<'_>) -> Vec<Absence> {
 
 /// Whether dockerd wrote more lines, well after this one and before its next start.
 fn goes_on(history: &NodeHistory<'_>, sign: &Sign<'_>) -> bool {
-    let later = history.within(Period { start: sign.at, end: None });
-    let end = later.iter().find(|it| it.kind == SignKind::Starting).map(|it| after(it.at, -2));
-    history.wrote(Period { start: after(sign.at, 10), end })
+    let later = history.within(Period {
+        start: sign.at,
+        end: None,
+    });
+    let end = later
+        .iter()
+        .find(|it| it.kind == SignKind::Starting)
+        .map(|it| after(it.at, -2));
+    history.wrote(Period {
+        start: after(sign.at, 10),
+        end,
+    })
 }
 
 /// The times in which the agent tried in a row to get a session.
 fn sessions(history: &NodeHistory<'_>) -> Vec<Absence> {
-    let failures = history.signs.iter().filter(|sign| sign.kind == SignKind::SessionFailed).collect();
-    let rows = grouped(failures, MAX_RETRY_INTERVAL.as_secs(), |sign| Period::at(sign.at)).into_iter();
+    let failures = history
+        .signs
+        .iter()
+        .filter(|sign| sign.kind == SignKind::SessionFailed)
+        .collect();
+    let rows = grouped(failures, MAX_RETRY_INTERVAL.as_secs(), |sign| {
+        Period::at(sign.at)
+    })
+    .into_iter();
     let absence = |(mut period, signs): (Period, Vec<&Sign<'_>>)| {
         // Each change of the leader cancels the sessions.
-        let first = signs.iter().find(|sign| !sign.line.error().contains("context canceled"))?;
-        period.end = period.end.filter(|end| after(*end, MAX_RETRY_INTERVAL.as_secs()) < history.host.taken);
-        let error =
-            first.line.error().rsplit("desc = ").next().unwrap_or_default().trim_matches('"').to_owned();
+        let first = signs
+            .iter()
+            .find(|sign| !sign.line.error().contains("context canceled"))?;
+        period.end = period
+            .end
+            .filter(|end| after(*end, MAX_RETRY_INTERVAL.as_secs()) < history.host.taken);
+        let error = first
+            .line
+            .error()
+            .rsplit("desc = ")
+            .next()
+            .unwrap_or_default()
+            .trim_matches('"')
+            .to_owned();
         Some(Absence {
             node: history.name.clone(),
             period,
@@ -166,10 +213,18 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
         let (lost, peers) = lost_members(history, records);
         for (period, mut lost) in grouped(lost, 0, |it| it.period) {
             let nodes: BTreeSet<_> = lost.iter().map(|it| &it.node).collect();
-            let together =
-                lost.iter().map(|it| it.period.start).max() <= lost.iter().map(|it| it.period.last()).min();
-            let failed =
-                lost.iter().all(|it| matches!(it.seen, Seen::Gossip { left: false, restarted: false, .. }));
+            let together = lost.iter().map(|it| it.period.start).max()
+                <= lost.iter().map(|it| it.period.last()).min();
+            let failed = lost.iter().all(|it| {
+                matches!(
+                    it.seen,
+                    Seen::Gossip {
+                        left: false,
+                        restarted: false,
+                        ..
+                    }
+                )
+            });
             if nodes.len() >= peers.max(2) && together && failed {
                 all.push(Absence {
                     node: history.name.clone(),
@@ -179,16 +234,24 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
                 });
                 continue;
             }
-            lost.into_iter().for_each(|it| by_node.entry(it.node.clone()).or_default().push(it));
+            lost.into_iter()
+                .for_each(|it| by_node.entry(it.node.clone()).or_default().push(it));
         }
     }
     let by = |absence: &Absence| {
-        if let Seen::Gossip { by, .. } = &absence.seen { by.clone() } else { String::new() }
+        if let Seen::Gossip { by, .. } = &absence.seen {
+            by.clone()
+        } else {
+            String::new()
+        }
     };
-    let groups: BTreeMap<_, _> =
-        by_node.into_iter().map(|(node, lost)| (node, grouped(lost, 0, |it| it.period))).collect();
-    for (node, (period, lost)) in
-        groups.iter().flat_map(|(node, all)| all.iter().map(move |group| (node, group)))
+    let groups: BTreeMap<_, _> = by_node
+        .into_iter()
+        .map(|(node, lost)| (node, grouped(lost, 0, |it| it.period)))
+        .collect();
+    for (node, (period, lost)) in groups
+        .iter()
+        .flat_map(|(node, all)| all.iter().map(move |group| (node, group)))
     {
         let lost_by = |lost: &[Absence]| lost.iter().map(by).collect::<BTreeSet<_>>();
         let is_away = |history: &String| {
@@ -217,8 +280,11 @@ fn lost_members(history: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absenc
         let (id, addr) = sign.value.split_once('/').unwrap_or_default();
         let node = || records.name(addr);
         match sign.kind {
-            SignKind::StopSignal | SignKind::Starting => is_stopping = sign.kind == SignKind::StopSignal,
-            SignKind::MemberJoined | SignKind::MemberGone if is_stopping || node() == history.name => {}
+            SignKind::StopSignal | SignKind::Starting => {
+                is_stopping = sign.kind == SignKind::StopSignal
+            }
+            SignKind::MemberJoined | SignKind::MemberGone
+                if is_stopping || node() == history.name => {}
             SignKind::MemberJoined => {
                 peers.insert(node());
                 if let Some((old, mut absence)) = open.remove(addr) {
@@ -232,21 +298,50 @@ fn lost_members(history: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absenc
             SignKind::MemberGone => {
                 let near = history.within(Period::at(sign.at).widened(MAX_SUSPICION.as_secs(), 1));
                 // After a quick restart the old member fails when the new one has joined.
-                let mut joins =
-                    near.iter().filter(|it| it.kind == SignKind::MemberJoined && it.at <= sign.at);
-                let joined =
-                    joins.rfind(|it| it.value.split_once('/').is_some_and(|(_, other)| other == addr));
+                let mut joins = near
+                    .iter()
+                    .filter(|it| it.kind == SignKind::MemberJoined && it.at <= sign.at);
+                let joined = joins.rfind(|it| {
+                    it.value
+                        .split_once('/')
+                        .is_some_and(|(_, other)| other == addr)
+                });
                 let successor = joined.filter(|it| it.value != sign.value);
-                let since = if successor.is_none() { joined.map(|it| it.at) } else { None };
+                let since = if successor.is_none() {
+                    joined.map(|it| it.at)
+                } else {
+                    None
+                };
                 let is_silent = |sign: &&Sign<'_>| {
                     sign.kind == SignKind::MemberSilent && [id, addr].contains(&sign.value)
                 };
-                let first = near.iter().filter(is_silent).find(|it| Some(it.at) > since).unwrap_or(sign);
-                let left = near.iter().any(|it| it.kind == SignKind::MemberLeaves && it.value == sign.value);
+                let first = near
+                    .iter()
+                    .filter(is_silent)
+                    .find(|it| Some(it.at) > since)
+                    .unwrap_or(sign);
+                let left = near
+                    .iter()
+                    .any(|it| it.kind == SignKind::MemberLeaves && it.value == sign.value);
                 let first = if left { sign } else { first };
-                let seen = Seen::Gossip { by: history.name.clone(), left, restarted: successor.is_some() };
-                let period = successor.map_or(Period { start: first.at, end: None }, |it| Period::at(it.at));
-                let absence = Absence { node: node(), period, seen, proof: history.proof(sign) };
+                let seen = Seen::Gossip {
+                    by: history.name.clone(),
+                    left,
+                    restarted: successor.is_some(),
+                };
+                let period = successor.map_or(
+                    Period {
+                        start: first.at,
+                        end: None,
+                    },
+                    |it| Period::at(it.at),
+                );
+                let absence = Absence {
+                    node: node(),
+                    period,
+                    seen,
+                    proof: history.proof(sign),
+                };
                 peers.insert(node());
                 match successor {
                     Some(_) => all.push(absence),
@@ -262,13 +357,24 @@ fn lost_members(history: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absenc
 
 /// From when the managers marked a node Down to its next session.
 fn down(records: &Records<'_>) -> Vec<Absence> {
-    let of_events = records.changes("state").filter(|(_, state)| matches!(*state, "down" | "ready"));
-    let mut changes: Vec<_> =
-        of_events.map(|(event, state)| (event.id.as_str(), state == "down", records.proof(event))).collect();
+    let of_events = records
+        .changes("state")
+        .filter(|(_, state)| matches!(*state, "down" | "ready"));
+    let mut changes: Vec<_> = of_events
+        .map(|(event, state)| (event.id.as_str(), state == "down", records.proof(event)))
+        .collect();
     for history in &records.histories {
-        let signs =
-            history.signs.iter().filter(|sign| matches!(sign.kind, SignKind::Expired | SignKind::Registered));
-        changes.extend(signs.map(|sign| (sign.value, sign.kind == SignKind::Expired, history.proof(sign))));
+        let signs = history
+            .signs
+            .iter()
+            .filter(|sign| matches!(sign.kind, SignKind::Expired | SignKind::Registered));
+        changes.extend(signs.map(|sign| {
+            (
+                sign.value,
+                sign.kind == SignKind::Expired,
+                history.proof(sign),
+            )
+        }));
     }
     changes.sort_by_key(|(.., proof)| proof.at);
     let mut all = Vec::new();
@@ -276,7 +382,10 @@ fn down(records: &Records<'_>) -> Vec<Absence> {
     let mut add = |id: &str, proof: Proof, end| {
         all.push(Absence {
             node: records.name(id),
-            period: Period { start: proof.at, end },
+            period: Period {
+                start: proof.at,
+                end,
+            },
             seen: Seen::Down,
             proof,
         });
@@ -290,10 +399,9 @@ fn down(records: &Records<'_>) -> Vec<Absence> {
     }
     for (id, proof) in open {
         // Another leader may have seen it return.
-        let lasts = records
-            .nodes
-            .iter()
-            .any(|node| node.id.as_str() == id && node.state != swarm_facts::swarm::NodeState::Ready);
+        let lasts = records.nodes.iter().any(|node| {
+            node.id.as_str() == id && node.state != swarm_facts::swarm::NodeState::Ready
+        });
         let end = (!lasts).then_some(proof.at);
         add(id, proof, end);
     }

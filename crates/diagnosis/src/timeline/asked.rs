@@ -17,8 +17,14 @@ pub fn window(
     zone: &TimeZone,
 ) -> Result<Window, ExpectedError> {
     let beyond = || ExpectedError::usage("--since or --until is outside the range of dates");
-    let since = from.map(|it| it.resolve(now, zone, None).ok_or_else(beyond)).transpose()?;
-    let until = until.map_or(Ok(now), |it| it.resolve(now, zone, since).ok_or_else(beyond))?.min(now);
+    let since = from
+        .map(|it| it.resolve(now, zone, None).ok_or_else(beyond))
+        .transpose()?;
+    let until = until
+        .map_or(Ok(now), |it| {
+            it.resolve(now, zone, since).ok_or_else(beyond)
+        })?
+        .min(now);
     let since = since.or(until.checked_sub(DAY).ok()).ok_or_else(beyond)?;
     if since >= until {
         let shown = |at: Timestamp| zone.to_datetime(at).strftime("%Y-%m-%d %H:%M:%S");

@@ -25,8 +25,11 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         .iter()
         .filter(|outage| outage.breaks(Condition::Quorum) && records.may_manage(&outage.subject))
         .collect();
-    let mut vacancies: Vec<_> =
-        records.histories.iter().flat_map(|history| vacancies(history, records)).collect();
+    let mut vacancies: Vec<_> = records
+        .histories
+        .iter()
+        .flat_map(|history| vacancies(history, records))
+        .collect();
     // A manager that is cut off has no leader, while the others may have one.
     for outage in &outages {
         vacancies.retain(|vacancy| {
@@ -34,13 +37,23 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         });
     }
     let names = names_by_raft_id(records);
-    let present_leader = records.nodes.iter().find(|node| node.is_leader()).map(|node| node.name.as_str());
+    let present_leader = records
+        .nodes
+        .iter()
+        .find(|node| node.is_leader())
+        .map(|node| node.name.as_str());
 
     let mut episodes = Vec::new();
-    let mut elections = grouped(vacancies, 0, |vacancy| vacancy.period).into_iter().peekable();
+    let mut elections = grouped(vacancies, 0, |vacancy| vacancy.period)
+        .into_iter()
+        .peekable();
     while let Some((period, seen)) = elections.next() {
         let mut episode = without_leader(period, &outages, records);
-        let unnamed_winner = if elections.peek().is_none() { present_leader } else { None };
+        let unnamed_winner = if elections.peek().is_none() {
+            present_leader
+        } else {
+            None
+        };
         if let Some(latest) = seen.iter().max_by_key(|vacancy| vacancy.period.last())
             && let Some(id) = latest.next
             && let Some(name) = names.get(id).copied().or(unnamed_winner)
@@ -58,8 +71,16 @@ fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vac
     let (mut vacancies, mut open) = (Vec::new(), None);
     for sign in &history.signs {
         if open.is_none() && matches!(sign.kind, SignKind::LeaderLost | SignKind::LeaderChanged) {
-            let period = Period { start: sign.at, end: None };
-            open = Some(Vacancy { manager: &history.name, period, next: None, proof: history.proof(sign) });
+            let period = Period {
+                start: sign.at,
+                end: None,
+            };
+            open = Some(Vacancy {
+                manager: &history.name,
+                period,
+                next: None,
+                proof: history.proof(sign),
+            });
         }
         if matches!(sign.kind, SignKind::LeaderChanged | SignKind::Elected)
             && let Some(mut ended) = open.take()
@@ -94,21 +115,40 @@ fn names_by_raft_id<'r>(records: &'r Records<'_>) -> BTreeMap<&'r str, &'r str> 
 /// The episode of one election. Its cause is the outage of a manager, else any trouble on one.
 fn without_leader(mut period: Period, outages: &[&Episode], records: &Records<'_>) -> Episode {
     let noticed = period.start;
-    let led_to_it = |earlier: Period| earlier.widened(0, MAX_DETECTION_DELAY.as_secs()).has(noticed);
-    let causes: Vec<_> = outages.iter().filter(|outage| led_to_it(outage.period())).collect();
+    let led_to_it = |earlier: Period| {
+        earlier
+            .widened(0, MAX_DETECTION_DELAY.as_secs())
+            .has(noticed)
+    };
+    let causes: Vec<_> = outages
+        .iter()
+        .filter(|outage| led_to_it(outage.period()))
+        .collect();
     // The leader is gone from the moment at which the last of them went.
-    let starts = causes.iter().map(|outage| outage.start).filter(|start| led_to_it(Period::at(*start)));
+    let starts = causes
+        .iter()
+        .map(|outage| outage.start)
+        .filter(|start| led_to_it(Period::at(*start)));
     period.start = starts.max().unwrap_or(noticed);
 
     let mut reasons: Vec<_> = causes.iter().map(|outage| outage.what.clone()).collect();
     if reasons.is_empty() {
-        for manager in records.histories.iter().filter(|history| records.may_manage(&history.name)) {
+        for manager in records
+            .histories
+            .iter()
+            .filter(|history| records.may_manage(&history.name))
+        {
             for trouble in manager.troubles(period) {
                 reasons.push(format!("on {}, {trouble}", manager.name));
             }
         }
     }
-    let mut episode = Episode::new(Kind::Election, "", period, "the managers had no leader".into());
+    let mut episode = Episode::new(
+        Kind::Election,
+        "",
+        period,
+        "the managers had no leader".into(),
+    );
     episode.broken = Some(Condition::Quorum);
     episode.cause = (!reasons.is_empty()).then(|| reasons.join("; "));
     episode

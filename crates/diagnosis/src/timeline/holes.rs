@@ -12,45 +12,82 @@ use swarm_terminal::text::{count, duration};
 const MAX_SILENCE: SignedDuration = SignedDuration::from_mins(10);
 
 pub(super) fn of(records: &Records<'_>, window: Window) -> Vec<Hole> {
-    let mut holes: Vec<Hole> =
-        records.histories.iter().flat_map(|history| of_node(history, window)).collect();
-    let mut add = |what: String| holes.push(Hole { node: None, at: None, what });
+    let mut holes: Vec<Hole> = records
+        .histories
+        .iter()
+        .flat_map(|history| of_node(history, window))
+        .collect();
+    let mut add = |what: String| {
+        holes.push(Hole {
+            node: None,
+            at: None,
+            what,
+        })
+    };
     if records.nodes.is_empty() {
-        add("no manager answered, so the history of tasks and the names of other nodes are missing".into());
+        add(
+            "no manager answered, so the history of tasks and the names of other nodes are missing"
+                .into(),
+        );
     }
-    if let others @ 1.. =
-        records.nodes.iter().filter(|node| records.history(node.name.as_str()).is_none()).count()
+    if let others @ 1.. = records
+        .nodes
+        .iter()
+        .filter(|node| records.history(node.name.as_str()).is_none())
+        .count()
     {
-        add(format!("the logs of {} were not read; --all-nodes reads them", count(others, "other node")));
+        add(format!(
+            "the logs of {} were not read; --all-nodes reads them",
+            count(others, "other node")
+        ));
     }
     holes
 }
 
 fn of_node(history: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
     let mut holes = Vec::new();
-    let mut add =
-        |at: Option<Timestamp>, what: String| holes.push(Hole { node: Some(history.name.clone()), at, what });
+    let mut add = |at: Option<Timestamp>, what: String| {
+        holes.push(Hole {
+            node: Some(history.name.clone()),
+            at,
+            what,
+        })
+    };
     let own = |at| corrected(at, history.ahead_ms);
     match history.host.log.get() {
         Ok(log) => {
-            if let Some(first) =
-                history.written.first().filter(|first| **first > after(window.since, MAX_SILENCE.as_secs()))
+            if let Some(first) = history
+                .written
+                .first()
+                .filter(|first| **first > after(window.since, MAX_SILENCE.as_secs()))
             {
                 add(Some(*first), "lines of dockerd are missing before".into());
             }
-            let lost: Vec<_> =
-                log.lost.iter().filter(|it| it.at.is_none_or(|at| own(at) >= window.since)).collect();
+            let lost: Vec<_> = log
+                .lost
+                .iter()
+                .filter(|it| it.at.is_none_or(|at| own(at) >= window.since))
+                .collect();
             if let Some(first) = lost.first() {
                 let more = and_more(lost.len().saturating_sub(1));
                 add(
                     first.at.map(own),
-                    format!("the log is incomplete ({}{more}){}", first.text, first.at.map_or("", |_| " at")),
+                    format!(
+                        "the log is incomplete ({}{more}){}",
+                        first.text,
+                        first.at.map_or("", |_| " at")
+                    ),
                 );
             }
-            let folded =
-                history.signs.iter().filter(|sign| sign.line.repeated > 1 && sign.at >= window.since);
+            let folded = history
+                .signs
+                .iter()
+                .filter(|sign| sign.line.repeated > 1 && sign.at >= window.since);
             if let Some(last) = folded.map(|sign| sign.at).max() {
-                add(Some(last), "repeated lines were counted without their times, last at".into());
+                add(
+                    Some(last),
+                    "repeated lines were counted without their times, last at".into(),
+                );
             }
             let end = own(log.now(history.host.taken));
             if after(end, 60) < window.until {
@@ -66,8 +103,13 @@ fn of_node(history: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
                 .iter()
                 .rfind(|sign| sign.kind == super::signs::SignKind::Starting)
                 .map(|sign| sign.at);
-            let from = events.from.map(own).or(started).filter(|from| *from > window.since);
-            from.into_iter().for_each(|from| add(Some(from), "events are missing before".into()));
+            let from = events
+                .from
+                .map(own)
+                .or(started)
+                .filter(|from| *from > window.since);
+            from.into_iter()
+                .for_each(|from| add(Some(from), "events are missing before".into()));
         }
         Err(_) => add(None, "events were not read".into()),
     }

@@ -151,25 +151,46 @@ impl Episode {
 
     /// Whether the model says that this condition fails with what was broken.
     fn breaks(&self, condition: Condition) -> bool {
-        self.broken.is_some_and(|broken| condition.fails_with(broken))
+        self.broken
+            .is_some_and(|broken| condition.fails_with(broken))
     }
 
     fn period(&self) -> Period {
-        Period { start: self.start, end: self.end }
+        Period {
+            start: self.start,
+            end: self.end,
+        }
     }
 }
 
 /// The time up to which these nodes are known: when the last was examined, or where a copied log ends.
 pub fn end_of(snapshots: &[&Snapshot]) -> Option<Timestamp> {
     let hosts = snapshots.iter().flat_map(|snapshot| &snapshot.hosts);
-    hosts.map(|host| host.log.get().map_or(host.taken, |log| log.now(host.taken))).max()
+    hosts
+        .map(|host| host.log.get().map_or(host.taken, |log| log.now(host.taken)))
+        .max()
 }
 
 /// What [`Timeline::recent`] needs of a node: little enough to keep it for each node of a large swarm.
 pub fn extract(snapshot: &Snapshot) -> Snapshot {
-    use FactGroup::{Certificates, Clocks, Containers, EngineLog, Info, Nodes, Ping, Services, Tasks};
+    use FactGroup::{
+        Certificates, Clocks, Containers, EngineLog, Info, Nodes, Ping, Services, Tasks,
+    };
     let mut extract = snapshot.clone();
-    extract.keep(&[Certificates, Clocks, Containers, EngineLog, Info, Nodes, Ping, Services, Tasks].into());
+    extract.keep(
+        &[
+            Certificates,
+            Clocks,
+            Containers,
+            EngineLog,
+            Info,
+            Nodes,
+            Ping,
+            Services,
+            Tasks,
+        ]
+        .into(),
+    );
     for host in &mut extract.hosts {
         if let Fact::Seen(log) = &mut host.log {
             signs::thin_out(&mut log.value.lines);
@@ -189,28 +210,55 @@ impl Timeline {
         episodes.extend(changes::of(&records));
         tasks::add(&mut episodes, &records);
         episodes.retain(|episode| {
-            episode.period().overlaps(Period { start: window.since, end: Some(window.until) })
+            episode.period().overlaps(Period {
+                start: window.since,
+                end: Some(window.until),
+            })
         });
         episodes.sort_by_key(|episode| episode.start);
         let withheld = swarm_facts::hidden::withheld_on(snapshots);
         for episode in &mut episodes {
             episode.evidence.sort_by_key(|proof| proof.at);
             episode.evidence.truncate(PROOFS);
-            let Episode { what, cause, effects, evidence, .. } = episode;
-            for text in
-                evidence.iter_mut().map(|proof| &mut proof.text).chain([what]).chain(cause).chain(effects)
+            let Episode {
+                what,
+                cause,
+                effects,
+                evidence,
+                ..
+            } = episode;
+            for text in evidence
+                .iter_mut()
+                .map(|proof| &mut proof.text)
+                .chain([what])
+                .chain(cause)
+                .chain(effects)
             {
                 *text = withheld.mask(text);
             }
         }
-        let read = records.histories.iter().filter(|history| history.host.log.get().is_ok());
+        let read = records
+            .histories
+            .iter()
+            .filter(|history| history.host.log.get().is_ok());
         let nodes = read.map(|it| it.name.clone()).collect();
-        Self { window, nodes, episodes, holes: holes::of(&records, window) }
+        Self {
+            window,
+            nodes,
+            episodes,
+            holes: holes::of(&records, window),
+        }
     }
 
     /// The last 24 hours, for the report of a run.
     pub fn recent(snapshots: &[&Snapshot]) -> Option<Self> {
         let until = end_of(snapshots)?;
-        Some(Self::of(snapshots, Window { since: period::after(until, -86_400), until }))
+        Some(Self::of(
+            snapshots,
+            Window {
+                since: period::after(until, -86_400),
+                until,
+            },
+        ))
     }
 }

@@ -11,12 +11,16 @@ pub(super) struct Period {
 
 /// A time so many seconds later.
 pub(super) fn after(at: Timestamp, seconds: i64) -> Timestamp {
-    at.saturating_add(SignedDuration::from_secs(seconds)).unwrap_or(at)
+    at.saturating_add(SignedDuration::from_secs(seconds))
+        .unwrap_or(at)
 }
 
 impl Period {
     pub(super) fn at(at: Timestamp) -> Self {
-        Self { start: at, end: Some(at) }
+        Self {
+            start: at,
+            end: Some(at),
+        }
     }
 
     pub(super) fn last(self) -> Timestamp {
@@ -25,7 +29,10 @@ impl Period {
 
     /// With so many more seconds before and after it.
     pub(super) fn widened(self, before: i64, later: i64) -> Self {
-        Self { start: after(self.start, -before), end: self.end.map(|end| after(end, later)) }
+        Self {
+            start: after(self.start, -before),
+            end: self.end.map(|end| after(end, later)),
+        }
     }
 
     pub(super) fn has(self, at: Timestamp) -> bool {
@@ -55,7 +62,10 @@ pub(super) fn grouped<T>(
     let mut groups: Vec<(Period, Vec<T>)> = Vec::new();
     for item in items {
         let own = period(&item);
-        match groups.last_mut().filter(|(whole, _)| whole.widened(0, gap).overlaps(own)) {
+        match groups
+            .last_mut()
+            .filter(|(whole, _)| whole.widened(0, gap).overlaps(own))
+        {
             Some((whole, members)) => {
                 *whole = whole.with(own);
                 members.push(item);

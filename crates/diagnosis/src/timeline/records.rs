@@ -52,17 +52,31 @@ impl<'a> Records<'a> {
         }
         let leader_ahead_ms = leader_ahead_ms(nodes, &histories);
         let events = merged_events(&histories, leader_ahead_ms);
-        Self { histories, nodes, services, tasks, events, names, leader_ahead_ms }
+        Self {
+            histories,
+            nodes,
+            services,
+            tasks,
+            events,
+            names,
+            leader_ahead_ms,
+        }
     }
 
     /// The name of a node or a service; its ID or address where it has none.
     pub(super) fn name(&self, key: &str) -> String {
-        self.names.get(key).cloned().unwrap_or_else(|| key.to_owned())
+        self.names
+            .get(key)
+            .cloned()
+            .unwrap_or_else(|| key.to_owned())
     }
 
     /// The name of a service. One that was removed has only its ID, and so has one that a worker does not run.
     pub(super) fn service(&self, id: &str) -> String {
-        self.names.get(id).cloned().unwrap_or_else(|| format!("service {id}"))
+        self.names
+            .get(id)
+            .cloned()
+            .unwrap_or_else(|| format!("service {id}"))
     }
 
     pub(super) fn history(&self, name: &str) -> Option<&NodeHistory<'a>> {
@@ -71,7 +85,10 @@ impl<'a> Records<'a> {
 
     /// Whether the node is a manager now, or may be one.
     pub(super) fn may_manage(&self, name: &str) -> bool {
-        self.nodes.iter().find(|node| node.name.as_str() == name).is_none_or(|node| node.manager.is_some())
+        self.nodes
+            .iter()
+            .find(|node| node.name.as_str() == name)
+            .is_none_or(|node| node.manager.is_some())
     }
 
     /// A time that the managers wrote down.
@@ -86,19 +103,38 @@ impl<'a> Records<'a> {
     /// When a task entered its state; its node dates that.
     pub(super) fn since(&self, task: &Task) -> Option<Timestamp> {
         let history = self.node_of(task).and_then(|name| self.history(&name));
-        Some(corrected(task.since?, history.and_then(|history| history.ahead_ms)))
+        Some(corrected(
+            task.since?,
+            history.and_then(|history| history.ahead_ms),
+        ))
     }
 
     /// The events that set an attribute of a node or a service, each with the new value.
     pub(super) fn changes(&self, attribute: &str) -> impl Iterator<Item = (&Event, &str)> {
         let key = format!("{attribute}.new");
-        self.events.iter().filter_map(move |event| Some((event, event.changes.get(&key)?.as_str())))
+        self.events
+            .iter()
+            .filter_map(move |event| Some((event, event.changes.get(&key)?.as_str())))
     }
 
     pub(super) fn proof(&self, event: &Event) -> Proof {
-        let changes: Vec<_> = event.changes.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        let text = format!("{} {} {} {}", event.kind, event.action, self.name(&event.id), changes.join(" "));
-        Proof { at: event.at, source: "docker events".into(), text: text.trim_end().to_owned() }
+        let changes: Vec<_> = event
+            .changes
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect();
+        let text = format!(
+            "{} {} {} {}",
+            event.kind,
+            event.action,
+            self.name(&event.id),
+            changes.join(" ")
+        );
+        Proof {
+            at: event.at,
+            source: "docker events".into(),
+            text: text.trim_end().to_owned(),
+        }
     }
 }
 
@@ -118,7 +154,13 @@ impl<'a> NodeHistory<'a> {
         signs.sort_by_key(|sign| sign.at);
         written.sort();
         let name = host.own_id().and_then(|id| names.get(id.as_str()).cloned());
-        Self { host, name: name.unwrap_or_else(|| host.name.to_string()), ahead_ms, signs, written }
+        Self {
+            host,
+            name: name.unwrap_or_else(|| host.name.to_string()),
+            ahead_ms,
+            signs,
+            written,
+        }
     }
 
     pub(super) fn within(&self, period: Period) -> &[Sign<'a>] {
@@ -136,17 +178,26 @@ impl<'a> NodeHistory<'a> {
 
     /// What else went wrong on it in this period or shortly before.
     pub(super) fn troubles(&self, period: Period) -> Vec<String> {
-        let near = self.within(Period { start: period::after(period.start, -30), end: period.end });
+        let near = self.within(Period {
+            start: period::after(period.start, -30),
+            end: period.end,
+        });
         let said = near.iter().filter_map(|sign| match sign.kind {
             SignKind::Trouble => Some(sign.value.to_owned()),
-            SignKind::OutOfMemory if sign.value != "dockerd" => Some("it ran out of memory".to_owned()),
+            SignKind::OutOfMemory if sign.value != "dockerd" => {
+                Some("it ran out of memory".to_owned())
+            }
             _ => None,
         });
         said.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     pub(super) fn proof(&self, sign: &Sign<'_>) -> Proof {
-        Proof { at: sign.at, source: format!("log of {}", self.name), text: sign.line.text() }
+        Proof {
+            at: sign.at,
+            source: format!("log of {}", self.name),
+            text: sign.line.text(),
+        }
     }
 }
 
@@ -157,7 +208,10 @@ fn first_list<'a, T: 'a>(mut lists: impl Iterator<Item = &'a Fact<Vec<T>>>) -> &
 
 /// Each node once, from the first snapshot that has it.
 fn distinct_hosts<'a>(snapshots: &[&'a Snapshot]) -> Vec<&'a Host> {
-    let mut hosts: Vec<&Host> = snapshots.iter().flat_map(|snapshot| &snapshot.hosts).collect();
+    let mut hosts: Vec<&Host> = snapshots
+        .iter()
+        .flat_map(|snapshot| &snapshot.hosts)
+        .collect();
     hosts.sort_by_cached_key(|host| (&host.name, host.own_id()));
     hosts.dedup_by_key(|host| (host.name.clone(), host.own_id()));
     hosts
@@ -165,20 +219,34 @@ fn distinct_hosts<'a>(snapshots: &[&'a Snapshot]) -> Vec<&'a Host> {
 
 fn leader_ahead_ms(nodes: &[Node], histories: &[NodeHistory<'_>]) -> Option<i64> {
     let leader = nodes.iter().find(|node| node.is_leader())?;
-    histories.iter().find(|history| history.name == leader.name.as_str())?.ahead_ms
+    histories
+        .iter()
+        .find(|history| history.name == leader.name.as_str())?
+        .ahead_ms
 }
 
 /// A node dates the events of its containers, and the leader all others.
 fn merged_events(histories: &[NodeHistory<'_>], leader_ahead_ms: Option<i64>) -> Vec<Event> {
     let mut events = Vec::new();
     for history in histories {
-        let Some(recorded) = history.host.events.peek() else { continue };
+        let Some(recorded) = history.host.events.peek() else {
+            continue;
+        };
         for event in &recorded.events {
-            let ahead_ms = if event.kind == "container" { history.ahead_ms } else { leader_ahead_ms };
-            events.push(Event { at: corrected(event.at, ahead_ms), ..event.clone() });
+            let ahead_ms = if event.kind == "container" {
+                history.ahead_ms
+            } else {
+                leader_ahead_ms
+            };
+            events.push(Event {
+                at: corrected(event.at, ahead_ms),
+                ..event.clone()
+            });
         }
     }
-    events.sort_by(|one, other| (one.at, &one.id, &one.changes).cmp(&(other.at, &other.id, &other.changes)));
+    events.sort_by(|one, other| {
+        (one.at, &one.id, &one.changes).cmp(&(other.at, &other.id, &other.changes))
+    });
     events.dedup();
     events
 }
@@ -194,7 +262,10 @@ fn names(hosts: &[&Host], nodes: &[Node], services: &[Service]) -> BTreeMap<Stri
             names.insert(addr.to_string(), host.name.to_string());
         }
         for container in host.containers.items() {
-            names.insert(container.service.to_string(), container.service_name.clone());
+            names.insert(
+                container.service.to_string(),
+                container.service_name.clone(),
+            );
         }
     }
     for node in nodes {

@@ -68,7 +68,12 @@ pub(super) fn of(log: &Log, corrected: impl Fn(Timestamp) -> Timestamp) -> Vec<S
     let signs = log.lines.iter().filter_map(|line| {
         last = line.at.or(last);
         let (kind, value) = meaning(line.program, &line.message)?;
-        Some(Sign { at: corrected(last?), kind, value, line })
+        Some(Sign {
+            at: corrected(last?),
+            kind,
+            value,
+            line,
+        })
     });
     signs.collect()
 }
@@ -76,8 +81,10 @@ pub(super) fn of(log: &Log, corrected: impl Fn(Timestamp) -> Timestamp) -> Vec<S
 /// Keeps the newest signs, and the lines that date a silence of dockerd: the first, the last, and those beside a sign.
 pub(super) fn thin_out(lines: &mut Vec<Line>) {
     const MAX_LINES: usize = 1000;
-    let is_sign: Vec<bool> =
-        lines.iter().map(|line| Row::first(rows_of(line.program), &line.message).is_some()).collect();
+    let is_sign: Vec<bool> = lines
+        .iter()
+        .map(|line| Row::first(rows_of(line.program), &line.message).is_some())
+        .collect();
     let mut keeps = (0..lines.len()).map(|at| {
         let is_edge = at == 0 || at + 1 == is_sign.len();
         is_edge || is_sign[at.saturating_sub(1)..].iter().take(3).any(|it| *it)
@@ -89,8 +96,15 @@ pub(super) fn thin_out(lines: &mut Vec<Line>) {
 
 fn meaning(program: Program, message: &str) -> Option<(SignKind, &str)> {
     let row = Row::first(rows_of(program), message)?;
-    let value = || row.patterns.iter().find_map(|pattern| pattern.value("value", message));
-    Some((row.kind?, row.cause.as_deref().or_else(value).unwrap_or_default()))
+    let value = || {
+        row.patterns
+            .iter()
+            .find_map(|pattern| pattern.value("value", message))
+    };
+    Some((
+        row.kind?,
+        row.cause.as_deref().or_else(value).unwrap_or_default(),
+    ))
 }
 
 #[cfg(test)]
@@ -100,13 +114,17 @@ mod tests {
     #[test]
     fn each_sample_is_collected_and_gives_its_kind_and_value() {
         let mut values = Vec::new();
-        for (program, tag) in
-            [(Program::Engine, "dockerd"), (Program::Kernel, "kernel"), (Program::Systemd, "systemd")]
-        {
+        for (program, tag) in [
+            (Program::Engine, "dockerd"),
+            (Program::Kernel, "kernel"),
+            (Program::Systemd, "systemd"),
+        ] {
             for row in rows_of(program) {
                 for sample in &row.samples {
                     assert!(
-                        swarm_facts::parse::log::is_relevant(&format!("Aug  2 10:11:12 h {tag}: {sample}")),
+                        swarm_facts::parse::log::is_relevant(&format!(
+                            "Aug  2 10:11:12 h {tag}: {sample}"
+                        )),
                         "{sample}"
                     );
                     let (kind, value) = meaning(program, sample).unwrap();

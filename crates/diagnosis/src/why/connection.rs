@@ -13,14 +13,20 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     pub(super) fn client_service(&self, name: &str) -> Option<&'v ClientService<'a>> {
         self.client_services.iter().find(|client_service| {
             client_service.name == name
-                || client_service.container.is_some_and(|(client, _)| client.name == name)
+                || client_service
+                    .container
+                    .is_some_and(|(client, _)| client.name == name)
         })
     }
 
     pub(super) fn runs_here(&mut self, client_service: &ClientService<'a>) {
         if !self.runs(client_service.name) {
             // Without the list of services, one container does not show that its service has all its tasks.
-            let part = if client_service.is_plain() { "" } else { "a container of " };
+            let part = if client_service.is_plain() {
+                ""
+            } else {
+                "a container of "
+            };
             self.show(
                 format!("{part}{} runs", client_service.name),
                 workload::container_runs(client_service, self.ctx),
@@ -28,8 +34,14 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         }
     }
 
-    pub(super) fn connection(&mut self, client: &str, host: &str, port: Option<u16>) -> Result<(), Unknown> {
-        let Some(client_service) = client_service_meant(client, self.client_services, self.ctx) else {
+    pub(super) fn connection(
+        &mut self,
+        client: &str,
+        host: &str,
+        port: Option<u16>,
+    ) -> Result<(), Unknown> {
+        let Some(client_service) = client_service_meant(client, self.client_services, self.ctx)
+        else {
             // A service that is scaled to 0 connects to nothing.
             self.name(client)?;
             self.unprobed(
@@ -53,7 +65,9 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         port: Option<u16>,
     ) -> Option<(&'v Vital, &'v Connection)> {
         let same = self.vitals.connections().filter(|(_, to)| {
-            to.client == client && to.host.eq_ignore_ascii_case(host) && (to.port == port || port.is_none())
+            to.client == client
+                && to.host.eq_ignore_ascii_case(host)
+                && (to.port == port || port.is_none())
         });
         same.max_by_key(|(vital, to)| (vital.state() == State::Broken, to.port.is_some()))
     }
@@ -70,12 +84,17 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 self.show_hop(vital, hop);
             }
         }
-        self.answer.elsewhere.extend(vital.elsewhere.iter().cloned());
+        self.answer
+            .elsewhere
+            .extend(vital.elsewhere.iter().cloned());
         match self.relate_to_path(vital, to) {
             _ if self.has_broken_hop() => {}
-            Some(finding) => {
-                self.show_finding(words::of_vital(&vital.part), Condition::Reach, client, finding)
-            }
+            Some(finding) => self.show_finding(
+                words::of_vital(&vital.part),
+                Condition::Reach,
+                client,
+                finding,
+            ),
             None if vital.failed_hops().next().is_some() || vital.state() == State::Broken => {
                 self.show_vital(vital)
             }
@@ -95,7 +114,9 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         if let Some(finding) = self.model.found.iter().find(is_of_mtu) {
             self.show(
                 "large packets pass",
-                self.model.reported_by(finding, Condition::PathMtu, here.clone()).in_doubt(),
+                self.model
+                    .reported_by(finding, Condition::PathMtu, here.clone())
+                    .in_doubt(),
             );
             self.answer.related.push(finding.clone());
         }
@@ -103,14 +124,22 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 
     /// One hop for each host that the client is known to need.
     pub(super) fn dependencies(&mut self, client: &str) {
-        for (vital, to) in self.vitals.connections().filter(|(_, to)| to.client == client) {
+        for (vital, to) in self
+            .vitals
+            .connections()
+            .filter(|(_, to)| to.client == client)
+        {
             let finding = self.relate_to_path(vital, to);
-            let resolved =
-                vital.hops().find(|hop| hop.condition == Condition::Name && hop.state == State::Holds);
+            let resolved = vital
+                .hops()
+                .find(|hop| hop.condition == Condition::Name && hop.state == State::Holds);
             match (finding, resolved) {
-                (Some(finding), _) => {
-                    self.show_finding(words::of_vital(&vital.part), Condition::Reach, client, finding)
-                }
+                (Some(finding), _) => self.show_finding(
+                    words::of_vital(&vital.part),
+                    Condition::Reach,
+                    client,
+                    finding,
+                ),
                 _ if vital.is_unused && vital.state() != State::Broken => {}
                 // Without a port there was nothing to connect to.
                 (None, Some(hop))
@@ -125,14 +154,19 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 
     /// Notes the findings about a connection, or about the server at which it breaks; returns the worst.
     pub(super) fn relate_to_path(&mut self, vital: &Vital, to: &Connection) -> Option<&'v Finding> {
-        let (ends, server) = ((to.client.clone(), to.target.clone()), Subject::workload(&to.server));
+        let (ends, server) = (
+            (to.client.clone(), to.target.clone()),
+            Subject::workload(&to.server),
+        );
         let has_failed = vital.failed_hops().next().is_some() || vital.state() == State::Broken;
         self.relate(|finding| {
             let is_of_route = matches!(vital.part, Part::Route(_))
                 && (finding.shows(Condition::Proxy) || finding.shows(Condition::Loaded))
                 && finding.connections.is_empty()
                 && finding.cuts_off(&server);
-            finding.connections.contains(&ends) || is_of_route || has_failed && vital.is_explained_by(finding)
+            finding.connections.contains(&ends)
+                || is_of_route
+                || has_failed && vital.is_explained_by(finding)
         })
     }
 

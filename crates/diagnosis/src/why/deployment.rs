@@ -51,34 +51,49 @@ impl Deployment {
     /// If there is none, or no manager answers.
     pub fn find(name: &str, seen: &Examination) -> Result<Self, ExpectedError> {
         let all = seen.snapshot.services.get().map_err(|gap| {
-            ExpectedError::usage(format!("--wait needs a manager's list of services: {}", gap.why))
+            ExpectedError::usage(format!(
+                "--wait needs a manager's list of services: {}",
+                gap.why
+            ))
         })?;
-        let mut own: Vec<&Service> = all.iter().filter(|service| service.stack() == Some(name)).collect();
+        let mut own: Vec<&Service> = all
+            .iter()
+            .filter(|service| service.stack() == Some(name))
+            .collect();
         if own.is_empty() {
             own.extend(CheckContext::new(&seen.snapshot).service_meant(name));
         }
         let Some(newest) = own.iter().map(|service| changed_at(service)).max() else {
             let hint = hint(
                 name,
-                all.iter().flat_map(|service| service.stack().into_iter().chain([service.name.as_str()])),
+                all.iter()
+                    .flat_map(|service| service.stack().into_iter().chain([service.name.as_str()])),
             );
-            return Err(ExpectedError::usage(format!("there is no stack or service {name:?}{hint}")));
+            return Err(ExpectedError::usage(format!(
+                "there is no stack or service {name:?}{hint}"
+            )));
         };
         let is_old = |service: &&Service| {
-            newest.zip(service.updated).is_some_and(|(newest, own)| newest.duration_since(own) > LEFT_OVER)
+            newest
+                .zip(service.updated)
+                .is_some_and(|(newest, own)| newest.duration_since(own) > LEFT_OVER)
         };
         let (old, new): (Vec<&Service>, Vec<&Service>) = own.into_iter().partition(is_old);
         Ok(Self {
             name: name.to_owned(),
             services: new.into_iter().map(|service| service.id.clone()).collect(),
-            left_over: old.into_iter().map(|service| service.name.clone()).collect(),
+            left_over: old
+                .into_iter()
+                .map(|service| service.name.clone())
+                .collect(),
         })
     }
 
     /// Whether a finding keeps one of the services from answering. A proxy is not to blame for the backends of other deployments.
     fn is_failed_by(&self, finding: &Finding, service: &Service, ctx: &CheckContext<'_>) -> bool {
         use Condition::{
-            AppCluster, Entrance, Listening, Loaded, Name, Proxy, Published, Reach, Request, Serving, Working,
+            AppCluster, Entrance, Listening, Loaded, Name, Proxy, Published, Reach, Request,
+            Serving, Working,
         };
         let is_foreign = |backend: &Subject| match backend {
             Subject::Service(name) => ctx
@@ -87,10 +102,17 @@ impl Deployment {
             _ => false,
         };
         // A missing network or a wrong port may just as well be the proxy's own mistake.
-        let is_at_fault =
-            |backend: &Subject| finding.places().chain(&finding.needs).any(|place| place == backend);
+        let is_at_fault = |backend: &Subject| {
+            finding
+                .places()
+                .chain(&finding.needs)
+                .any(|place| place == backend)
+        };
         let is_of_others = !finding.leads_to.is_empty()
-            && finding.leads_to.iter().all(|backend| is_foreign(backend) && is_at_fault(backend));
+            && finding
+                .leads_to
+                .iter()
+                .all(|backend| is_foreign(backend) && is_at_fault(backend));
         let subject = Subject::from(service);
         let cannot_be_found = finding.role.explains.contains(&Name) && is_at_fault(&subject);
         finding.severity == Severity::Error
@@ -98,8 +120,8 @@ impl Deployment {
                 || finding.leads_to.contains(&subject)
                 || finding.subject == subject && !is_of_others)
             && finding.breaks_any(&[
-                AppCluster, Entrance, Listening, Loaded, Name, Proxy, Published, Reach, Request, Serving,
-                Working,
+                AppCluster, Entrance, Listening, Loaded, Name, Proxy, Published, Reach, Request,
+                Serving, Working,
             ])
     }
 
@@ -116,8 +138,14 @@ impl Deployment {
             .any(|shown| finding.shows(shown));
         let listens_elsewhere = finding.rests_on.contains(&Condition::Published);
         finding.shows(Condition::Reach)
-            && finding.needs.as_ref().is_some_and(|needed| *needed != finding.subject)
-            || is_of_connection && !listens_elsewhere && newest.is_some() && ctx.age_of(newest) < SWITCH_GRACE
+            && finding
+                .needs
+                .as_ref()
+                .is_some_and(|needed| *needed != finding.subject)
+            || is_of_connection
+                && !listens_elsewhere
+                && newest.is_some()
+                && ctx.age_of(newest) < SWITCH_GRACE
     }
 
     /// What decides about one service now.
@@ -127,9 +155,22 @@ impl Deployment {
         diagnosis: &'d Diagnosis,
         ctx: &CheckContext<'a>,
     ) -> Option<Standing<'d>> {
-        let (name, model) = (service.name.as_str(), Model { ctx, observed: &[], found: &[] });
+        let (name, model) = (
+            service.name.as_str(),
+            Model {
+                ctx,
+                observed: &[],
+                found: &[],
+            },
+        );
         let own = diagnosis.vitals.of_service(name)?;
-        let standing = |seen, is_final| Some(Standing { seen, is_final, error: None });
+        let standing = |seen, is_final| {
+            Some(Standing {
+                seen,
+                is_final,
+                error: None,
+            })
+        };
         if let Some(rollback) = rolled_back(service, ctx) {
             return standing(rollback, true);
         }
@@ -139,12 +180,23 @@ impl Deployment {
                 ctx.state_of(service).phase,
                 Phase::Failed(Failure::Exiting(_)) | Phase::AfterCrash | Phase::Starting
             );
-            let waits = is_exiting && self.others(service, ctx).any(|other| is_starting(other, diagnosis));
+            let waits = is_exiting
+                && self
+                    .others(service, ctx)
+                    .any(|other| is_starting(other, diagnosis));
             return standing(own.observation(), own.health == Health::Broken && !waits);
         }
-        let relied_on = || diagnosis.vitals.iter().filter(|vital| vital.belongs_to(name));
-        let ways: Vec<WayIn<'_>> =
-            service.ports.iter().map(|port| WayIn::new(port.published, Some(name), None, ctx)).collect();
+        let relied_on = || {
+            diagnosis
+                .vitals
+                .iter()
+                .filter(|vital| vital.belongs_to(name))
+        };
+        let ways: Vec<WayIn<'_>> = service
+            .ports
+            .iter()
+            .map(|port| WayIn::new(port.published, Some(name), None, ctx))
+            .collect();
         let is_fatal = |finding: &&Finding| {
             let is_on_way = || {
                 ways.iter().any(|way| way.is_blocked_by(finding))
@@ -154,11 +206,15 @@ impl Deployment {
                             && vital.is_explained_by(finding)
                     })
             };
-            self.is_failed_by(finding, service, ctx) || finding.severity == Severity::Error && is_on_way()
+            self.is_failed_by(finding, service, ctx)
+                || finding.severity == Severity::Error && is_on_way()
         };
         if let Some(error) = diagnosis.all_findings().find(is_fatal) {
-            let may_recover = relied_on().any(|vital| vital.may_recover && vital.is_explained_by(error));
-            let is_early = self.others(service, ctx).any(|other| is_starting(other, diagnosis));
+            let may_recover =
+                relied_on().any(|vital| vital.may_recover && vital.is_explained_by(error));
+            let is_early = self
+                .others(service, ctx)
+                .any(|other| is_starting(other, diagnosis));
             let seen = model.reported_by(error, Condition::Progress, service.into());
             return Some(Standing {
                 seen,
@@ -173,44 +229,77 @@ impl Deployment {
         {
             Some(reason) => standing(unseen(Condition::Progress, name, reason, ctx), false),
             // A program that has ended by itself may be a migration.
-            None if ctx.state_of(service).phase == Phase::Ended => standing(own.observation(), true),
+            None if ctx.state_of(service).phase == Phase::Ended => {
+                standing(own.observation(), true)
+            }
             None => standing(own.observation(), own.health == Health::Holds),
         }
     }
 
-    fn others<'a>(&self, service: &Service, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Service> {
-        self.services.iter().filter(|id| **id != service.id).filter_map(|id| ctx.service(id))
+    fn others<'a>(
+        &self,
+        service: &Service,
+        ctx: &CheckContext<'a>,
+    ) -> impl Iterator<Item = &'a Service> {
+        self.services
+            .iter()
+            .filter(|id| **id != service.id)
+            .filter_map(|id| ctx.service(id))
     }
 
     /// Where it stands now, and whether waiting could change that.
     pub fn verdict(&self, seen: &Examination) -> Progress {
         let (ctx, diagnosis) = (CheckContext::new(&seen.snapshot), &seen.diagnosis);
-        let listed =
-            seen.snapshot.services.items().iter().filter(|service| self.services.contains(&service.id));
-        let standings: Vec<(&Service, Standing<'_>)> =
-            listed.filter_map(|service| Some((service, self.standing(service, diagnosis, &ctx)?))).collect();
+        let listed = seen
+            .snapshot
+            .services
+            .items()
+            .iter()
+            .filter(|service| self.services.contains(&service.id));
+        let standings: Vec<(&Service, Standing<'_>)> = listed
+            .filter_map(|service| Some((service, self.standing(service, diagnosis, &ctx)?)))
+            .collect();
         let withheld = swarm_facts::hidden::withheld_on(&[&seen.snapshot]);
         let hop = |name: &str, seen: &Observation| {
-            Hop::new(name, Observation { evidence: withheld.mask(&seen.evidence), ..seen.clone() })
+            Hop::new(
+                name,
+                Observation {
+                    evidence: withheld.mask(&seen.evidence),
+                    ..seen.clone()
+                },
+            )
         };
-        let mut hops: Vec<Hop> =
-            standings.iter().map(|(service, standing)| hop(&service.name, &standing.seen)).collect();
+        let mut hops: Vec<Hop> = standings
+            .iter()
+            .map(|(service, standing)| hop(&service.name, &standing.seen))
+            .collect();
         let reason = if hops.len() < self.services.len() {
             Some("the managers do not list all of its services".to_owned())
         } else {
             diagnosis.start_of_swarm().map(|gap| gap.why.to_string())
         };
-        hops.extend(
-            reason.map(|reason| hop(&self.name, &unseen(Condition::Progress, &self.name, reason, &ctx))),
-        );
+        hops.extend(reason.map(|reason| {
+            hop(
+                &self.name,
+                &unseen(Condition::Progress, &self.name, reason, &ctx),
+            )
+        }));
 
-        let worst = hops.iter().map(|hop| hop.state).max().filter(|worst| *worst != State::Holds);
-        let has_failed =
-            standings.iter().any(|(_, standing)| standing.is_final && standing.seen.state == State::Broken);
+        let worst = hops
+            .iter()
+            .map(|hop| hop.state)
+            .max()
+            .filter(|worst| *worst != State::Holds);
+        let has_failed = standings
+            .iter()
+            .any(|(_, standing)| standing.is_final && standing.seen.state == State::Broken);
         let is_final = has_failed
-            || hops.len() == standings.len() && standings.iter().all(|(_, standing)| standing.is_final);
+            || hops.len() == standings.len()
+                && standings.iter().all(|(_, standing)| standing.is_final);
         let is_about_worst = |finding: &Finding| {
-            let mut worst_off = standings.iter().filter(|(_, standing)| Some(standing.seen.state) == worst);
+            let mut worst_off = standings
+                .iter()
+                .filter(|(_, standing)| Some(standing.seen.state) == worst);
             worst_off.any(|(service, standing)| {
                 is_about(finding, &service.name) || standing.error == Some(finding)
             })
@@ -222,21 +311,29 @@ impl Deployment {
             .filter(|cause| cause.findings().any(is_about_worst))
             .cloned()
             .collect();
-        let mut notes = Vec::from_iter(
-            (!self.left_over.is_empty())
-                .then(|| format!("Not part of this deployment: {}.", self.left_over.join(", "))),
-        );
+        let mut notes = Vec::from_iter((!self.left_over.is_empty()).then(|| {
+            format!(
+                "Not part of this deployment: {}.",
+                self.left_over.join(", ")
+            )
+        }));
         if worst.is_none()
             && seen.diagnosis.header.other_task_nodes > 0
             && seen.diagnosis.not_examined().next().is_none()
         {
             notes.push(
-                "The tasks on other nodes were not examined from inside; --all-nodes does that.".to_owned(),
+                "The tasks on other nodes were not examined from inside; --all-nodes does that."
+                    .to_owned(),
             );
         }
-        let warning = seen.diagnosis.secrets.warning_for(causes.iter().flat_map(Cause::findings));
+        let warning = seen
+            .diagnosis
+            .secrets
+            .warning_for(causes.iter().flat_map(Cause::findings));
         notes.extend(warning.map(|warning| format!("The {warning}.")));
-        let note = notes.into_iter().reduce(|all, next| format!("{all} {next}"));
+        let note = notes
+            .into_iter()
+            .reduce(|all, next| format!("{all} {next}"));
         let answer = Explanation {
             question: self.name.clone(),
             is_masked: false,
@@ -253,5 +350,8 @@ impl Deployment {
 }
 
 fn is_starting(service: &Service, diagnosis: &Diagnosis) -> bool {
-    diagnosis.vitals.of_service(&service.name).is_some_and(|vital: &Vital| vital.health == Health::Starting)
+    diagnosis
+        .vitals
+        .of_service(&service.name)
+        .is_some_and(|vital: &Vital| vital.health == Health::Starting)
 }

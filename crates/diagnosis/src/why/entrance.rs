@@ -24,9 +24,13 @@ impl<'v> AnswerBuilder<'_, 'v> {
     /// Returns the name of the workload behind the port.
     pub(super) fn port(&mut self, number: u16) -> Option<&'v str> {
         // A number that is published for several protocols stands for its TCP port.
-        let published = self.vitals.ports().filter(|(_, _, port)| port.port == number);
+        let published = self
+            .vitals
+            .ports()
+            .filter(|(_, _, port)| port.port == number);
         let is_plain = |name: &str| self.vitals.of_service(name).is_none();
-        let meant = published.min_by_key(|(_, name, port)| (is_plain(name), port.protocol != Protocol::Tcp));
+        let meant = published
+            .min_by_key(|(_, name, port)| (is_plain(name), port.protocol != Protocol::Tcp));
         let Some((vital, name, port)) = meant else {
             self.unpublished(number);
             return None;
@@ -66,36 +70,50 @@ impl<'v> AnswerBuilder<'_, 'v> {
     /// The hops from the nodes to the listener.
     pub(super) fn behind_published_port(&mut self, vital: &Vital) {
         for hop in vital.hops() {
-            let is_balancer =
-                !matches!(hop.condition, Condition::Settings | Condition::Entrance | Condition::Published);
+            let is_balancer = !matches!(
+                hop.condition,
+                Condition::Settings | Condition::Entrance | Condition::Published
+            );
             if is_balancer {
                 self.show_hop(vital, hop);
             }
         }
-        for hop in vital.failed_hops().filter(|hop| hop.condition == Condition::Mesh) {
+        for hop in vital
+            .failed_hops()
+            .filter(|hop| hop.condition == Condition::Mesh)
+        {
             self.broken_overlay_from(&hop.vantage);
         }
         self.on_nodes(vital, hops_about(vital, Condition::Entrance).collect());
         for listener in hops_about(vital, Condition::Published).filter(|hop| hop.object.is_some()) {
             self.show_hop(vital, listener);
         }
-        self.answer.elsewhere.extend(vital.elsewhere.iter().cloned());
+        self.answer
+            .elsewhere
+            .extend(vital.elsewhere.iter().cloned());
         self.findings_of_port(vital);
     }
 
     /// Relates the findings about a port. An error that no hop shows gets a hop of its own.
     fn findings_of_port(&mut self, vital: &Vital) {
-        let Part::Port { port, .. } = vital.part else { return };
-        let has_failed =
-            vital.failed_hops().next().is_some() && !vital.is_unused || vital.health == Health::Broken;
+        let Part::Port { port, .. } = vital.part else {
+            return;
+        };
+        let has_failed = vital.failed_hops().next().is_some() && !vital.is_unused
+            || vital.health == Health::Broken;
         let finding = self.relate(|finding| {
-            let is_own = finding.subject == vital.part.subject() && finding.shows(Condition::Published);
+            let is_own =
+                finding.subject == vital.part.subject() && finding.shows(Condition::Published);
             is_own && (finding.flows.is_empty() || finding.flows.contains(&port))
                 || has_failed && vital.is_explained_by(finding)
         });
-        match finding.filter(|finding| finding.severity == Severity::Error && !self.has_broken_hop()) {
+        match finding
+            .filter(|finding| finding.severity == Severity::Error && !self.has_broken_hop())
+        {
             Some(error) => {
-                let seen = self.model.reported_by(error, Condition::Published, vital.part.subject());
+                let seen =
+                    self.model
+                        .reported_by(error, Condition::Published, vital.part.subject());
                 self.show(words::of_vital(&vital.part), seen);
             }
             None if vital.health == Health::Starting && !has_failed => self.show_vital(vital),
@@ -106,7 +124,11 @@ impl<'v> AnswerBuilder<'_, 'v> {
     /// Shows why the mesh of a node does not reach the tasks on others.
     fn broken_overlay_from(&mut self, node: &NodeName) {
         let is_own = |link: &Vital| matches!(&link.part, Part::Link { from, channel: Channel::Overlay, .. } if from == node);
-        if let Some(link) = self.vitals.iter().find(|link| is_own(link) && link.state() == State::Broken) {
+        if let Some(link) = self
+            .vitals
+            .iter()
+            .find(|link| is_own(link) && link.state() == State::Broken)
+        {
             self.show_vital(link);
             self.relate(|finding| link.is_explained_by(finding));
         }
@@ -114,11 +136,19 @@ impl<'v> AnswerBuilder<'_, 'v> {
 
     /// One hop for the probes of all nodes.
     fn on_nodes(&mut self, vital: &Vital, mut probes: Vec<Observation>) {
-        let Some(worst) = probes.iter().map(|probe| probe.state).max() else { return };
+        let Some(worst) = probes.iter().map(|probe| probe.state).max() else {
+            return;
+        };
         probes.retain(|probe| probe.state == worst);
         let nodes: Vec<&Subject> = probes.iter().map(|probe| &probe.subject).collect();
-        let place = if nodes.len() > 3 { counted(nodes.len(), "node") } else { join_names(&nodes) };
-        let Some(mut hop) = Hop::summing_up(words::of_hop(&vital.part, &probes[0]), probes) else { return };
+        let place = if nodes.len() > 3 {
+            counted(nodes.len(), "node")
+        } else {
+            join_names(&nodes)
+        };
+        let Some(mut hop) = Hop::summing_up(words::of_hop(&vital.part, &probes[0]), probes) else {
+            return;
+        };
         if worst == State::Holds {
             hop.detail = format!("on {place}");
         }
@@ -126,15 +156,25 @@ impl<'v> AnswerBuilder<'_, 'v> {
     }
 
     /// Adds a hop where a node stops the clients of a port, or may do so.
-    pub(super) fn way_from_outside(&mut self, port: u16, workload: Option<&str>, crossed: Option<&NodeName>) {
+    pub(super) fn way_from_outside(
+        &mut self,
+        port: u16,
+        workload: Option<&str>,
+        crossed: Option<&NodeName>,
+    ) {
         let way = WayIn::new(port, workload, crossed, self.ctx);
-        let Some(worst) = self.relate(|finding| way.is_blocked_by(finding)) else { return };
+        let Some(worst) = self.relate(|finding| way.is_blocked_by(finding)) else {
+            return;
+        };
         if !self.has_broken_hop() {
             let subject = workload.map_or(Subject::Cluster, Subject::workload);
             let seen = self.model.reported_by(worst, Condition::Entrance, subject);
             // A fault of the task's own interface may stop only some packets.
             let is_partial = worst.broken().all(|broken| broken == Condition::Egress);
-            let what = statement!("clients reach port {port}", "clients cannot reach port {port}");
+            let what = statement!(
+                "clients reach port {port}",
+                "clients cannot reach port {port}"
+            );
             self.show(what, if is_partial { seen.in_doubt() } else { seen });
         }
     }

@@ -39,9 +39,13 @@ impl Explanation {
     /// Adds an unknown hop for each node that was to be examined and was not.
     pub fn with_missing_nodes(mut self, diagnosis: &Diagnosis) -> Self {
         for (subject, gap) in diagnosis.not_examined() {
-            let observer = Observer { vantage: diagnosis.header.host.clone(), at: diagnosis.header.taken };
+            let observer = Observer {
+                vantage: diagnosis.header.host.clone(),
+                at: diagnosis.header.taken,
+            };
             let seen = observer.reads(Condition::Access, subject.clone(), Err(gap.clone()));
-            self.hops.push(Hop::new(format!("{subject} is examined"), seen));
+            self.hops
+                .push(Hop::new(format!("{subject} is examined"), seen));
             // All nodes were asked already.
             self.elsewhere.clear();
         }
@@ -50,7 +54,11 @@ impl Explanation {
 
     /// The worst state of its hops.
     pub fn state(&self) -> State {
-        self.hops.iter().map(|hop| hop.state).max().unwrap_or(State::Unknown)
+        self.hops
+            .iter()
+            .map(|hop| hop.state)
+            .max()
+            .unwrap_or(State::Unknown)
     }
 
     /// 0 if all holds, 1 if something is broken, 3 if something is unknown.
@@ -74,25 +82,36 @@ pub fn explain(
     diagnosis: &Diagnosis,
 ) -> Result<Explanation, ExpectedError> {
     let question = Question::of(subject, target).map_err(ExpectedError::usage)?;
-    let ctx = CheckContext { interest: question.interest(), ..CheckContext::new(snapshot) };
+    let ctx = CheckContext {
+        interest: question.interest(),
+        ..CheckContext::new(snapshot)
+    };
     let (visit, note) = requests(&question, subject, &ctx);
-    let WhyAnswer { mut hops, related, elsewhere, mut suspect, mut leads, reply } =
-        super::answer(&question, visit.as_ref(), &ctx, diagnosis).map_err(|unknown| {
-            let hint = match unknown.name.parse::<u16>() {
-                Ok(port) => format!("; for a port, write :{port}"),
-                Err(_) if swarm_redaction::is_domain(&unknown.name) => {
-                    format!("; for a site, write https://{}", unknown.name)
-                }
-                Err(_) => hint(&unknown.name, unknown.known.iter().map(String::as_str)),
-            };
-            ExpectedError::usage(format!(
-                "there is no service, stack, container or node {:?}{hint}",
-                unknown.name
-            ))
-        })?;
+    let WhyAnswer {
+        mut hops,
+        related,
+        elsewhere,
+        mut suspect,
+        mut leads,
+        reply,
+    } = super::answer(&question, visit.as_ref(), &ctx, diagnosis).map_err(|unknown| {
+        let hint = match unknown.name.parse::<u16>() {
+            Ok(port) => format!("; for a port, write :{port}"),
+            Err(_) if swarm_redaction::is_domain(&unknown.name) => {
+                format!("; for a site, write https://{}", unknown.name)
+            }
+            Err(_) => hint(&unknown.name, unknown.known.iter().map(String::as_str)),
+        };
+        ExpectedError::usage(format!(
+            "there is no service, stack, container or node {:?}{hint}",
+            unknown.name
+        ))
+    })?;
     let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
-    for text in
-        hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.failure, &mut hop.detail]).chain(&mut leads)
+    for text in hops
+        .iter_mut()
+        .flat_map(|hop| [&mut hop.what, &mut hop.failure, &mut hop.detail])
+        .chain(&mut leads)
     {
         *text = withheld.mask(text);
     }
@@ -100,7 +119,12 @@ pub fn explain(
         observation.evidence = withheld.mask(&observation.evidence);
     }
     let is_on_path = |cause: &&Cause| cause.findings().any(|finding| related.contains(finding));
-    let causes: Vec<Cause> = diagnosis.findings.iter().filter(is_on_path).cloned().collect();
+    let causes: Vec<Cause> = diagnosis
+        .findings
+        .iter()
+        .filter(is_on_path)
+        .cloned()
+        .collect();
     if let Some(Cause { finding, .. }) = causes.first()
         && let Some(name) = finding.unexplained_service()
     {
@@ -110,26 +134,58 @@ pub fn explain(
         Question::Url(url) if url.masked() != url || subject.contains(['@', '#']) => {
             (vec![url.masked().to_string()], url.masked() != url)
         }
-        Question::Connection { client, host, port } => {
-            (vec![client, Dependency::new(&host, port, Origin::Asked).to_string()], false)
-        }
+        Question::Connection { client, host, port } => (
+            vec![
+                client,
+                Dependency::new(&host, port, Origin::Asked).to_string(),
+            ],
+            false,
+        ),
         _ => (vec![subject.to_owned()], false),
     };
-    let question = words.iter().map(|word| swarm_model::shell_quote(word)).collect::<Vec<_>>().join(" ");
-    let warning = diagnosis.secrets.warning_for(causes.iter().flat_map(Cause::findings));
-    let quoted = if leads.is_empty() { None } else { suspect.as_deref() };
+    let question = words
+        .iter()
+        .map(|word| swarm_model::shell_quote(word))
+        .collect::<Vec<_>>()
+        .join(" ");
+    let warning = diagnosis
+        .secrets
+        .warning_for(causes.iter().flat_map(Cause::findings));
+    let quoted = if leads.is_empty() {
+        None
+    } else {
+        suspect.as_deref()
+    };
     let warning = warning.or_else(|| diagnosis.secrets.warning(quoted));
-    let sentences = note.into_iter().chain(warning.map(|warning| format!("The {warning}.")));
+    let sentences = note
+        .into_iter()
+        .chain(warning.map(|warning| format!("The {warning}.")));
     let note = sentences.reduce(|first, second| format!("{first} {second}"));
     let elsewhere = elsewhere.into_iter().collect();
-    Ok(Explanation { question, is_masked, reply, hops, causes, elsewhere, suspect, leads, note }
-        .with_missing_nodes(diagnosis))
+    Ok(Explanation {
+        question,
+        is_masked,
+        reply,
+        hops,
+        causes,
+        elsewhere,
+        suspect,
+        leads,
+        note,
+    }
+    .with_missing_nodes(diagnosis))
 }
 
 /// Earlier releases stored the digest of a URL with its path as it was typed, before percent-encoding.
 fn digest_as_typed(url: &Url, typed: &str) -> Option<String> {
     let path = typed.split('#').next()?.splitn(4, '/').nth(3)?;
-    Some(swarm_os::sha256::of(Url { path: format!("/{path}"), ..url.clone() }.to_string()))
+    Some(swarm_os::sha256::of(
+        Url {
+            path: format!("/{path}"),
+            ..url.clone()
+        }
+        .to_string(),
+    ))
 }
 
 /// The requests that were sent for the question, and a note that says how many.
@@ -141,22 +197,34 @@ fn requests<'a>(
     let url = match question {
         Question::Url(url) => url,
         Question::Port(_) => {
-            return (None, Some("No request was sent. For a web site, ask with its URL.".to_owned()));
+            return (
+                None,
+                Some("No request was sent. For a web site, ask with its URL.".to_owned()),
+            );
         }
         Question::Name(_) | Question::Connection { .. } => return (None, None),
     };
     let digests = Vec::from_iter(
-        digest_as_typed(url, typed).into_iter().chain([swarm_os::sha256::of(url.to_string())]),
+        digest_as_typed(url, typed)
+            .into_iter()
+            .chain([swarm_os::sha256::of(url.to_string())]),
     );
-    if let Some(visit) = visits(ctx).into_iter().find(|visit| digests.contains(&visit.sent.request.digest)) {
+    if let Some(visit) = visits(ctx)
+        .into_iter()
+        .find(|visit| digests.contains(&visit.sent.request.digest))
+    {
         let note = super::request::account(&visit, ctx);
         return (Some(visit), note);
     }
-    let reason = ctx.snapshot.hosts.iter().find_map(|host| match host.request.get().err()?.why {
-        GapReason::NotAsked { .. } => None,
-        GapReason::NotApplicable { reason } => Some(format!(" because {reason}")),
-        why => Some(format!(" ({why})")),
-    });
+    let reason = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find_map(|host| match host.request.get().err()?.why {
+            GapReason::NotAsked { .. } => None,
+            GapReason::NotApplicable { reason } => Some(format!(" because {reason}")),
+            why => Some(format!(" ({why})")),
+        });
     (
         None,
         Some(format!(

@@ -82,7 +82,11 @@ fn answer<'a>(
     diagnosis: &Diagnosis,
 ) -> Result<WhyAnswer, Unknown> {
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
-    let model = Model { ctx, observed: &diagnosis.observed, found: &found };
+    let model = Model {
+        ctx,
+        observed: &diagnosis.observed,
+        found: &found,
+    };
     let client_services = client_services(ctx, |_, _| ());
     let mut builder = AnswerBuilder {
         ctx,
@@ -94,7 +98,9 @@ fn answer<'a>(
     };
     match (question, visit) {
         (Question::Name(name), _) => builder.name(name)?,
-        (Question::Connection { client, host, port }, _) => builder.connection(client, host, *port)?,
+        (Question::Connection { client, host, port }, _) => {
+            builder.connection(client, host, *port)?
+        }
         (Question::Port(port), _) => builder.behind_port(*port),
         (Question::Url(url), None) => builder.url(url),
         (Question::Url(url), Some(visit)) => builder.requested(url, visit),
@@ -102,7 +108,10 @@ fn answer<'a>(
     if builder.answer.related.is_empty()
         && let Question::Name(name) | Question::Connection { client: name, .. } = question
     {
-        builder.suspect(ctx.service_meant(name).map_or(name, |service| &service.name));
+        builder.suspect(
+            ctx.service_meant(name)
+                .map_or(name, |service| &service.name),
+        );
     }
     Ok(builder.answer)
 }
@@ -112,19 +121,29 @@ impl<'v> AnswerBuilder<'_, 'v> {
         self.answer.hops.push(Hop::new(what, seen));
     }
 
-    fn show_all(&mut self, what: impl Into<Statement> + Clone, seen: impl IntoIterator<Item = Observation>) {
-        seen.into_iter().for_each(|seen| self.show(what.clone(), seen));
+    fn show_all(
+        &mut self,
+        what: impl Into<Statement> + Clone,
+        seen: impl IntoIterator<Item = Observation>,
+    ) {
+        seen.into_iter()
+            .for_each(|seen| self.show(what.clone(), seen));
     }
 
     /// Shows a vital as one hop.
     fn show_vital(&mut self, vital: &Vital) {
-        self.answer.elsewhere.extend(vital.elsewhere.iter().cloned());
+        self.answer
+            .elsewhere
+            .extend(vital.elsewhere.iter().cloned());
         self.show(words::of_vital(&vital.part), vital.observation());
     }
 
     /// Shows one hop of a vital. A finding about that load balancer says more than its table does.
     fn show_hop(&mut self, vital: &Vital, hop: Observation) {
-        let (what, node) = (words::of_hop(&vital.part, &hop), Subject::Node(hop.vantage.clone()));
+        let (what, node) = (
+            words::of_hop(&vital.part, &hop),
+            Subject::Node(hop.vantage.clone()),
+        );
         let network = if hop.condition == Condition::Backends {
             hop.object.clone().map(Subject::Network)
         } else {
@@ -132,8 +151,10 @@ impl<'v> AnswerBuilder<'_, 'v> {
         };
         let finding = network.and_then(|network| {
             self.relate(|finding| {
-                let mut networks =
-                    finding.places().filter(|place| matches!(place, Subject::Network(_))).peekable();
+                let mut networks = finding
+                    .places()
+                    .filter(|place| matches!(place, Subject::Network(_)))
+                    .peekable();
                 let is_there = finding.shows_on(&node)
                     && (networks.peek().is_none() || networks.any(|own| *own == network));
                 let is_of_service = finding.places().any(|place| *place == hop.subject);
@@ -144,14 +165,25 @@ impl<'v> AnswerBuilder<'_, 'v> {
         });
         self.show(
             what,
-            finding
-                .map_or(hop.clone(), |finding| self.model.reported_by(finding, hop.condition, hop.subject)),
+            finding.map_or(hop.clone(), |finding| {
+                self.model.reported_by(finding, hop.condition, hop.subject)
+            }),
         );
     }
 
     /// Shows what a finding says about a workload.
-    fn show_finding(&mut self, what: Statement, condition: Condition, workload: &str, finding: &Finding) {
-        self.show(what, self.model.reported_by(finding, condition, Subject::workload(workload)));
+    fn show_finding(
+        &mut self,
+        what: Statement,
+        condition: Condition,
+        workload: &str,
+        finding: &Finding,
+    ) {
+        self.show(
+            what,
+            self.model
+                .reported_by(finding, condition, Subject::workload(workload)),
+        );
     }
 
     /// Names the workload to look at next, where nothing was found to be broken.
@@ -163,40 +195,59 @@ impl<'v> AnswerBuilder<'_, 'v> {
     }
 
     fn has_broken_hop(&self) -> bool {
-        self.answer.hops.iter().any(|hop| hop.state == State::Broken)
+        self.answer
+            .hops
+            .iter()
+            .any(|hop| hop.state == State::Broken)
     }
 
     /// Notes the warnings and errors that fit, and returns the worst.
     fn relate(&mut self, fits: impl Fn(&Finding) -> bool) -> Option<&'v Finding> {
-        let related =
-            self.model.found.iter().filter(|finding| finding.severity > Severity::Info && fits(finding));
+        let related = self
+            .model
+            .found
+            .iter()
+            .filter(|finding| finding.severity > Severity::Info && fits(finding));
         self.answer.related.extend(related.clone().cloned());
         related.rev().max_by_key(|finding| finding.severity)
     }
 
     /// Shows what the model knows as a hop. Where it knows nothing, there is no hop.
     fn present(&mut self, what: Statement, evaluation: Evaluation<'_>) {
-        self.answer.related.extend(evaluation.findings.into_iter().cloned());
-        self.answer.hops.extend(Hop::summing_up(what, evaluation.deciding));
+        self.answer
+            .related
+            .extend(evaluation.findings.into_iter().cloned());
+        self.answer
+            .hops
+            .extend(Hop::summing_up(what, evaluation.deciding));
     }
 
     /// A service, a container, a stack or a node.
     fn name(&mut self, name: &str) -> Result<(), Unknown> {
         let (ctx, snapshot) = (self.ctx, self.ctx.snapshot);
-        let services = snapshot.services.get().map(|all| all.as_slice()).unwrap_or_default();
+        let services = snapshot
+            .services
+            .get()
+            .map(|all| all.as_slice())
+            .unwrap_or_default();
         let nodes = snapshot.nodes.items().iter().map(|node| &node.name);
         let mut nodes = nodes.chain(snapshot.hosts.iter().map(|host| &host.name));
         if let Some(service) = ctx.services_called(name).find(|it| it.name == name) {
             self.service(service);
         } else if let Some(client_service) = self.client_service(name) {
             self.runs_here(client_service);
-            let published = self.vitals.ports().filter(|(_, owner, _)| *owner == client_service.name);
+            let published = self
+                .vitals
+                .ports()
+                .filter(|(_, owner, _)| *owner == client_service.name);
             for (vital, ..) in published.filter(|(vital, ..)| vital.state() == State::Broken) {
                 self.behind_published_port(vital);
             }
             self.workload(
                 client_service.name,
-                client_service.container.map_or(&[], |(client, _)| &client.listeners),
+                client_service
+                    .container
+                    .map_or(&[], |(client, _)| &client.listeners),
             );
         } else if let Some(stopped) = workload::container_stopped(name, ctx) {
             self.show(format!("{name} runs"), stopped);
@@ -211,7 +262,11 @@ impl<'v> AnswerBuilder<'_, 'v> {
         } else if let Some(service) = ctx.service_meant(name) {
             self.service(service);
         } else if snapshot.services.peek().is_some()
-            && self.model.found.iter().any(|finding| finding.subject == Subject::workload(name))
+            && self
+                .model
+                .found
+                .iter()
+                .any(|finding| finding.subject == Subject::workload(name))
         {
             // A container that is gone.
             self.other_errors(name);
@@ -228,23 +283,37 @@ impl<'v> AnswerBuilder<'_, 'v> {
             Ok(services) => services,
             Err(gap) => {
                 let reason = format!("not on this node; the list of services: {}", gap.why);
-                self.show(words::runs(name), workload::unseen(Condition::Replicas, name, reason, self.ctx));
-                let managers = self.model.evaluate(&[Condition::Engine, Condition::Quorum], &|_| true);
+                self.show(
+                    words::runs(name),
+                    workload::unseen(Condition::Replicas, name, reason, self.ctx),
+                );
+                let managers = self
+                    .model
+                    .evaluate(&[Condition::Engine, Condition::Quorum], &|_| true);
                 // That this node's own engine answers shows nothing about the managers.
                 if managers.state() != State::Holds {
-                    self.present(statement!("the managers answer", "the managers do not answer"), managers);
+                    self.present(
+                        statement!("the managers answer", "the managers do not answer"),
+                        managers,
+                    );
                 }
                 self.other_errors(name);
                 return Ok(());
             }
         };
-        let of_services =
-            services.iter().flat_map(|service| service.stack().into_iter().chain([service.name.as_str()]));
+        let of_services = services
+            .iter()
+            .flat_map(|service| service.stack().into_iter().chain([service.name.as_str()]));
         let of_nodes = snapshot.nodes.items().iter().map(|node| node.name.as_str());
-        let all = of_services
-            .chain(of_nodes)
-            .chain(self.client_services.iter().map(|client_service| client_service.name));
-        Err(Unknown { name: name.to_owned(), known: all.map(str::to_owned).collect() })
+        let all = of_services.chain(of_nodes).chain(
+            self.client_services
+                .iter()
+                .map(|client_service| client_service.name),
+        );
+        Err(Unknown {
+            name: name.to_owned(),
+            known: all.map(str::to_owned).collect(),
+        })
     }
 }
 

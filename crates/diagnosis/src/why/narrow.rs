@@ -17,20 +17,28 @@ impl Explanation {
             origin: format!("why {}", self.question),
         };
         let broken = self.hops.iter().find(|hop| hop.state == State::Broken);
-        diagnosis.findings = if broken.is_some() { self.causes.clone() } else { Vec::new() };
+        diagnosis.findings = if broken.is_some() {
+            self.causes.clone()
+        } else {
+            Vec::new()
+        };
         // What is only a warning for the swarm, such as a rollback, is an error for the question that it fails.
         if let Some(first) = diagnosis.findings.first_mut() {
             first.finding.severity = Severity::Error;
         }
         let mut verdicts = std::mem::take(&mut diagnosis.verdicts);
         verdicts.retain_mut(|verdict| {
-            let own = diagnosis.all_findings().filter(|finding| finding.check == verdict.check);
+            let own = diagnosis
+                .all_findings()
+                .filter(|finding| finding.check == verdict.check);
             let worst = own.map(|finding| finding.severity).max();
             verdict.unknown.clear();
             worst.map(|worst| verdict.status = worst.into()).is_some()
         });
         for hop in self.hops.iter().filter(|hop| hop.state != State::Broken) {
-            let why = GapReason::Undecidable { what: hop.detail.clone() };
+            let why = GapReason::Undecidable {
+                what: hop.detail.clone(),
+            };
             let is_open = hop.state == State::Unknown && self.state() == State::Unknown;
             verdicts.push(Verdict {
                 check: format!("why/{}", hop.what).into(),
@@ -41,9 +49,15 @@ impl Explanation {
                     _ if is_open => Status::Unknown,
                     _ => Status::Skipped,
                 },
-                unknown: Vec::from_iter(
-                    is_open.then(|| (Subject::Cluster, Gap { source: source.clone(), why })),
-                ),
+                unknown: Vec::from_iter(is_open.then(|| {
+                    (
+                        Subject::Cluster,
+                        Gap {
+                            source: source.clone(),
+                            why,
+                        },
+                    )
+                })),
                 took: Duration::ZERO,
             });
         }
@@ -55,7 +69,10 @@ impl Explanation {
             out.report(
                 Subject::Cluster,
                 format!("{}: {}", hop.what, hop.detail),
-                Evidence::Value { source, shown: hop.detail.clone() },
+                Evidence::Value {
+                    source,
+                    shown: hop.detail.clone(),
+                },
             );
             diagnosis.add_first(out, policy);
         }

@@ -10,20 +10,43 @@ use swarm_model::{Condition, Severity, Subject};
 const LAYERS: [(Layer, &str, &str); 5] = [
     (Layer::Host, "the host is healthy", "the host has a fault"),
     (Layer::Engine, "its engine runs", "its engine has a fault"),
-    (Layer::Underlay, "the swarm ports are reachable", "a path to another node is broken"),
-    (Layer::Control, "it takes part in the swarm", "its link to the swarm is broken"),
-    (Layer::Data, "its overlay networks work", "its overlay networks are broken"),
+    (
+        Layer::Underlay,
+        "the swarm ports are reachable",
+        "a path to another node is broken",
+    ),
+    (
+        Layer::Control,
+        "it takes part in the swarm",
+        "its link to the swarm is broken",
+    ),
+    (
+        Layer::Data,
+        "its overlay networks work",
+        "its overlay networks are broken",
+    ),
 ];
 
 impl AnswerBuilder<'_, '_> {
     pub(super) fn node(&mut self, node: &NodeName) {
-        let is_examined = self.ctx.snapshot.hosts.iter().any(|host| host.name == *node);
-        let errors = self.model.found.iter().filter(|finding| finding.severity == Severity::Error);
+        let is_examined = self
+            .ctx
+            .snapshot
+            .hosts
+            .iter()
+            .any(|host| host.name == *node);
+        let errors = self
+            .model
+            .found
+            .iter()
+            .filter(|finding| finding.severity == Severity::Error);
         let failing: Vec<&Subject> = errors.map(|finding| &finding.subject).collect();
         let subject = Subject::Node(node.clone());
         let is_asked = |place: &Subject| match place {
             // What this node sees of a failing one is about that one.
-            Subject::Link { from, to } if from == node => !failing.contains(&&Subject::Node(to.clone())),
+            Subject::Link { from, to } if from == node => {
+                !failing.contains(&&Subject::Node(to.clone()))
+            }
             _ => place.overlaps(&subject),
         };
         let observer = Observer::of_swarm(self.ctx.snapshot);
@@ -31,7 +54,9 @@ impl AnswerBuilder<'_, '_> {
             let what = statement!("{holds}", "{fails}");
             let mut conditions = Condition::ALL.to_vec();
             // A firewall rule shows at the port that it closes.
-            conditions.retain(|condition| condition.layer() == layer && *condition != Condition::Firewall);
+            conditions.retain(|condition| {
+                condition.layer() == layer && *condition != Condition::Firewall
+            });
             let evaluation = self.model.evaluate(&conditions, &is_asked);
             if evaluation.deciding.is_empty() && !is_examined {
                 self.show(what.clone(), observer.misses_node(conditions[0], node));
@@ -39,15 +64,20 @@ impl AnswerBuilder<'_, '_> {
             self.present(what, evaluation);
         }
         // An error that none of these layers shows, such as tasks that do not start here.
-        let error = self.relate(|found| found.severity == Severity::Error && found.subject == subject);
+        let error =
+            self.relate(|found| found.severity == Severity::Error && found.subject == subject);
         if let Some(error) = error
             && !self.has_broken_hop()
         {
-            let seen = self.model.reported_by(error, Condition::Containers, subject.clone());
+            let seen = self
+                .model
+                .reported_by(error, Condition::Containers, subject.clone());
             self.show(statement!("{node} works", "{node} has an error"), seen);
         }
-        let vital =
-            self.vitals.get(&Part::Node(node.clone())).filter(|vital| vital.health > Health::NotTried);
+        let vital = self
+            .vitals
+            .get(&Part::Node(node.clone()))
+            .filter(|vital| vital.health > Health::NotTried);
         if let Some(vital) = vital
             && !self.has_broken_hop()
         {

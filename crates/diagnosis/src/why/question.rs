@@ -31,30 +31,45 @@ impl Question {
     /// If the words have none of these forms.
     pub fn of(first: &str, second: Option<&str>) -> Result<Self, String> {
         if let Some(second) = second {
-            let (host, port) =
-                typed_address(second).ok_or("the target is no address; write NAME:PORT, such as db:5432")?;
-            return Ok(Self::Connection { client: first.to_owned(), host, port });
+            let (host, port) = typed_address(second)
+                .ok_or("the target is no address; write NAME:PORT, such as db:5432")?;
+            return Ok(Self::Connection {
+                client: first.to_owned(),
+                host,
+                port,
+            });
         }
         if let Some(port) = first.strip_prefix(':') {
             let port = port.parse().ok().filter(|port| *port != 0);
-            return port.map(Self::Port).ok_or_else(|| format!("{first:?} is no port; write :1 to :65535"));
+            return port
+                .map(Self::Port)
+                .ok_or_else(|| format!("{first:?} is no port; write :1 to :65535"));
         }
         if !first.contains(':') {
             return Ok(Self::Name(first.to_owned()));
         }
-        first.parse().map(Self::Url).map_err(|not_a_url| match typed_address(first) {
-            Some((host, Some(port))) => format!("name the client too: why CLIENT {host}:{port}"),
-            _ => not_a_url,
-        })
+        first
+            .parse()
+            .map(Self::Url)
+            .map_err(|not_a_url| match typed_address(first) {
+                Some((host, Some(port))) => {
+                    format!("name the client too: why CLIENT {host}:{port}")
+                }
+                _ => not_a_url,
+            })
     }
 
     /// What the checks have to look at for it, besides their usual subjects.
     pub fn interest(&self) -> Interest {
         match self.clone() {
-            Self::Url(url) => Interest { url: Some(url), connection: None },
-            Self::Connection { client, host, port } => {
-                Interest { url: None, connection: Some(Connection { client, host, port }) }
-            }
+            Self::Url(url) => Interest {
+                url: Some(url),
+                connection: None,
+            },
+            Self::Connection { client, host, port } => Interest {
+                url: None,
+                connection: Some(Connection { client, host, port }),
+            },
             Self::Name(_) | Self::Port(_) => Interest::default(),
         }
     }
@@ -74,11 +89,19 @@ mod tests {
             path: "/api".into(),
         });
         assert_eq!(Question::of("https://Shop.example/api", None), Ok(url));
-        let connection = Question::Connection { client: "web".into(), host: "db".into(), port: Some(5432) };
+        let connection = Question::Connection {
+            client: "web".into(),
+            host: "db".into(),
+            port: Some(5432),
+        };
         assert_eq!(Question::of("web", Some("postgres://db")), Ok(connection));
-        for (first, second) in
-            [(":0", None), (":http", None), ("db:5432", None), ("web", Some("db:x")), ("ftp://a", None)]
-        {
+        for (first, second) in [
+            (":0", None),
+            (":http", None),
+            ("db:5432", None),
+            ("web", Some("db:x")),
+            ("ftp://a", None),
+        ] {
             assert!(Question::of(first, second).is_err(), "{first} {second:?}");
         }
     }

@@ -20,19 +20,39 @@ impl<'a> AnswerBuilder<'a, '_> {
                 self.behind_published_port(vital);
             }
         }
-        let mut containers = self.ctx.snapshot.hosts.iter().flat_map(|host| host.containers.items());
+        let mut containers = self
+            .ctx
+            .snapshot
+            .hosts
+            .iter()
+            .flat_map(|host| host.containers.items());
         let running = &self.ctx.state_of(service).running;
-        let inside =
-            containers.find_map(|task| if running.contains(&task.task) { task.netns.peek() } else { None });
-        let unpublished = if service.ports.is_empty() { inside } else { None };
+        let inside = containers.find_map(|task| {
+            if running.contains(&task.task) {
+                task.netns.peek()
+            } else {
+                None
+            }
+        });
+        let unpublished = if service.ports.is_empty() {
+            inside
+        } else {
+            None
+        };
         self.workload(name, unpublished.map_or(&[], |netns| &netns.listeners));
         if let Some(known) = Panel::in_image(&service.image) {
             self.show_all(
-                statement!("{name} has its database", "{name} cannot write its database"),
+                statement!(
+                    "{name} has its database",
+                    "{name} cannot write its database"
+                ),
                 panel::data(service, known, self.ctx),
             );
             self.show_all(
-                statement!("{name} has access to the engine", "{name} cannot manage the swarm"),
+                statement!(
+                    "{name} has access to the engine",
+                    "{name} cannot manage the swarm"
+                ),
                 panel::engine(service, known, self.ctx),
             );
         }
@@ -41,11 +61,20 @@ impl<'a> AnswerBuilder<'a, '_> {
     /// What services and plain containers have in common.
     pub(super) fn workload(&mut self, name: &str, listeners: &[Listener]) {
         let ctx = self.ctx;
-        self.show_all(format!("{name} listens"), workload::listening(name, listeners, ctx));
+        self.show_all(
+            format!("{name} listens"),
+            workload::listening(name, listeners, ctx),
+        );
         self.members(name);
         self.dependencies(name);
-        self.show_all(format!("{name} sees the files of its image"), workload::covered_files(name, ctx));
-        self.show_all(format!("{name} keeps its files"), workload::lost_files(name, ctx));
+        self.show_all(
+            format!("{name} sees the files of its image"),
+            workload::covered_files(name, ctx),
+        );
+        self.show_all(
+            format!("{name} keeps its files"),
+            workload::lost_files(name, ctx),
+        );
         self.other_errors(name);
     }
 
@@ -83,7 +112,9 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Shows whether a service runs all its tasks. Returns false if no manager lists it.
     pub(super) fn runs(&mut self, name: &str) -> bool {
-        let Some(vital) = self.vitals.of_service(name) else { return false };
+        let Some(vital) = self.vitals.of_service(name) else {
+            return false;
+        };
         if vital.health == Health::Broken {
             self.relate(|finding| is_about(finding, name));
         }
@@ -93,10 +124,20 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     pub(super) fn mesh(&mut self) {
         use Condition::{
-            Backends, Balancer, Chains, ForwardRules, Forwarding, Ingress, IngressSandbox, Ipvs, MeshRules,
+            Backends, Balancer, Chains, ForwardRules, Forwarding, Ingress, IngressSandbox, Ipvs,
+            MeshRules,
         };
-        let needed =
-            [Ipvs, Chains, Forwarding, ForwardRules, Ingress, IngressSandbox, MeshRules, Balancer, Backends];
+        let needed = [
+            Ipvs,
+            Chains,
+            Forwarding,
+            ForwardRules,
+            Ingress,
+            IngressSandbox,
+            MeshRules,
+            Balancer,
+            Backends,
+        ];
         self.present(
             statement!("the routing mesh works", "the routing mesh is broken"),
             self.model.evaluate(&needed, &|_| true),

@@ -26,22 +26,48 @@ impl<'w> WayIn<'w> {
         crossed: Option<&NodeName>,
         ctx: &CheckContext<'_>,
     ) -> Self {
-        let service =
-            ctx.snapshot.services.items().iter().find(|service| Some(service.name.as_str()) == workload);
-        let mut hosts: Vec<_> =
-            ctx.snapshot.hosts.iter().filter(|host| Some(&host.name) != crossed).collect();
+        let service = ctx
+            .snapshot
+            .services
+            .items()
+            .iter()
+            .find(|service| Some(service.name.as_str()) == workload);
+        let mut hosts: Vec<_> = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter(|host| Some(&host.name) != crossed)
+            .collect();
         let mut ingress = None;
         if let Some(service) = service {
-            if service.ports.iter().any(|own| own.published == port && own.ingress) {
-                let mut networks = ctx.snapshot.hosts.iter().flat_map(|host| host.networks.items());
+            if service
+                .ports
+                .iter()
+                .any(|own| own.published == port && own.ingress)
+            {
+                let mut networks = ctx
+                    .snapshot
+                    .hosts
+                    .iter()
+                    .flat_map(|host| host.networks.items());
                 ingress = networks.find(|network| network.ingress).map(Subject::from);
             } else {
-                let with_task =
-                    nodes_of(ctx.state_of(service).running.iter().filter_map(|id| ctx.task(id)), ctx);
+                let with_task = nodes_of(
+                    ctx.state_of(service)
+                        .running
+                        .iter()
+                        .filter_map(|id| ctx.task(id)),
+                    ctx,
+                );
                 hosts.retain(|host| with_task.contains(&host.name));
             }
         }
-        Self { port, workload, nodes: hosts.into_iter().map(Subject::from).collect(), ingress }
+        Self {
+            port,
+            workload,
+            nodes: hosts.into_iter().map(Subject::from).collect(),
+            ingress,
+        }
     }
 
     pub(super) fn is_blocked_by(&self, finding: &Finding) -> bool {
@@ -71,6 +97,9 @@ impl<'w> WayIn<'w> {
         if self.workload.is_some_and(|name| is_about(finding, name)) {
             return breaks_forwarding || finding.breaks_any(&[Egress]);
         }
-        breaks_forwarding && !finding.places().any(|place| matches!(place, Subject::Service(_)))
+        breaks_forwarding
+            && !finding
+                .places()
+                .any(|place| matches!(place, Subject::Service(_)))
     }
 }

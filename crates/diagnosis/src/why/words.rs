@@ -9,7 +9,10 @@ pub(super) fn of_vital(part: &Part) -> Statement {
     match part {
         Part::Service(name) => runs(name),
         Part::Route(to) | Part::Dependency(to) => reaches(&to.client, &to.target),
-        other => Statement { holds: other.success(), fails: other.failure() },
+        other => Statement {
+            holds: other.success(),
+            fails: other.failure(),
+        },
     }
 }
 
@@ -18,7 +21,10 @@ pub(super) fn runs(service: &str) -> Statement {
 }
 
 pub(super) fn reaches(client: &str, target: &str) -> Statement {
-    statement!("{client} reaches {target}", "{client} cannot reach {target}")
+    statement!(
+        "{client} reaches {target}",
+        "{client} cannot reach {target}"
+    )
 }
 
 /// For one hop on its way.
@@ -27,12 +33,20 @@ pub(super) fn of_hop(part: &Part, hop: &Observation) -> Statement {
     let object = hop.object.as_deref();
     match (hop.condition, part) {
         // Without a manager's list, nothing shows that these are all its tasks.
-        (Condition::Replicas, _) => statement!("a container of {name} runs", "no container of {name} runs"),
+        (Condition::Replicas, _) => {
+            statement!("a container of {name} runs", "no container of {name} runs")
+        }
         (Condition::Backends, _) => {
-            statement!("IPVS on {node} balances {name}", "IPVS on {node} does not balance {name}")
+            statement!(
+                "IPVS on {node} balances {name}",
+                "IPVS on {node} does not balance {name}"
+            )
         }
         (Condition::Mesh, _) => {
-            statement!("the mesh on {node} reaches {name}", "the mesh on {node} cannot reach {name}")
+            statement!(
+                "the mesh on {node} reaches {name}",
+                "the mesh on {node} cannot reach {name}"
+            )
         }
         (_, Part::Route(to) | Part::Dependency(to)) => of_connection(to, hop.condition, name),
         (condition, Part::Port { port, .. }) => of_port(port.port, condition, name, object),
@@ -42,28 +56,57 @@ pub(super) fn of_hop(part: &Part, hop: &Observation) -> Statement {
 }
 
 fn of_connection(to: &Connection, condition: Condition, server: &str) -> Statement {
-    let Connection { client, host, target, .. } = to;
+    let Connection {
+        client,
+        host,
+        target,
+        ..
+    } = to;
     let port = to.port.unwrap_or_default();
     match condition {
         Condition::Name => statement!("{host} resolves", "{host} does not resolve"),
         Condition::Working => statement!("{client} connects", "{client} no longer connects"),
-        Condition::Delivery => statement!("packets reach {server}", "packets do not reach {server}"),
-        Condition::Listening => {
-            statement!("{server} listens on {port}", "{server} does not listen on {port}")
+        Condition::Delivery => {
+            statement!("packets reach {server}", "packets do not reach {server}")
         }
-        Condition::Vip => statement!("the VIP of {server} answers", "the VIP of {server} does not answer"),
-        _ => statement!("{target} accepts connections", "{target} accepts no connections"),
+        Condition::Listening => {
+            statement!(
+                "{server} listens on {port}",
+                "{server} does not listen on {port}"
+            )
+        }
+        Condition::Vip => statement!(
+            "the VIP of {server} answers",
+            "the VIP of {server} does not answer"
+        ),
+        _ => statement!(
+            "{target} accepts connections",
+            "{target} accepts no connections"
+        ),
     }
 }
 
-pub(super) fn of_port(port: u16, condition: Condition, name: &str, target: Option<&str>) -> Statement {
+pub(super) fn of_port(
+    port: u16,
+    condition: Condition,
+    name: &str,
+    target: Option<&str>,
+) -> Statement {
     match (condition, target) {
-        (Condition::Settings, _) => statement!("port {port} is published", "port {port} is not published"),
+        (Condition::Settings, _) => {
+            statement!("port {port} is published", "port {port} is not published")
+        }
         (Condition::Published, Some(target)) => {
-            statement!("{name} listens on {target}", "{name} does not listen on {target}")
+            statement!(
+                "{name} listens on {target}",
+                "{name} does not listen on {target}"
+            )
         }
         (Condition::Published, None) => statement!("{name} listens", "{name} does not listen"),
-        _ => statement!("port {port} accepts connections", "port {port} accepts no connections"),
+        _ => statement!(
+            "port {port} accepts connections",
+            "port {port} accepts no connections"
+        ),
     }
 }
 
@@ -72,15 +115,23 @@ fn of_member(program: &str, condition: Condition, address: Option<&str>) -> Stat
         (Condition::Serving, Some(address)) => format!("{program} answers at {address}").into(),
         (Condition::Serving, None) => format!("{program} answers").into(),
         (Condition::Listening, _) => format!("{program} listens only there").into(),
-        _ => statement!("{program} is in its cluster", "{program} is not in its cluster"),
+        _ => statement!(
+            "{program} is in its cluster",
+            "{program} is not in its cluster"
+        ),
     }
 }
 
 fn of_request(condition: Condition, object: Option<&str>) -> Statement {
     match (condition, object) {
-        (Condition::Certificate, _) => statement!("the certificate is valid", "the certificate is not valid"),
+        (Condition::Certificate, _) => {
+            statement!("the certificate is valid", "the certificate is not valid")
+        }
         (Condition::PublicAddress, Some(addr)) => {
-            statement!("{addr} leads to the site", "{addr} does not lead to the site")
+            statement!(
+                "{addr} leads to the site",
+                "{addr} does not lead to the site"
+            )
         }
         (Condition::PublicAddress, None) => "IPv6 does not hold clients up".into(),
         (Condition::Response, Some(backend)) => {

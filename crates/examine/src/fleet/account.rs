@@ -20,7 +20,9 @@ impl Account {
     /// Those to try, the more promising first.
     pub(super) fn candidates() -> Vec<Self> {
         let id = |name| std::env::var(name).ok()?.parse::<u32>().ok();
-        let ids = id("SUDO_UID").zip(id("SUDO_GID")).filter(|(uid, _)| *uid != 0 && geteuid().is_root());
+        let ids = id("SUDO_UID")
+            .zip(id("SUDO_GID"))
+            .filter(|(uid, _)| *uid != 0 && geteuid().is_root());
         match ids {
             None => vec![Self::Own],
             Some((uid, gid)) if has_root_login() => vec![Self::Own, Self::Invoking { uid, gid }],
@@ -38,11 +40,16 @@ impl Account {
 
     /// Makes a command run as this user.
     pub(super) fn apply(self, command: &mut Command) {
-        let Self::Invoking { uid, gid } = self else { return };
+        let Self::Invoking { uid, gid } = self else {
+            return;
+        };
         command.uid(uid).gid(gid);
         // ssh finds its files without these, but a ProxyCommand may not.
         if let Some(user) = user(uid) {
-            command.env("HOME", user.dir).env("USER", &user.name).env("LOGNAME", &user.name);
+            command
+                .env("HOME", user.dir)
+                .env("USER", &user.name)
+                .env("LOGNAME", &user.name);
         }
         if let Some(socket) = std::env::var_os("SSH_AUTH_SOCK").or_else(agent_before_sudo) {
             command.env("SSH_AUTH_SOCK", socket);
@@ -56,7 +63,9 @@ fn user(uid: u32) -> Option<User> {
 
 /// Whether root has a key or a configuration for ssh.
 fn has_root_login() -> bool {
-    let Some(files) = user(0).and_then(|root| root.dir.join(".ssh").read_dir().ok()) else { return false };
+    let Some(files) = user(0).and_then(|root| root.dir.join(".ssh").read_dir().ok()) else {
+        return false;
+    };
     files
         .flatten()
         .map(|file| file.file_name())
@@ -67,15 +76,19 @@ fn has_root_login() -> bool {
 fn agent_before_sudo() -> Option<OsString> {
     let parent = |pid: &u32| {
         let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        status.lines().find_map(|line| line.strip_prefix("PPid:")?.trim().parse().ok())
+        status
+            .lines()
+            .find_map(|line| line.strip_prefix("PPid:")?.trim().parse().ok())
     };
-    let is_sudo =
-        |pid: &u32| std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name.starts_with(b"sudo"));
+    let is_sudo = |pid: &u32| {
+        std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name.starts_with(b"sudo"))
+    };
     let sudo = std::iter::successors(Some(std::os::unix::process::parent_id()), parent)
         .take(MAX_ANCESTORS)
         .find(is_sudo)?;
     let environment = std::fs::read(format!("/proc/{sudo}/environ")).ok()?;
-    let socket =
-        environment.split(|byte| *byte == 0).find_map(|variable| variable.strip_prefix(b"SSH_AUTH_SOCK="))?;
+    let socket = environment
+        .split(|byte| *byte == 0)
+        .find_map(|variable| variable.strip_prefix(b"SSH_AUTH_SOCK="))?;
     Some(OsStr::from_bytes(socket).to_owned())
 }

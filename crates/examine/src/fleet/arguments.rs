@@ -8,9 +8,17 @@ use swarm_options::Source;
 pub(super) const OWN_ENGINE: [&str; 2] = ["--context", "default"];
 
 /// The arguments of collecting on the other nodes.
-pub(super) fn arguments(source: &Source, asked: &ExtraFacts, log_lines: Option<usize>) -> Vec<String> {
+pub(super) fn arguments(
+    source: &Source,
+    asked: &ExtraFacts,
+    log_lines: Option<usize>,
+) -> Vec<String> {
     let millis = |time: Duration| format!("{}ms", time.as_millis());
-    let mut words: Vec<String> = ["--file", "-"].into_iter().chain(OWN_ENGINE).map(str::to_owned).collect();
+    let mut words: Vec<String> = ["--file", "-"]
+        .into_iter()
+        .chain(OWN_ENGINE)
+        .map(str::to_owned)
+        .collect();
     let mut option = |name: &str, value: String| words.extend([name.to_owned(), value]);
     option("--since", millis(source.since));
     option("--timeout", millis(source.timeout));
@@ -56,5 +64,9 @@ pub(super) fn arguments(source: &Source, asked: &ExtraFacts, log_lines: Option<u
 
 /// The command that takes these arguments.
 pub(super) fn collecting(arguments: Vec<String>) -> Vec<String> {
-    ["collect", "--for-run"].map(str::to_owned).into_iter().chain(arguments).collect()
+    ["collect", "--for-run"]
+        .map(str::to_owned)
+        .into_iter()
+        .chain(arguments)
+        .collect()
 }

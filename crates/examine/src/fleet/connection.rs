@@ -68,18 +68,37 @@ impl Connection {
         let span = debug_span!("ssh", to = arguments.last());
         debug!(parent: &span, "start ssh {}", arguments.join(" "));
         let mark = format!("end-{:016x}", RandomState::new().hash_one(arguments));
-        #[expect(clippy::disallowed_methods, reason = "--all-nodes names ssh as the way to the other nodes")]
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "--all-nodes names ssh as the way to the other nodes"
+        )]
         let mut command = Command::new("ssh");
-        command.args(arguments).arg(quoted(["exec", "sh", "-c", SESSION, "swarm-doctor", SCRIPT, &mark])?);
+        command.args(arguments).arg(quoted([
+            "exec",
+            "sh",
+            "-c",
+            SESSION,
+            "swarm-doctor",
+            SCRIPT,
+            &mark,
+        ])?);
         account.apply(&mut command);
-        let mut ssh = ProcessGroup::start(command)
-            .map_err(|error| GapReason::Unreachable { what: format!("cannot start ssh: {error}") })?;
+        let mut ssh = ProcessGroup::start(command).map_err(|error| GapReason::Unreachable {
+            what: format!("cannot start ssh: {error}"),
+        })?;
         let Some((stdin, stdout, stderr)) = ssh.pipes() else {
-            return Err(GapReason::Undecidable { what: "ssh was started without pipes".into() });
+            return Err(GapReason::Undecidable {
+                what: "ssh was started without pipes".into(),
+            });
         };
         Ok(Self {
             account,
-            session: Session { ssh, stdin, stdout: BufReader::new(stdout), mark },
+            session: Session {
+                ssh,
+                stdin,
+                stdout: BufReader::new(stdout),
+                mark,
+            },
             stderr,
             span,
         })
@@ -94,14 +113,19 @@ impl Connection {
     ) -> Result<Ended, GapReason> {
         let line = quoted(arguments.iter().map(String::as_str))?;
         if line.contains('\n') || input.contains('\n') {
-            return Err(GapReason::Undecidable { what: "an argument has a line break".into() });
+            return Err(GapReason::Undecidable {
+                what: "an argument has a line break".into(),
+            });
         }
         let span = &self.span;
         debug!(parent: span, "run {}", without_urls(arguments));
         let began = Instant::now();
         let mut errors = Vec::new();
-        let mut exchange =
-            std::pin::pin!(self.session.exchange(&line, input, stage).instrument(span.clone()));
+        let mut exchange = std::pin::pin!(
+            self.session
+                .exchange(&line, input, stage)
+                .instrument(span.clone())
+        );
         let ended = tokio::select! {
             ended = &mut exchange => ended,
             () = read_errors(&mut self.stderr, &mut errors) => exchange.await,
@@ -111,9 +135,13 @@ impl Connection {
         })?;
         debug!(parent: span, took = ?began.elapsed(), code = ended.code, "received {} bytes", ended.bytes.len());
         if ended.code != Some(0) {
-            let _ = tokio::time::timeout(DRAIN_TIMEOUT, read_errors(&mut self.stderr, &mut errors)).await;
+            let _ = tokio::time::timeout(DRAIN_TIMEOUT, read_errors(&mut self.stderr, &mut errors))
+                .await;
         }
-        Ok(Ended { errors: String::from_utf8_lossy(&errors).into_owned(), ..ended })
+        Ok(Ended {
+            errors: String::from_utf8_lossy(&errors).into_owned(),
+            ..ended
+        })
     }
 
     /// Lets the other side end, and waits for that.
@@ -127,7 +155,10 @@ impl Connection {
 impl Session {
     async fn exchange(&mut self, line: &str, input: &str, stage: &Stage) -> io::Result<Ended> {
         // Where the other side ends early and a write fails, its exit code tells why.
-        let _ = self.stdin.write_all(format!("{} {line}\n{input}\n", self.mark).as_bytes()).await;
+        let _ = self
+            .stdin
+            .write_all(format!("{} {line}\n{input}\n", self.mark).as_bytes())
+            .await;
         let mut answer = greeting(&mut self.stdout).await;
         if answer == Some(Answer::Digest) {
             let digest = PROGRAM_DIGEST.get_or_try_init(digest).await?;
@@ -137,7 +168,8 @@ impl Session {
         if answer == Some(Answer::Send) {
             debug!("copying the program");
             stage.set("copying swarm-doctor");
-            let mut program = BufReader::with_capacity(1 << 20, tokio::fs::File::open(PROGRAM).await?);
+            let mut program =
+                BufReader::with_capacity(1 << 20, tokio::fs::File::open(PROGRAM).await?);
             let _ = tokio::io::copy_buf(&mut program, &mut self.stdin).await;
         }
         let answered = answer.is_some();
@@ -152,7 +184,13 @@ impl Session {
             {
                 let (code, length) = (Some(i32::from(digit - b'0')), output.len());
                 bytes.truncate(length);
-                return Ok(Ended { answered, bytes, code, is_open: true, errors: String::new() });
+                return Ok(Ended {
+                    answered,
+                    bytes,
+                    code,
+                    is_open: true,
+                    errors: String::new(),
+                });
             }
             if bytes.len() as u64 > MAX_BUNDLE_BYTES {
                 return Err(io::Error::other(format!(
@@ -162,18 +200,28 @@ impl Session {
             }
         }
         let code = self.ssh.wait().await?.code();
-        Ok(Ended { answered, bytes, code, is_open: false, errors: String::new() })
+        Ok(Ended {
+            answered,
+            bytes,
+            code,
+            is_open: false,
+            errors: String::new(),
+        })
     }
 }
 
 /// Joins arguments for the debug log. Any part of a URL may be a secret.
 fn without_urls(arguments: &[String]) -> String {
-    let words = arguments.iter().map(|word| if word.contains("://") { "URL" } else { word });
+    let words = arguments
+        .iter()
+        .map(|word| if word.contains("://") { "URL" } else { word });
     words.collect::<Vec<_>>().join(" ")
 }
 
 fn quoted<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<String, GapReason> {
-    shlex::try_join(words).map_err(|error| GapReason::Undecidable { what: error.to_string() })
+    shlex::try_join(words).map_err(|error| GapReason::Undecidable {
+        what: error.to_string(),
+    })
 }
 
 /// What the other side asks for.
@@ -214,7 +262,9 @@ async fn digest() -> io::Result<String> {
         }
         Ok(swarm_os::sha256::hex(digest.finish()))
     };
-    tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
+    tokio::task::spawn_blocking(read)
+        .await
+        .map_err(io::Error::other)?
 }
 
 /// Reads the error output to its end, and keeps the beginning.

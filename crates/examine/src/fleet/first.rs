@@ -35,7 +35,9 @@ impl First {
         keep: bool,
     ) -> Result<Self, ExpectedError> {
         let Some(login) = Login::of(source)? else {
-            return Ok(Self::Direct(Box::new(Session::new(options(source, asked)?))));
+            return Ok(Self::Direct(Box::new(Session::new(options(
+                source, asked,
+            )?))));
         };
         let bundle = login.bundle(source, arguments.to_vec(), keep).await?;
         Ok(Self::Ssh(login, Box::new(bundle)))

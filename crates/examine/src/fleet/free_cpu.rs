@@ -14,8 +14,12 @@ const PAUSE_MS: u64 = 2000;
 pub(super) async fn wait_for_free_cpu(limit: Duration) {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let wait = async {
-        while std::fs::read_to_string("/proc/loadavg").is_ok_and(|load| is_busy(&load, processors)) {
-            sleep(Duration::from_millis(RandomState::new().hash_one(()) % PAUSE_MS)).await;
+        while std::fs::read_to_string("/proc/loadavg").is_ok_and(|load| is_busy(&load, processors))
+        {
+            sleep(Duration::from_millis(
+                RandomState::new().hash_one(()) % PAUSE_MS,
+            ))
+            .await;
         }
     };
     drop(timeout(limit, wait).await);
@@ -23,7 +27,10 @@ pub(super) async fn wait_for_free_cpu(limit: Duration) {
 
 /// The fourth field of `/proc/loadavg` begins with the number of threads that are runnable now.
 fn is_busy(load: &str, processors: usize) -> bool {
-    let runnable = load.split([' ', '/']).nth(3).and_then(|number| number.parse::<usize>().ok());
+    let runnable = load
+        .split([' ', '/'])
+        .nth(3)
+        .and_then(|number| number.parse::<usize>().ok());
     runnable.is_some_and(|runnable| runnable > RUNNABLE * processors)
 }
 

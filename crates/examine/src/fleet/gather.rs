@@ -64,10 +64,16 @@ pub async fn gather(
 ) -> Result<Gathered, ExpectedError> {
     let _guard = swarm_os::watchdog::Guard::remote();
     let arguments = arguments(source, &asked, wanted.log_lines);
-    let timeout = fleet.node_timeout.saturating_add(source.listen.unwrap_or_default());
+    let timeout = fleet
+        .node_timeout
+        .saturating_add(source.listen.unwrap_or_default());
     let first = First::new(source, asked, &arguments, fleet.keep).await?;
-    let template =
-        fleet.ssh.as_ref().or(first.login().map(|login| &login.template)).cloned().unwrap_or_default();
+    let template = fleet
+        .ssh
+        .as_ref()
+        .or(first.login().map(|login| &login.template))
+        .cloned()
+        .unwrap_or_default();
     let progress = Progress::start(wanted.progress && !tracing::enabled!(tracing::Level::DEBUG));
 
     let known = first.known().await;
@@ -75,7 +81,11 @@ pub async fn gather(
         Some(path) => Plan::of_hosts(path, &fleet.nodes)?,
         None => Plan::new(&fleet.nodes),
     };
-    let local = if first.shows_host() { plan.local(&known) } else { None };
+    let local = if first.shows_host() {
+        plan.local(&known)
+    } else {
+        None
+    };
     if let Ok(nodes) = known.nodes.get() {
         plan.add_nodes(nodes);
     } else {
@@ -85,18 +95,34 @@ pub async fn gather(
         return Err(none_known(fleet, &known));
     }
 
-    let mut waiting: VecDeque<Target> =
-        plan.targets().iter().filter(|target| Some(*target) != local.as_ref()).cloned().collect();
+    let mut waiting: VecDeque<Target> = plan
+        .targets()
+        .iter()
+        .filter(|target| Some(*target) != local.as_ref())
+        .cloned()
+        .collect();
     progress.expect(plan.targets().len());
-    let way =
-        Way::new(fleet, &template, &first, &known, waiting.make_contiguous(), timeout, arguments).await?;
+    let way = Way::new(
+        fleet,
+        &template,
+        &first,
+        &known,
+        waiting.make_contiguous(),
+        timeout,
+        arguments,
+    )
+    .await?;
     let mut running: FuturesUnordered<LocalBoxFuture<'_, Ended>> = FuturesUnordered::new();
     if let Some(target) = local.clone() {
         let stage = progress.node(&target.name, 0);
         let first = &first;
         let collect = async move {
             stage.set("collecting");
-            (target, "this node".to_owned(), Ok(first.bundle(wanted.log_lines).await))
+            (
+                target,
+                "this node".to_owned(),
+                Ok(first.bundle(wanted.log_lines).await),
+            )
         };
         running.push(collect.boxed_local());
     }
@@ -106,19 +132,25 @@ pub async fn gather(
     let mut listed = known.nodes.get().is_ok() || fleet.hosts.is_some();
     loop {
         while running.len() < fleet.parallel.get() {
-            let Some(target) = waiting.pop_front() else { break };
+            let Some(target) = waiting.pop_front() else {
+                break;
+            };
             let stage = progress.node(&target.name, running.len());
             let way = &way;
             let fetch = async move {
                 let (origin, bundle) = match way {
                     Way::Ssh(ssh) => (ssh.shown(&target), ssh.bundle(&target, &stage).await),
-                    Way::Swarm(service) => ("its task".to_owned(), service.bundle(&target, &stage).await),
+                    Way::Swarm(service) => {
+                        ("its task".to_owned(), service.bundle(&target, &stage).await)
+                    }
                 };
                 (target, origin, bundle)
             };
             running.push(fetch.boxed_local());
         }
-        let Some((target, origin, bundle)) = running.next().await else { break };
+        let Some((target, origin, bundle)) = running.next().await else {
+            break;
+        };
         progress.done();
         let bundle = match bundle {
             Ok(bundle) => bundle,
@@ -137,7 +169,10 @@ pub async fn gather(
             let reach = if local.as_ref() == Some(&target) {
                 first.login().cloned().map_or(Reach::Here, Reach::Ssh)
             } else {
-                Reach::Ssh(Login { template: template.clone(), target })
+                Reach::Ssh(Login {
+                    template: template.clone(),
+                    target,
+                })
             };
             gathered.reach.push((member.manifest.host.clone(), reach));
         }
@@ -154,7 +189,11 @@ pub async fn gather(
     }
     failed.sort_by(|(one, ..), (other, ..)| one.name.cmp(&other.name));
     for (target, origin, why) in failed {
-        gathered.missing.push(Missing { node: Some(plan.name(&target)), origin, why });
+        gathered.missing.push(Missing {
+            node: Some(plan.name(&target)),
+            origin,
+            why,
+        });
     }
     if !listed {
         let what = "no manager sent a node list, so there may be more nodes than those that others remember";
@@ -186,7 +225,12 @@ impl Way {
         arguments: Vec<String>,
     ) -> Result<Self, ExpectedError> {
         let ssh = |arguments| {
-            Ok(Self::Ssh(Ssh::new(template.clone(), timeout, fleet.keep, collecting(arguments))?))
+            Ok(Self::Ssh(Ssh::new(
+                template.clone(),
+                timeout,
+                fleet.keep,
+                collecting(arguments),
+            )?))
         };
         let obstacle = match (&fleet.image, known.nodes.get(), first) {
             (None, ..) => "--image names no image",
@@ -195,8 +239,17 @@ impl Way {
             _ if fleet.hosts.is_some() => "--hosts names hosts and not nodes",
             (Some(image), Ok(nodes), First::Direct(session)) if fleet.via != Via::Ssh => {
                 let registry_auth = fleet.with_registry_auth;
-                let job = Job { image, registry_auth, timeout, arguments: &arguments, nodes, targets };
-                return Ok(Self::Swarm(Box::new(Service::create(&session.options, &job).await?)));
+                let job = Job {
+                    image,
+                    registry_auth,
+                    timeout,
+                    arguments: &arguments,
+                    nodes,
+                    targets,
+                };
+                return Ok(Self::Swarm(Box::new(
+                    Service::create(&session.options, &job).await?,
+                )));
             }
             _ => return ssh(arguments),
         };
@@ -219,7 +272,10 @@ impl Way {
 }
 
 fn none_known(fleet: &Fleet, known: &Snapshot) -> ExpectedError {
-    let is_denied = known.nodes.get().is_err_and(|gap| matches!(gap.why, GapReason::Denied { .. }));
+    let is_denied = known
+        .nodes
+        .get()
+        .is_err_and(|gap| matches!(gap.why, GapReason::Denied { .. }));
     ExpectedError::usage(match (&fleet.hosts, fleet.nodes.is_empty()) {
         (None, _) if is_denied => {
             "cannot list the nodes: permission denied; run this command with sudo".to_owned()
@@ -239,6 +295,13 @@ fn another_node(target: &Target, member: &Member) -> Option<GapReason> {
     let host = member.snapshot.hosts.first()?;
     let id = &host.info.get().ok()?.swarm.node_id;
     let wanted = target.id.as_ref()?;
-    let what = || format!("{} is now {}, which is not node {}", target.addr, host.name, wanted.as_str());
+    let what = || {
+        format!(
+            "{} is now {}, which is not node {}",
+            target.addr,
+            host.name,
+            wanted.as_str()
+        )
+    };
     (!id.as_str().is_empty() && id != wanted).then(|| GapReason::Undecidable { what: what() })
 }

@@ -18,7 +18,11 @@ pub(super) type Labels = HashMap<String, String>;
 
 /// The second of the epoch so long from now.
 pub(super) fn second_after(time: Duration) -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().saturating_add(time).as_secs()
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .saturating_add(time)
+        .as_secs()
 }
 
 /// Whether the run that made this is over: its process on this host has ended, or its time has.
@@ -36,9 +40,13 @@ pub(super) fn owner() -> String {
 
 fn has_ended(owner: &str) -> bool {
     let mut words = owner.split(' ');
-    let (Some(of), Some(pid), Some(began)) = (words.next(), words.next(), words.next()) else { return false };
+    let (Some(of), Some(pid), Some(began)) = (words.next(), words.next(), words.next()) else {
+        return false;
+    };
     let here = !of.is_empty() && of == boot();
-    here && pid.parse().is_ok_and(|pid| start(pid).as_deref() != Some(began))
+    here && pid
+        .parse()
+        .is_ok_and(|pid| start(pid).as_deref() != Some(began))
 }
 
 /// The boot of this host, with the pid namespace, in which a pid means something.
@@ -59,7 +67,11 @@ mod tests {
     use super::*;
 
     fn labels(owner: &str, until: u64) -> Labels {
-        [(OWNER.to_owned(), owner.to_owned()), (UNTIL.to_owned(), until.to_string())].into()
+        [
+            (OWNER.to_owned(), owner.to_owned()),
+            (UNTIL.to_owned(), until.to_string()),
+        ]
+        .into()
     }
 
     #[test]

@@ -21,7 +21,12 @@ fn short(piece: &[u8]) -> String {
 pub(super) fn write(bytes: &[u8], out: &mut dyn Write) -> io::Result<()> {
     let mut count = 0;
     for piece in bytes.chunks(PIECE) {
-        writeln!(out, "{BEGIN} {count} {} {}", short(piece), STANDARD.encode(piece))?;
+        writeln!(
+            out,
+            "{BEGIN} {count} {} {}",
+            short(piece),
+            STANDARD.encode(piece)
+        )?;
         count += 1;
     }
     writeln!(out, "{BEGIN} end {count} {}", sha256::of(bytes))?;
@@ -31,30 +36,47 @@ pub(super) fn write(bytes: &[u8], out: &mut dyn Write) -> io::Result<()> {
 /// The bytes in a log, or what is wrong with its lines. The last message in it says more, if there is one.
 pub(super) fn read(log: &str) -> Result<Vec<u8>, String> {
     let (mut bytes, mut count) = (Vec::new(), 0);
-    for line in log.lines().filter_map(|line| line.strip_prefix(BEGIN)?.strip_prefix(' ')) {
+    for line in log
+        .lines()
+        .filter_map(|line| line.strip_prefix(BEGIN)?.strip_prefix(' '))
+    {
         let words: Vec<&str> = line.split(' ').collect();
-        let [number, sum, rest] = words.as_slice() else { return Err("a line of it is cut".into()) };
+        let [number, sum, rest] = words.as_slice() else {
+            return Err("a line of it is cut".into());
+        };
         if *number == "end" {
             let whole = *sum == count.to_string() && *rest == sha256::of(&bytes);
-            return if whole { Ok(bytes) } else { Err("its digest does not match".into()) };
+            return if whole {
+                Ok(bytes)
+            } else {
+                Err("its digest does not match".into())
+            };
         }
         if *number != count.to_string() {
             return Err(format!("line {count} of it is missing"));
         }
-        let piece =
-            STANDARD.decode(rest).map_err(|error| format!("line {count} of it is damaged: {error}"))?;
+        let piece = STANDARD
+            .decode(rest)
+            .map_err(|error| format!("line {count} of it is damaged: {error}"))?;
         if short(&piece) != *sum {
             return Err(format!("line {count} of it is damaged"));
         }
         bytes.extend(piece);
         count += 1;
     }
-    Err(if count == 0 { "it is empty".into() } else { "its end is missing".into() })
+    Err(if count == 0 {
+        "it is empty".into()
+    } else {
+        "its end is missing".into()
+    })
 }
 
 /// The last message among the lines.
 pub(super) fn last_message(log: &str) -> Option<&str> {
-    log.lines().rev().map(str::trim).find(|line| !line.is_empty() && !line.starts_with(BEGIN))
+    log.lines()
+        .rev()
+        .map(str::trim)
+        .find(|line| !line.is_empty() && !line.starts_with(BEGIN))
 }
 
 #[cfg(test)]
@@ -82,9 +104,23 @@ mod tests {
         let log = written(&[7; 20_000]);
         let lines: Vec<&str> = log.lines().collect();
         assert_eq!(read(""), Err("it is empty".into()));
-        assert_eq!(read(&lines[..2].join("\n")), Err("its end is missing".into()));
-        assert_eq!(read(&[lines[0], lines[2], lines[3]].join("\n")), Err("line 1 of it is missing".into()));
-        assert!(read(&log.replacen("BwcH", "BwcI", 1)).unwrap_err().contains("line 0 of it is damaged"));
-        assert!(read(&log.replace("end 3", "end 2")).unwrap_err().contains("digest"));
+        assert_eq!(
+            read(&lines[..2].join("\n")),
+            Err("its end is missing".into())
+        );
+        assert_eq!(
+            read(&[lines[0], lines[2], lines[3]].join("\n")),
+            Err("line 1 of it is missing".into())
+        );
+        assert!(
+            read(&log.replacen("BwcH", "BwcI", 1))
+                .unwrap_err()
+                .contains("line 0 of it is damaged")
+        );
+        assert!(
+            read(&log.replace("end 3", "end 2"))
+                .unwrap_err()
+                .contains("digest")
+        );
     }
 }

@@ -28,13 +28,25 @@ pub struct Login {
 ///
 /// # Errors
 /// Where the options cannot be used, or ssh brings no bundle.
-pub async fn collect(source: &Source, policy: &Policy, asked: ExtraFacts) -> Result<Bundle, ExpectedError> {
+pub async fn collect(
+    source: &Source,
+    policy: &Policy,
+    asked: ExtraFacts,
+) -> Result<Bundle, ExpectedError> {
     let source = &crate::masking_listed(source, policy);
     // A preflight has a token or files of this host.
     let is_preflight = asked.join.is_some() || asked.stack.is_some();
-    let login = if is_preflight { None } else { Login::of(source)? };
+    let login = if is_preflight {
+        None
+    } else {
+        Login::of(source)?
+    };
     match login {
-        Some(login) => login.bundle(source, arguments(source, &asked, None), false).await,
+        Some(login) => {
+            login
+                .bundle(source, arguments(source, &asked, None), false)
+                .await
+        }
         None => request::collect(source, policy, asked).await,
     }
 }
@@ -45,13 +57,17 @@ impl Login {
     /// # Errors
     /// Where the address is malformed, or `--root` names a directory of this host.
     pub fn of(source: &Source) -> Result<Option<Self>, ExpectedError> {
-        let Err(EndpointError::Ssh(url)) = request::endpoint(source) else { return Ok(None) };
+        let Err(EndpointError::Ssh(url)) = request::endpoint(source) else {
+            return Ok(None);
+        };
         if source.root != Path::new("/") {
-            let what =
-                format!("--root is a directory of this host, and {url} is another; add --context default");
+            let what = format!(
+                "--root is a directory of this host, and {url} is another; add --context default"
+            );
             return Err(ExpectedError::usage(what));
         }
-        let malformed = || ExpectedError::usage(format!("{url} is not of the form ssh://[USER@]HOST[:PORT]"));
+        let malformed =
+            || ExpectedError::usage(format!("{url} is not of the form ssh://[USER@]HOST[:PORT]"));
         Self::parse(&url).map(Some).ok_or_else(malformed)
     }
 
@@ -70,8 +86,15 @@ impl Login {
             words.extend(["-l".to_owned(), user.to_owned()]);
         }
         words.push("{addr}".to_owned());
-        let target = Target { name: host.into(), id: None, addr: host.to_owned() };
-        Some(Self { template: SshArguments(words), target })
+        let target = Target {
+            name: host.into(),
+            id: None,
+            addr: host.to_owned(),
+        };
+        Some(Self {
+            template: SshArguments(words),
+            target,
+        })
     }
 
     /// The bundle that the host collects with these arguments.
@@ -83,12 +106,14 @@ impl Login {
     ) -> Result<Bundle, ExpectedError> {
         let timeout = TIMEOUT.saturating_add(source.listen.unwrap_or_default());
         let ssh = Ssh::new(self.template.clone(), timeout, keep, collecting(arguments))?;
-        ssh.bundle(&self.target, &Stage::hidden()).await.map_err(|why| {
-            let (name, command) = (&self.target.name, ssh.shown(&self.target));
-            ExpectedError::usage(format!(
-                "cannot examine {name}: {why}; `{command}` has to work without a question"
-            ))
-        })
+        ssh.bundle(&self.target, &Stage::hidden())
+            .await
+            .map_err(|why| {
+                let (name, command) = (&self.target.name, ssh.shown(&self.target));
+                ExpectedError::usage(format!(
+                    "cannot examine {name}: {why}; `{command}` has to work without a question"
+                ))
+            })
     }
 
     /// Runs a command of swarm-doctor for the engine of the host. With `keep` a copied program stays there.
@@ -109,11 +134,18 @@ impl Login {
         timeout: Duration,
         keep: bool,
     ) -> Result<Output, ExpectedError> {
-        let words = command.iter().chain(&OWN_ENGINE).map(|word| (*word).to_owned()).collect();
+        let words = command
+            .iter()
+            .chain(&OWN_ENGINE)
+            .map(|word| (*word).to_owned())
+            .collect();
         let mut ssh = Ssh::new(self.template.clone(), timeout, keep, words)?;
         ssh.input = input.to_owned();
         let output = ssh.output(&self.target, &Stage::hidden()).await;
-        Ok(output.unwrap_or_else(|why| Output { bytes: Vec::new(), failure: Some(why) }))
+        Ok(output.unwrap_or_else(|why| Output {
+            bytes: Vec::new(),
+            failure: Some(why),
+        }))
     }
 }
 
@@ -123,11 +155,18 @@ mod tests {
 
     #[test]
     fn an_address_gives_user_port_and_host() {
-        let words =
-            |url| Login::parse(url).map(|it| it.template.0.join(" ").replace("{addr}", &it.target.addr));
+        let words = |url| {
+            Login::parse(url).map(|it| it.template.0.join(" ").replace("{addr}", &it.target.addr))
+        };
         assert_eq!(words("ssh://m1").unwrap(), "m1");
-        assert_eq!(words("ssh://admin@m1.example:2222/").unwrap(), "-p 2222 -l admin m1.example");
-        assert_eq!(words("ssh://[2001:db8::1]:22").unwrap(), "-p 22 2001:db8::1");
+        assert_eq!(
+            words("ssh://admin@m1.example:2222/").unwrap(),
+            "-p 2222 -l admin m1.example"
+        );
+        assert_eq!(
+            words("ssh://[2001:db8::1]:22").unwrap(),
+            "-p 22 2001:db8::1"
+        );
         for wrong in [
             "ssh://",
             "ssh://-oProxyCommand=x",

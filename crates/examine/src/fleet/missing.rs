@@ -47,20 +47,36 @@ impl fmt::Display for Missing {
 /// allows it.
 pub fn report(diagnosis: &mut Diagnosis, missing: &[Missing]) {
     let gap = |missing: &Missing| {
-        let source =
-            Source { need: FactGroup::Info, artifact: String::new(), origin: missing.origin.clone() };
-        (missing.subject(), Gap { source, why: missing.why.clone() })
+        let source = Source {
+            need: FactGroup::Info,
+            artifact: String::new(),
+            origin: missing.origin.clone(),
+        };
+        (
+            missing.subject(),
+            Gap {
+                source,
+                why: missing.why.clone(),
+            },
+        )
     };
     let verdict = Verdict {
         check: NOT_EXAMINED.into(),
         title: "a node of the swarm was not examined".into(),
         healthy: "every node of the swarm was examined".into(),
-        status: if missing.is_empty() { Status::Healthy } else { Status::Unknown },
+        status: if missing.is_empty() {
+            Status::Healthy
+        } else {
+            Status::Unknown
+        },
         unknown: missing.iter().map(gap).collect(),
         took: Duration::ZERO,
     };
     diagnosis.verdicts.insert(0, verdict);
-    let unreached: Vec<NodeName> = missing.iter().filter_map(|missing| missing.node.clone()).collect();
+    let unreached: Vec<NodeName> = missing
+        .iter()
+        .filter_map(|missing| missing.node.clone())
+        .collect();
     for cause in &mut diagnosis.findings {
         swarm_model::remedies::after_all_nodes::replace_hint(&mut cause.finding, &unreached);
     }

@@ -43,26 +43,41 @@ pub(super) struct Plan {
 impl Plan {
     /// A plan without nodes.
     pub(super) fn new(only: &[Pattern]) -> Self {
-        Self { targets: Vec::new(), only: only.to_vec(), fixed: false }
+        Self {
+            targets: Vec::new(),
+            only: only.to_vec(),
+            fixed: false,
+        }
     }
 
     /// The hosts in a file, one per line; `#` starts a comment.
     pub(super) fn of_hosts(path: &Path, only: &[Pattern]) -> Result<Self, ExpectedError> {
         let failed = |error: &std::io::Error| ExpectedError::file("read", path, error);
-        let text = swarm_os::input::HOSTS.text(path).map_err(|error| failed(&error))?;
-        let mut plan = Self { fixed: true, ..Self::new(only) };
+        let text = swarm_os::input::HOSTS
+            .text(path)
+            .map_err(|error| failed(&error))?;
+        let mut plan = Self {
+            fixed: true,
+            ..Self::new(only)
+        };
         for (at, line) in text.lines().enumerate() {
             let host = line.split('#').next().unwrap_or_default().trim();
             if host.is_empty() {
                 continue;
             }
             if plan.targets.len() == MAX_NODES {
-                return Err(failed(&std::io::Error::other(format!("more than {MAX_NODES} hosts"))));
+                return Err(failed(&std::io::Error::other(format!(
+                    "more than {MAX_NODES} hosts"
+                ))));
             }
             let host = host.trim_start_matches("ssh://");
-            if let Some(port) = host.split_once(':').and_then(|(_, port)| port.parse::<u16>().ok()) {
-                let advice =
-                    format!("remove it and use --ssh '-p {port} {{addr}}', or set Port in ~/.ssh/config");
+            if let Some(port) = host
+                .split_once(':')
+                .and_then(|(_, port)| port.parse::<u16>().ok())
+            {
+                let advice = format!(
+                    "remove it and use --ssh '-p {port} {{addr}}', or set Port in ~/.ssh/config"
+                );
                 return Err(ExpectedError::usage(format!(
                     "{}:{}: {host:?} has a port; {advice}",
                     path.display(),
@@ -75,7 +90,11 @@ impl Plan {
             }
             // `admin@node2` is a node named node2.
             let name = host.rsplit_once('@').map_or(host, |(_, name)| name);
-            plan.add(Target { name: name.into(), id: None, addr: host.to_owned() });
+            plan.add(Target {
+                name: name.into(),
+                id: None,
+                addr: host.to_owned(),
+            });
         }
         Ok(plan)
     }
@@ -91,11 +110,16 @@ impl Plan {
             return Vec::new();
         }
         let is_stale = |node: &&Node| {
-            let replaced = |other: &Node| other.state == NodeState::Ready && other.name == node.name;
+            let replaced =
+                |other: &Node| other.state == NodeState::Ready && other.name == node.name;
             node.state == NodeState::Down && nodes.iter().any(replaced)
         };
         let listed = nodes.iter().filter(|node| !is_stale(node)).map(|node| {
-            let addr = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
+            let addr = node
+                .manager
+                .as_ref()
+                .and_then(|manager| manager.addr)
+                .map(|addr| addr.ip());
             let usable = |addr: &std::net::IpAddr| !addr.is_unspecified() && !addr.is_loopback();
             let addr = addr.filter(usable).or(node.addr.filter(usable));
             Target {
@@ -124,7 +148,11 @@ impl Plan {
     pub(super) fn local(&mut self, snapshot: &Snapshot) -> Option<Target> {
         let host = snapshot.hosts.first()?;
         if self.fixed {
-            let interfaces = host.interfaces.get().map(|all| all.value.as_slice()).unwrap_or_default();
+            let interfaces = host
+                .interfaces
+                .get()
+                .map(|all| all.value.as_slice())
+                .unwrap_or_default();
             let holds = |target: &Target| match target.addr.parse() {
                 Ok(addr) => interfaces.iter().any(|interface| interface.holds(addr)),
                 Err(_) => target.name == host.name,
@@ -132,24 +160,42 @@ impl Plan {
             return self.targets.iter().find(|target| holds(target)).cloned();
         }
         let info = host.info.get().ok().map(|info| &info.swarm);
-        let reported = info.map(|swarm| swarm.node_id.clone()).filter(|id| !id.as_str().is_empty());
-        let certified = || Some(NodeId(host.certificate.get().ok()?.as_ref()?.common_name.clone()));
+        let reported = info
+            .map(|swarm| swarm.node_id.clone())
+            .filter(|id| !id.as_str().is_empty());
+        let certified = || {
+            Some(NodeId(
+                host.certificate.get().ok()?.as_ref()?.common_name.clone(),
+            ))
+        };
         let id = reported.or_else(certified)?;
         let addr = info.and_then(|swarm| swarm.node_addr);
         let addr = addr.map_or_else(|| host.name.to_string(), |addr| addr.to_string());
-        self.add(Target { name: host.name.clone(), id: Some(id), addr })
+        self.add(Target {
+            name: host.name.clone(),
+            id: Some(id),
+            addr,
+        })
     }
 
     /// The name of a node, as far as it became known.
     pub(super) fn name(&self, target: &Target) -> NodeName {
-        self.targets.iter().find(|other| other.is(target)).unwrap_or(target).name.clone()
+        self.targets
+            .iter()
+            .find(|other| other.is(target))
+            .unwrap_or(target)
+            .name
+            .clone()
     }
 
     /// Adds a node that is not in the plan and that the user wants; a later name or id completes the earlier entry.
     fn add(&mut self, target: Target) -> Option<Target> {
-        let wanted =
-            |pattern: &Pattern| pattern.matches(target.name.as_str()) || pattern.matches(&target.addr);
-        if !(self.only.is_empty() || self.only.iter().any(wanted)) || self.targets.len() >= MAX_NODES {
+        let wanted = |pattern: &Pattern| {
+            pattern.matches(target.name.as_str()) || pattern.matches(&target.addr)
+        };
+        if !(self.only.is_empty() || self.only.iter().any(wanted))
+            || self.targets.len() >= MAX_NODES
+        {
             return None;
         }
         if let Some(other) = self.targets.iter_mut().find(|other| other.is(&target)) {
@@ -193,7 +239,10 @@ mod tests {
             addr: "192.0.2.9".into(),
         };
         let mut plan = Plan::new(&[]);
-        assert_eq!(["a", "b", "a"].map(|name| plan.add(node(name)).is_some()), [true, true, false]);
+        assert_eq!(
+            ["a", "b", "a"].map(|name| plan.add(node(name)).is_some()),
+            [true, true, false]
+        );
         assert_eq!(plan.name(&node("b")).as_str(), "b");
     }
 
@@ -204,12 +253,18 @@ mod tests {
         std::fs::write(&path, "# nodes\nnode1\nadmin@node2 # the second\n\nnode1\n").unwrap();
         let names = |only: &[Pattern]| {
             let plan = Plan::of_hosts(&path, only).unwrap();
-            plan.targets().iter().map(|target| target.name.to_string()).collect::<Vec<_>>()
+            plan.targets()
+                .iter()
+                .map(|target| target.name.to_string())
+                .collect::<Vec<_>>()
         };
         assert_eq!(names(&[]), ["node1", "node2"]);
         assert_eq!(names(&[Pattern::new("*2").unwrap()]), ["node2"]);
         std::fs::write(&path, "node1\n-oProxyCommand=x\n").unwrap();
         let error = Plan::of_hosts(&path, &[]).unwrap_err().to_string();
-        assert!(error.ends_with(":2: \"-oProxyCommand=x\" is not a host"), "{error}");
+        assert!(
+            error.ends_with(":2: \"-oProxyCommand=x\" is not a host"),
+            "{error}"
+        );
     }
 }

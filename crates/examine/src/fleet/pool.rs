@@ -45,7 +45,12 @@ pub async fn sharing_connections<T>(work: impl Future<Output = T>) -> T {
     *pool() = Some(Hosts::new());
     let outcome = work.await;
     let hosts = pool().take().unwrap_or_default();
-    let closed = join_all(hosts.into_values().filter_map(|host| host.idle).map(Connection::close));
+    let closed = join_all(
+        hosts
+            .into_values()
+            .filter_map(|host| host.idle)
+            .map(Connection::close),
+    );
     // Dropping the others kills them.
     drop(tokio::time::timeout(CLOSE_TIMEOUT, closed).await);
     outcome
@@ -54,14 +59,22 @@ pub async fn sharing_connections<T>(work: impl Future<Output = T>) -> T {
 /// The open connection to a host, if there is one. During the pause after a failure, that failure is returned.
 pub(super) fn take(destination: &[String]) -> Result<Option<Connection>, GapReason> {
     let mut pool = pool();
-    let Some(host) = pool.as_mut().and_then(|hosts| hosts.get_mut(destination)) else { return Ok(None) };
-    let Some(Failure { why, pause, .. }) =
-        host.failure.as_ref().filter(|failure| failure.at.elapsed() < failure.pause)
+    let Some(host) = pool.as_mut().and_then(|hosts| hosts.get_mut(destination)) else {
+        return Ok(None);
+    };
+    let Some(Failure { why, pause, .. }) = host
+        .failure
+        .as_ref()
+        .filter(|failure| failure.at.elapsed() < failure.pause)
     else {
         return Ok(host.idle.take());
     };
     Err(GapReason::Unreachable {
-        what: format!("{}; waiting {} s before connecting again", reason(why), pause.as_secs()),
+        what: format!(
+            "{}; waiting {} s before connecting again",
+            reason(why),
+            pause.as_secs()
+        ),
     })
 }
 
@@ -77,7 +90,9 @@ pub(super) fn reason(why: &GapReason) -> String {
 
 /// The users to try for a new connection.
 pub(super) fn accounts(destination: &[String]) -> Vec<Account> {
-    let proven = pool().as_ref().and_then(|hosts| hosts.get(destination)?.account);
+    let proven = pool()
+        .as_ref()
+        .and_then(|hosts| hosts.get(destination)?.account);
     proven.map_or_else(Account::candidates, |account| vec![account])
 }
 
@@ -88,7 +103,11 @@ pub(super) fn keep(destination: Vec<String>, connection: Connection) {
     let has_room = hosts.values().filter(|host| host.idle.is_some()).count() < MAX_OPEN;
     hosts.insert(
         destination,
-        Host { account: Some(connection.account), idle: has_room.then_some(connection), failure: None },
+        Host {
+            account: Some(connection.account),
+            idle: has_room.then_some(connection),
+            failure: None,
+        },
     );
 }
 
@@ -97,6 +116,13 @@ pub(super) fn back_off(destination: Vec<String>, why: GapReason) {
     let mut pool = pool();
     let Some(hosts) = pool.as_mut() else { return };
     let host = hosts.entry(destination).or_default();
-    let pause = host.failure.as_ref().map_or(FIRST_PAUSE, |last| (last.pause * 2).min(LONGEST_PAUSE));
-    host.failure = Some(Failure { why, at: Instant::now(), pause });
+    let pause = host
+        .failure
+        .as_ref()
+        .map_or(FIRST_PAUSE, |last| (last.pause * 2).min(LONGEST_PAUSE));
+    host.failure = Some(Failure {
+        why,
+        at: Instant::now(),
+        pause,
+    });
 }

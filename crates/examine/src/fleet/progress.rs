@@ -23,7 +23,11 @@ impl Progress {
     /// Starts; hidden unless wanted and standard error is a terminal.
     pub(super) fn start(wanted: bool) -> Self {
         // Its target for standard error hides itself where that is no terminal.
-        let target = if wanted { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
+        let target = if wanted {
+            ProgressDrawTarget::stderr()
+        } else {
+            ProgressDrawTarget::hidden()
+        };
         let lines = MultiProgress::with_draw_target(target);
         let all = lines.add(ProgressBar::new(0));
         all.set_style(style("{pos} of {len} nodes examined ({elapsed})"));
@@ -39,8 +43,11 @@ impl Progress {
     /// The line of a node that is examined now.
     pub(super) fn node(&self, name: &NodeName, running: usize) -> Stage {
         let line = ProgressBar::new_spinner();
-        let line =
-            if running < LINES { self.lines.insert_before(&self.all, line) } else { ProgressBar::hidden() };
+        let line = if running < LINES {
+            self.lines.insert_before(&self.all, line)
+        } else {
+            ProgressBar::hidden()
+        };
         line.set_style(style("  {prefix}: {msg} ({elapsed})"));
         line.set_prefix(Printable::line(name.as_str()).to_string());
         Stage(line)

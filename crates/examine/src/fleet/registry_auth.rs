@@ -14,23 +14,33 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) async fn credentials(image: &str) -> Result<DockerCredentials, ExpectedError> {
     let server = registry(image);
     let failed = |why: &str| {
-        ExpectedError::usage(format!("--with-registry-auth: no login for {server}: {why}; use docker login"))
+        ExpectedError::usage(format!(
+            "--with-registry-auth: no login for {server}: {why}; use docker login"
+        ))
     };
     let key = server.to_owned();
     let read = tokio::task::spawn_blocking(move || docker_credential::get_credential(&key));
     let Ok(Ok(read)) = tokio::time::timeout(TIMEOUT, read).await else {
         return Err(failed("the credential helper does not answer"));
     };
-    let login = DockerCredentials { serveraddress: Some(server.to_owned()), ..DockerCredentials::default() };
+    let login = DockerCredentials {
+        serveraddress: Some(server.to_owned()),
+        ..DockerCredentials::default()
+    };
     match read {
-        Ok(DockerCredential::IdentityToken(token)) => {
-            Ok(DockerCredentials { identitytoken: Some(token), ..login })
-        }
-        Ok(DockerCredential::UsernamePassword(user, password)) => {
-            Ok(DockerCredentials { username: Some(user), password: Some(password), ..login })
-        }
+        Ok(DockerCredential::IdentityToken(token)) => Ok(DockerCredentials {
+            identitytoken: Some(token),
+            ..login
+        }),
+        Ok(DockerCredential::UsernamePassword(user, password)) => Ok(DockerCredentials {
+            username: Some(user),
+            password: Some(password),
+            ..login
+        }),
         // The text of this error has the output of the helper, which may be secret.
-        Err(CredentialRetrievalError::HelperFailure { .. }) => Err(failed("the credential helper failed")),
+        Err(CredentialRetrievalError::HelperFailure { .. }) => {
+            Err(failed("the credential helper failed"))
+        }
         Err(error) => Err(failed(&error.to_string().to_lowercase())),
     }
 }
@@ -50,7 +60,13 @@ mod tests {
 
     #[test]
     fn only_a_host_in_the_first_part_is_a_registry() {
-        assert_eq!(["doctor:0.1", "team/doctor", "docker.io/team/doctor"].map(registry), [HUB; 3]);
-        assert_eq!(["m1:5000/doctor", "r.example/a/b"].map(registry), ["m1:5000", "r.example"]);
+        assert_eq!(
+            ["doctor:0.1", "team/doctor", "docker.io/team/doctor"].map(registry),
+            [HUB; 3]
+        );
+        assert_eq!(
+            ["m1:5000/doctor", "r.example/a/b"].map(registry),
+            ["m1:5000", "r.example"]
+        );
     }
 }

@@ -9,7 +9,8 @@ use crate::request::{ExtraFacts, collect, options};
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig, HostConfigLogConfig};
 use bollard::query_parameters::{
-    CreateContainerOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions, WaitContainerOptions,
+    CreateContainerOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions,
+    WaitContainerOptions,
 };
 use futures_util::TryStreamExt;
 use serde::Deserialize;
@@ -24,8 +25,14 @@ use swarm_terminal::exit::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// What the second container may do: enter the namespaces of the host, read what root reads there, and probe.
-const CAPABILITIES: [&str; 6] =
-    ["SYS_ADMIN", "SYS_PTRACE", "SYS_CHROOT", "NET_ADMIN", "NET_RAW", "DAC_READ_SEARCH"];
+const CAPABILITIES: [&str; 6] = [
+    "SYS_ADMIN",
+    "SYS_PTRACE",
+    "SYS_CHROOT",
+    "NET_ADMIN",
+    "NET_RAW",
+    "DAC_READ_SEARCH",
+];
 /// For the kernel log. A node that is a container itself may not have it to give.
 const OPTIONAL_CAPABILITY: &str = "SYSLOG";
 /// The variable with the id of the task.
@@ -64,7 +71,9 @@ pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
     )
     .await
     {
-        Err(GapReason::Refused { status: 400, .. }) => Container::create(&engine, relay, &CAPABILITIES).await,
+        Err(GapReason::Refused { status: 400, .. }) => {
+            Container::create(&engine, relay, &CAPABILITIES).await
+        }
         created => created,
     };
     let container = container.map_err(failed)?;
@@ -82,21 +91,38 @@ pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
 async fn sweep(engine: &Engine) {
     for container in listed(engine, RUN).await.unwrap_or_default() {
         if is_stale(&container.labels) || is_orphan(engine, &container).await {
-            drop(Container { engine, id: container.id }.remove().await);
+            drop(
+                Container {
+                    engine,
+                    id: container.id,
+                }
+                .remove()
+                .await,
+            );
         }
     }
 }
 
 /// Whether the task that would remove the container has ended, as it does when its engine is killed.
 async fn is_orphan(engine: &Engine, container: &ListedContainer) -> bool {
-    let Some(parent) = container.labels.get(PARENT) else { return false };
+    let Some(parent) = container.labels.get(PARENT) else {
+        return false;
+    };
     let running = format!("/containers/json?{}", filters(&[("id", &[parent])]));
-    engine.read::<Vec<ListedContainer>>(&running).await.is_ok_and(|running| running.is_empty())
+    engine
+        .read::<Vec<ListedContainer>>(&running)
+        .await
+        .is_ok_and(|running| running.is_empty())
 }
 
 /// The containers with a label.
 async fn listed(engine: &Engine, label: &str) -> Result<Vec<ListedContainer>, GapReason> {
-    engine.read(&format!("/containers/json?all=true&{}", filters(&[("label", &[label])]))).await
+    engine
+        .read(&format!(
+            "/containers/json?all=true&{}",
+            filters(&[("label", &[label])])
+        ))
+        .await
 }
 
 /// The container in the namespaces of the host.
@@ -106,17 +132,31 @@ struct Container<'a> {
 }
 
 impl<'a> Container<'a> {
-    async fn create(engine: &'a Engine, relay: &Relay, capabilities: &[&str]) -> Result<Self, GapReason> {
+    async fn create(
+        engine: &'a Engine,
+        relay: &Relay,
+        capabilities: &[&str],
+    ) -> Result<Self, GapReason> {
         let task = std::env::var(TASK).unwrap_or_default();
         let own = listed(engine, &format!("com.docker.swarm.task.id={task}")).await?;
         let [own] = own.as_slice() else {
-            return Err(GapReason::Undecidable { what: format!("it lists no container of task {task:?}") });
+            return Err(GapReason::Undecidable {
+                what: format!("it lists no container of task {task:?}"),
+            });
         };
-        let name = CreateContainerOptionsBuilder::new().name(&format!("swarm-doctor-{}", relay.run)).build();
+        let name = CreateContainerOptionsBuilder::new()
+            .name(&format!("swarm-doctor-{}", relay.run))
+            .build();
         let body = body(relay, own, capabilities);
-        let created =
-            engine.call(REQUEST_TIMEOUT, |client| client.create_container(Some(name), body)).await?;
-        let container = Self { engine, id: created.id };
+        let created = engine
+            .call(REQUEST_TIMEOUT, |client| {
+                client.create_container(Some(name), body)
+            })
+            .await?;
+        let container = Self {
+            engine,
+            id: created.id,
+        };
         let started = engine.call(REQUEST_TIMEOUT, |client| {
             client.start_container(&container.id, None::<StartContainerOptions>)
         });
@@ -144,8 +184,15 @@ impl<'a> Container<'a> {
     }
 
     async fn remove(&self) -> Result<(), GapReason> {
-        let all = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
-        self.engine.call(REQUEST_TIMEOUT, |client| client.remove_container(&self.id, Some(all))).await
+        let all = RemoveContainerOptionsBuilder::new()
+            .force(true)
+            .v(true)
+            .build();
+        self.engine
+            .call(REQUEST_TIMEOUT, |client| {
+                client.remove_container(&self.id, Some(all))
+            })
+            .await
     }
 }
 
@@ -155,7 +202,11 @@ fn body(relay: &Relay, parent: &ListedContainer, capabilities: &[&str]) -> Conta
     let host = || Some("host".to_owned());
     let program = std::env::current_exe().unwrap_or_else(|_| "/swarm-doctor".into());
     let words = std::iter::once("collect-host".to_owned()).chain(relay.words.iter().cloned());
-    let labels = [(RUN, relay.run.clone()), (UNTIL, relay.until.to_string()), (PARENT, parent.id.clone())];
+    let labels = [
+        (RUN, relay.run.clone()),
+        (UNTIL, relay.until.to_string()),
+        (PARENT, parent.id.clone()),
+    ];
     ContainerCreateBody {
         image: Some(parent.image_id.clone()),
         entrypoint: Some(vec![program.to_string_lossy().into_owned()]),
@@ -169,7 +220,10 @@ fn body(relay: &Relay, parent: &ListedContainer, capabilities: &[&str]) -> Conta
             cap_drop: list(&["ALL"]),
             cap_add: list(capabilities),
             security_opt: list(&["apparmor=unconfined", "seccomp=unconfined"]),
-            log_config: Some(HostConfigLogConfig { typ: Some("json-file".to_owned()), config: None }),
+            log_config: Some(HostConfigLogConfig {
+                typ: Some("json-file".to_owned()),
+                config: None,
+            }),
             readonly_rootfs: Some(true),
             ..HostConfig::default()
         }),
@@ -179,14 +233,18 @@ fn body(relay: &Relay, parent: &ListedContainer, capabilities: &[&str]) -> Conta
 
 /// Collects and writes the bundle as lines.
 pub async fn collect_as_lines(request: &Collect) -> Result<ExitCode, ExpectedError> {
-    let asked = ExtraFacts { clocks: request.clocks, ..ExtraFacts::default() };
+    let asked = ExtraFacts {
+        clocks: request.clocks,
+        ..ExtraFacts::default()
+    };
     let mut bundle = collect(&request.source, &Policy::default(), asked).await?;
     if let Some(lines) = request.log_lines {
         swarm_bundle::shorten_logs(&mut bundle, lines);
     }
     swarm_bundle::fit(&mut bundle);
     let mut packed = Vec::new();
-    let failed = |error: io::Error| ExpectedError::usage(format!("cannot write the bundle: {error}"));
+    let failed =
+        |error: io::Error| ExpectedError::usage(format!("cannot write the bundle: {error}"));
     swarm_bundle::write_to(&bundle, &mut packed).map_err(failed)?;
     lines::write(&packed, &mut io::stdout().lock()).map_err(failed)?;
     Ok(ExitCode::Healthy)

@@ -47,44 +47,64 @@ impl Ssh {
     ) -> Result<Self, ExpectedError> {
         let failed = |error| ExpectedError::usage(format!("cannot read {PROGRAM}: {error}"));
         let size = std::fs::metadata(PROGRAM).map_err(failed)?.len();
-        Ok(Self { template, timeout, keep, arguments, input: String::new(), size })
+        Ok(Self {
+            template,
+            timeout,
+            keep,
+            arguments,
+            input: String::new(),
+            size,
+        })
     }
 
     /// The command as a person would type it to reach a node.
     pub(super) fn shown(&self, target: &Target) -> String {
         let words = self.words(target).unwrap_or_default();
-        shlex::try_join(["ssh"].into_iter().chain(words.iter().map(String::as_str))).unwrap_or_default()
+        shlex::try_join(["ssh"].into_iter().chain(words.iter().map(String::as_str)))
+            .unwrap_or_default()
     }
 
     /// The bundle that a node collects.
     pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, GapReason> {
         let packed = self.output(target, stage).await?.of_success()?;
         let read = swarm_bundle::read_from(packed.as_slice());
-        read.map_err(|what| GapReason::Malformed { line: 0, what: format!("the bundle is damaged: {what}") })
+        read.map_err(|what| GapReason::Malformed {
+            line: 0,
+            what: format!("the bundle is damaged: {what}"),
+        })
     }
 
     /// What the command writes on a node.
     pub(super) async fn output(&self, target: &Target, stage: &Stage) -> Result<Output, GapReason> {
-        let destination = self
-            .words(target)
-            .ok_or_else(|| GapReason::Undecidable { what: format!("{:?} is not a host", target.addr) })?;
+        let destination = self.words(target).ok_or_else(|| GapReason::Undecidable {
+            what: format!("{:?} is not a host", target.addr),
+        })?;
         let idle = pool::take(&destination)?;
         let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
         // Dropping the exchange kills ssh.
-        let exchanged = tokio::time::timeout(self.timeout, self.exchange(&destination, idle, stage)).await;
+        let exchanged =
+            tokio::time::timeout(self.timeout, self.exchange(&destination, idle, stage)).await;
         let (connection, ended) = exchanged
             .unwrap_or(Err(GapReason::TimedOut { after_ms }))
             .inspect_err(|why| pool::back_off(destination.clone(), why.clone()))?;
         if !ended.is_open {
             let why = self.failed(&ended);
             pool::back_off(destination, why.clone());
-            return Ok(Output { bytes: ended.bytes, failure: Some(why) });
+            return Ok(Output {
+                bytes: ended.bytes,
+                failure: Some(why),
+            });
         }
         pool::keep(destination, connection);
-        let has_report =
-            !ended.bytes.is_empty() && OF_REPORTS.iter().any(|code| ended.code == Some(code.number().into()));
+        let has_report = !ended.bytes.is_empty()
+            && OF_REPORTS
+                .iter()
+                .any(|code| ended.code == Some(code.number().into()));
         let failure = (ended.code != Some(0) && !has_report).then(|| self.failed(&ended));
-        Ok(Output { bytes: ended.bytes, failure })
+        Ok(Output {
+            bytes: ended.bytes,
+            failure,
+        })
     }
 
     /// Runs the command over the open connection, or else over a new one.
@@ -107,7 +127,8 @@ impl Ssh {
         for account in pool::accounts(destination) {
             let mut connection = Connection::open(&self.ssh_arguments(destination), account)?;
             let ended = connection.run(&command, &self.input, stage).await?;
-            if ended.answered || ended.code == Some(OTHER_PROCESSOR) || ended.code == Some(NO_ROOM) {
+            if ended.answered || ended.code == Some(OTHER_PROCESSOR) || ended.code == Some(NO_ROOM)
+            {
                 return Ok((connection, ended));
             }
             refusals.push((account, self.failed(&ended)));
@@ -116,16 +137,24 @@ impl Ssh {
         if let [(_, only)] = &refusals[..] {
             return Err(only.clone());
         }
-        let each =
-            refusals.iter().map(|(account, why)| format!("as {}: {}", account.name(), pool::reason(why)));
-        Err(GapReason::Unreachable { what: each.collect::<Vec<_>>().join("; ") })
+        let each = refusals
+            .iter()
+            .map(|(account, why)| format!("as {}: {}", account.name(), pool::reason(why)));
+        Err(GapReason::Unreachable {
+            what: each.collect::<Vec<_>>().join("; "),
+        })
     }
 
     /// Why the command failed, by the exit code.
     fn failed(&self, ended: &Ended) -> GapReason {
         let answered = ended.answered;
-        let last =
-            ended.errors.lines().rev().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
+        let last = ended
+            .errors
+            .lines()
+            .rev()
+            .map(str::trim)
+            .find(|line| !line.is_empty())
+            .unwrap_or_default();
         let last = Printable::line(last).to_string();
         let undecided = |what: String| GapReason::Undecidable { what };
         match ended.code {
@@ -141,7 +170,9 @@ impl Ssh {
                 (self.size >> 20) + 1
             )),
             Some(ARRIVED_DAMAGED) => undecided("the copy of swarm-doctor arrived damaged".into()),
-            Some(code) if answered => undecided(format!("swarm-doctor ended there with code {code}: {last}")),
+            Some(code) if answered => {
+                undecided(format!("swarm-doctor ended there with code {code}: {last}"))
+            }
             Some(code) => undecided(format!("the login shell ended with code {code}: {last}")),
         }
     }
@@ -151,7 +182,8 @@ impl Ssh {
         // Names come from the swarm, and ssh must not take one for an option.
         let (name, addr) = (target.name.as_str(), target.addr.as_str());
         let fill = |word: &String| {
-            let uses = |placeholder: &str, value: &str| !word.contains(placeholder) || is_host(value);
+            let uses =
+                |placeholder: &str, value: &str| !word.contains(placeholder) || is_host(value);
             let allowed = uses("{name}", name) && uses("{addr}", addr);
             allowed.then(|| word.replace("{name}", name).replace("{addr}", addr))
         };
@@ -171,7 +203,11 @@ impl Ssh {
             "LogLevel=ERROR".to_owned(),
         ];
         let mut argv = vec!["-T".to_owned(), "-x".to_owned()];
-        argv.extend(options.into_iter().flat_map(|option| ["-o".to_owned(), option]));
+        argv.extend(
+            options
+                .into_iter()
+                .flat_map(|option| ["-o".to_owned(), option]),
+        );
         argv.extend_from_slice(destination);
         argv.insert(argv.len() - 1, "--".to_owned());
         argv
@@ -179,8 +215,12 @@ impl Ssh {
 
     fn script_arguments(&self) -> Vec<String> {
         let keep = if self.keep { "keep" } else { "remove" };
-        let fixed =
-            [crate::version::identity(), std::env::consts::ARCH.into(), self.size.to_string(), keep.into()];
+        let fixed = [
+            crate::version::identity(),
+            std::env::consts::ARCH.into(),
+            self.size.to_string(),
+            keep.into(),
+        ];
         [&fixed[..], &self.arguments].concat()
     }
 }

@@ -8,8 +8,9 @@ use super::progress::Stage;
 use super::registry_auth::credentials;
 use super::relay::TASK;
 use bollard::models::{
-    Mount, MountType, NetworkAttachmentConfig, ServiceSpec, ServiceSpecMode, TaskSpec, TaskSpecContainerSpec,
-    TaskSpecLogDriver, TaskSpecPlacement, TaskSpecRestartPolicy, TaskSpecRestartPolicyConditionEnum,
+    Mount, MountType, NetworkAttachmentConfig, ServiceSpec, ServiceSpecMode, TaskSpec,
+    TaskSpecContainerSpec, TaskSpecLogDriver, TaskSpecPlacement, TaskSpecRestartPolicy,
+    TaskSpecRestartPolicyConditionEnum,
 };
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashMap};
@@ -97,9 +98,16 @@ impl Service {
         let failed = |why: GapReason| {
             ExpectedError::usage(format!("cannot create the service for --via swarm: {why}"))
         };
-        let options = Options { request_deadline: REQUEST_TIMEOUT, ..options.clone() };
+        let options = Options {
+            request_deadline: REQUEST_TIMEOUT,
+            ..options.clone()
+        };
         let engine = Engine::connect(&options).await.map_err(failed)?;
-        let login = if job.registry_auth { Some(credentials(job.image).await?) } else { None };
+        let login = if job.registry_auth {
+            Some(credentials(job.image).await?)
+        } else {
+            None
+        };
         sweep(&engine).await.map_err(failed)?;
         let run = run_id();
         notice(&format!(
@@ -111,21 +119,33 @@ impl Service {
                 number => format!("{number} nodes"),
             }
         ));
-        let created =
-            engine.call(REQUEST_TIMEOUT, |client| client.create_service(spec(&run, job), login)).await;
+        let created = engine
+            .call(REQUEST_TIMEOUT, |client| {
+                client.create_service(spec(&run, job), login)
+            })
+            .await;
         let id = created.map_err(failed)?.id.unwrap_or_default();
         let refused = job
             .nodes
             .iter()
             .filter_map(|node| Some((node.id.clone(), refusal(node)?)))
             .collect::<BTreeMap<_, _>>();
-        Ok(Self { engine, options, id, timeout: job.timeout, refused, tasks: Mutex::default() })
+        Ok(Self {
+            engine,
+            options,
+            id,
+            timeout: job.timeout,
+            refused,
+            tasks: Mutex::default(),
+        })
     }
 
     /// The bundle that the task on a node sends.
     pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, GapReason> {
         let Some(node) = &target.id else {
-            return Err(GapReason::Undecidable { what: "its node id is not known".into() });
+            return Err(GapReason::Undecidable {
+                what: "its node id is not known".into(),
+            });
         };
         if let Some(why) = self.refused.get(node) {
             return Err(why.clone());
@@ -179,7 +199,9 @@ impl Service {
                     return read.map_err(damaged);
                 }
                 Ok(Err(what)) => {
-                    let message = log.ok().and_then(|log| lines::last_message(&log).map(str::to_owned));
+                    let message = log
+                        .ok()
+                        .and_then(|log| lines::last_message(&log).map(str::to_owned));
                     last = Some(ended(&task.status, message.as_deref(), &what));
                 }
                 Err(why) => last = Some(why.clone()),
@@ -190,13 +212,18 @@ impl Service {
             }
             sleep(MAX_TASK_LIST_AGE * (attempt + 1)).await;
         }
-        Err(last.unwrap_or(GapReason::Undecidable { what: "its log was not read".into() }))
+        Err(last.unwrap_or(GapReason::Undecidable {
+            what: "its log was not read".into(),
+        }))
     }
 
     /// The task on a node, by a list that is not older than a moment.
     async fn task(&self, node: &NodeId) -> Option<Task> {
         let mut tasks = self.tasks.lock().await;
-        if tasks.as_ref().is_none_or(|(at, _)| at.elapsed() >= MAX_TASK_LIST_AGE) {
+        if tasks
+            .as_ref()
+            .is_none_or(|(at, _)| at.elapsed() >= MAX_TASK_LIST_AGE)
+        {
             let of_service = filters(&[("service", &[&self.id])]);
             let listed = self.engine.read(&format!("/tasks?{of_service}")).await;
             // A manager that does not answer now may answer before the deadline.
@@ -204,7 +231,9 @@ impl Service {
         }
         let (_, tasks) = tasks.as_ref()?;
         let on_node = tasks.iter().filter(|task| task.node_id == node.as_str());
-        on_node.max_by_key(|task| has_ended(&task.status.state)).cloned()
+        on_node
+            .max_by_key(|task| has_ended(&task.status.state))
+            .cloned()
     }
 }
 
@@ -213,30 +242,52 @@ impl Drop for Service {
     fn drop(&mut self) {
         let (options, id) = (self.options.clone(), self.id.clone());
         let remove = move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build();
             let remove = async {
                 let engine = Engine::connect(&options).await?;
-                engine.call(REQUEST_TIMEOUT, |client| client.delete_service(&id)).await
+                engine
+                    .call(REQUEST_TIMEOUT, |client| client.delete_service(&id))
+                    .await
             };
-            runtime.map_err(|error| GapReason::Undecidable { what: error.to_string() })?.block_on(remove)
+            runtime
+                .map_err(|error| GapReason::Undecidable {
+                    what: error.to_string(),
+                })?
+                .block_on(remove)
         };
         let removed: Result<(), GapReason> = match thread::spawn(remove).join() {
             Ok(removed) => removed,
-            Err(_) => Err(GapReason::Undecidable { what: "the thread panicked".into() }),
+            Err(_) => Err(GapReason::Undecidable {
+                what: "the thread panicked".into(),
+            }),
         };
         if let Err(why) = removed {
-            notice(&format!("the service {} could not be removed: {why}; the next run removes it", self.id));
+            notice(&format!(
+                "the service {} could not be removed: {why}; the next run removes it",
+                self.id
+            ));
         }
     }
 }
 
 /// Removes the services of runs that are over.
 async fn sweep(engine: &Engine) -> Result<(), GapReason> {
-    let listed: Vec<ListedService> =
-        engine.read(&format!("/services?{}", filters(&[("label", &[RUN])]))).await?;
-    for service in listed.iter().filter(|service| service.spec.labels.as_ref().is_some_and(is_stale)) {
-        notice(&format!("removing the service {} that a killed run left", service.id));
-        engine.call(REQUEST_TIMEOUT, |client| client.delete_service(&service.id)).await?;
+    let listed: Vec<ListedService> = engine
+        .read(&format!("/services?{}", filters(&[("label", &[RUN])])))
+        .await?;
+    for service in listed
+        .iter()
+        .filter(|service| service.spec.labels.as_ref().is_some_and(is_stale))
+    {
+        notice(&format!(
+            "removing the service {} that a killed run left",
+            service.id
+        ));
+        engine
+            .call(REQUEST_TIMEOUT, |client| client.delete_service(&service.id))
+            .await?;
     }
     Ok(())
 }
@@ -244,14 +295,34 @@ async fn sweep(engine: &Engine) -> Result<(), GapReason> {
 /// The service as Swarm is asked for it.
 fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
     let until = second_after(job.timeout.saturating_add(CLEANUP_GRACE));
-    let wanted = |node: &&Node| !job.targets.iter().any(|target| target.id.as_ref() == Some(&node.id));
-    let constraints: Vec<String> =
-        job.nodes.iter().filter(wanted).map(|node| format!("node.id!={}", node.id.as_str())).collect();
+    let wanted = |node: &&Node| {
+        !job.targets
+            .iter()
+            .any(|target| target.id.as_ref() == Some(&node.id))
+    };
+    let constraints: Vec<String> = job
+        .nodes
+        .iter()
+        .filter(wanted)
+        .map(|node| format!("node.id!={}", node.id.as_str()))
+        .collect();
     let timeout = format!("{}ms", job.timeout.as_millis());
-    let mut words = vec!["relay", "--run", run, "--until"].into_iter().map(str::to_owned).collect::<Vec<_>>();
-    words.extend([until.to_string(), "--node-timeout".to_owned(), timeout, "--".to_owned()]);
+    let mut words = vec!["relay", "--run", run, "--until"]
+        .into_iter()
+        .map(str::to_owned)
+        .collect::<Vec<_>>();
+    words.extend([
+        until.to_string(),
+        "--node-timeout".to_owned(),
+        timeout,
+        "--".to_owned(),
+    ]);
     words.extend(job.arguments.iter().cloned());
-    let labels = [(RUN, run.to_owned()), (UNTIL, until.to_string()), (OWNER, owner())];
+    let labels = [
+        (RUN, run.to_owned()),
+        (UNTIL, until.to_string()),
+        (OWNER, owner()),
+    ];
     let socket = Mount {
         typ: Some(MountType::BIND),
         source: Some(SOCKET.to_owned()),
@@ -267,14 +338,26 @@ fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
         mounts: Some(vec![socket]),
         ..TaskSpecContainerSpec::default()
     };
-    let host = NetworkAttachmentConfig { target: Some("host".to_owned()), ..Default::default() };
+    let host = NetworkAttachmentConfig {
+        target: Some("host".to_owned()),
+        ..Default::default()
+    };
     let once = TaskSpecRestartPolicyConditionEnum::NONE;
     let task = TaskSpec {
         container_spec: Some(container),
         networks: Some(vec![host]),
-        log_driver: Some(TaskSpecLogDriver { name: Some("json-file".to_owned()), options: None }),
-        restart_policy: Some(TaskSpecRestartPolicy { condition: Some(once), ..Default::default() }),
-        placement: Some(TaskSpecPlacement { constraints: Some(constraints), ..Default::default() }),
+        log_driver: Some(TaskSpecLogDriver {
+            name: Some("json-file".to_owned()),
+            options: None,
+        }),
+        restart_policy: Some(TaskSpecRestartPolicy {
+            condition: Some(once),
+            ..Default::default()
+        }),
+        placement: Some(TaskSpecPlacement {
+            constraints: Some(constraints),
+            ..Default::default()
+        }),
         ..TaskSpec::default()
     };
     ServiceSpec {
@@ -282,7 +365,10 @@ fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
         labels: Some(labels.map(|(name, value)| (name.to_owned(), value)).into()),
         task_template: Some(task),
         // Not a global job: engine 20.10 keeps its tasks and containers when the service is removed.
-        mode: Some(ServiceSpecMode { global: Some(HashMap::new()), ..Default::default() }),
+        mode: Some(ServiceSpecMode {
+            global: Some(HashMap::new()),
+            ..Default::default()
+        }),
         ..ServiceSpec::default()
     }
 }
@@ -306,7 +392,10 @@ fn ended(status: &Status, message: Option<&str>, lines: &str) -> GapReason {
     let Status { state, err } = status;
     let what = match (state, err.as_str(), message) {
         (TaskState::Complete, _, _) => {
-            return GapReason::Malformed { line: 0, what: format!("the bundle is damaged: {lines}") };
+            return GapReason::Malformed {
+                line: 0,
+                what: format!("the bundle is damaged: {lines}"),
+            };
         }
         (_, err, Some(message)) => format!("its task ended as {state}: {err}: {message}"),
         (_, err, None) => format!("its task ended as {state}: {err}"),
@@ -316,7 +405,10 @@ fn ended(status: &Status, message: Option<&str>, lines: &str) -> GapReason {
 
 fn has_ended(state: &TaskState) -> bool {
     use TaskState::{Complete, Failed, Orphaned, Rejected, Remove, Shutdown};
-    matches!(state, Complete | Shutdown | Failed | Rejected | Remove | Orphaned)
+    matches!(
+        state,
+        Complete | Shutdown | Failed | Rejected | Remove | Orphaned
+    )
 }
 
 /// An id that no other run has.

@@ -32,8 +32,10 @@ pub struct Membership {
 impl App {
     /// The first answer to a path, whatever its status.
     pub fn answer(&self, path: &str) -> Option<(&HttpProbe, &Reply)> {
-        let mut answers =
-            self.http_probes.iter().filter(|asked| asked.host.is_none() && asked.url.ends_with(path));
+        let mut answers = self
+            .http_probes
+            .iter()
+            .filter(|asked| asked.host.is_none() && asked.url.ends_with(path));
         answers.find_map(|asked| Some((asked, asked.result.as_ref().ok()?)))
     }
 
@@ -62,7 +64,9 @@ impl App {
             cluster_summary: Membership,
         }
         let body = self.good("/nifi-api/flow/cluster/summary")?;
-        serde_json::from_str::<Body>(body).ok().map(|body| body.cluster_summary)
+        serde_json::from_str::<Body>(body)
+            .ok()
+            .map(|body| body.cluster_summary)
     }
 
     /// Its version.
@@ -76,17 +80,23 @@ impl App {
             version: String,
         }
         let body = self.good("/nifi-api/flow/about")?;
-        serde_json::from_str::<Body>(body).ok().map(|body| body.about.version)
+        serde_json::from_str::<Body>(body)
+            .ok()
+            .map(|body| body.about.version)
     }
 
     /// The body of a JSON answer to a path.
     fn good(&self, path: &str) -> Option<&str> {
-        let answers =
-            self.http_probes.iter().filter(|asked| asked.host.is_none() && asked.url.ends_with(path));
-        let mut good =
-            answers.filter_map(|asked| asked.result.as_ref().ok()).filter(|reply| reply.status == 200);
+        let answers = self
+            .http_probes
+            .iter()
+            .filter(|asked| asked.host.is_none() && asked.url.ends_with(path));
+        let mut good = answers
+            .filter_map(|asked| asked.result.as_ref().ok())
+            .filter(|reply| reply.status == 200);
         // A refused host is answered with 200 and a page.
-        good.find(|reply| reply.body.trim_start().starts_with('{')).map(|reply| reply.body.as_str())
+        good.find(|reply| reply.body.trim_start().starts_with('{'))
+            .map(|reply| reply.body.as_str())
     }
 }
 
@@ -101,9 +111,15 @@ mod tests {
             target: String::new(),
             addr: None,
             certified_instead: Vec::new(),
-            result: Ok(Reply { status: 200, body: (*body).to_owned() }),
+            result: Ok(Reply {
+                status: 200,
+                body: (*body).to_owned(),
+            }),
         };
-        App { http_probes: bodies.iter().map(asked).collect(), ..App::default() }
+        App {
+            http_probes: bodies.iter().map(asked).collect(),
+            ..App::default()
+        }
     }
 
     #[test]
@@ -121,6 +137,10 @@ mod tests {
         let body = r#"{"cluster":{"nodes":[{"nodeId":"a","address":"localhost","apiPort":8080,"status":"CONNECTED","roles":[]}]}}"#;
         let nodes = app("/nifi-api/controller/cluster", &[body]).nodes();
         assert_eq!(nodes[0].address, "localhost");
-        assert!(app("/nifi-api/controller/cluster", &["no JSON"]).nodes().is_empty());
+        assert!(
+            app("/nifi-api/controller/cluster", &["no JSON"])
+                .nodes()
+                .is_empty()
+        );
     }
 }

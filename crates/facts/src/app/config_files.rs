@@ -15,11 +15,17 @@ pub(super) struct Line {
 /// The leaves of a text that is a JSON object, by their own names; none of any other text.
 pub(super) fn json(text: &str) -> Vec<(String, String)> {
     let text = text.trim();
-    match text.starts_with('{').then(|| serde_json::from_str::<Value>(text)) {
+    match text
+        .starts_with('{')
+        .then(|| serde_json::from_str::<Value>(text))
+    {
         Some(Ok(value)) => {
             let mut leaves = Vec::new();
             descend(&value, &mut Vec::new(), &mut leaves);
-            leaves.into_iter().filter_map(|(path, value)| Some((path.last()?.clone(), value))).collect()
+            leaves
+                .into_iter()
+                .filter_map(|(path, value)| Some((path.last()?.clone(), value)))
+                .collect()
         }
         _ => Vec::new(),
     }
@@ -27,13 +33,25 @@ pub(super) fn json(text: &str) -> Vec<(String, String)> {
 
 /// The leaves of a file of JSON.
 pub(super) fn json_lines(text: &str) -> Vec<Line> {
-    let Ok(value) = serde_json::from_str::<Value>(text) else { return Vec::new() };
+    let Ok(value) = serde_json::from_str::<Value>(text) else {
+        return Vec::new();
+    };
     let mut leaves = Vec::new();
     descend(&value, &mut Vec::new(), &mut leaves);
     let one = |(path, value): (Vec<String>, String)| {
-        let quoted = format!("\"{}\"", path.last().map(String::as_str).unwrap_or_default());
-        let at = text.lines().position(|line| line.contains(&quoted)).unwrap_or_default();
-        Line { line: number(at), path, value }
+        let quoted = format!(
+            "\"{}\"",
+            path.last().map(String::as_str).unwrap_or_default()
+        );
+        let at = text
+            .lines()
+            .position(|line| line.contains(&quoted))
+            .unwrap_or_default();
+        Line {
+            line: number(at),
+            path,
+            value,
+        }
     };
     leaves.into_iter().map(one).collect()
 }
@@ -75,14 +93,20 @@ pub(super) fn yaml(text: &str) -> Vec<Line> {
             .split_once(": ")
             .or(item.unwrap_or(line).strip_suffix(':').map(|it| (it, "")));
         match (pair, item) {
-            (Some((name, value)), _) if value.trim().is_empty() => above.push((indent, plain(name))),
+            (Some((name, value)), _) if value.trim().is_empty() => {
+                above.push((indent, plain(name)))
+            }
             (Some((name, value)), _) => leaves.push(Line {
                 line: number(at),
                 path: names().chain([plain(name)]).collect(),
                 value: plain(value),
             }),
             (None, Some(item)) => {
-                leaves.push(Line { line: number(at), path: names().collect(), value: plain(item) });
+                leaves.push(Line {
+                    line: number(at),
+                    path: names().collect(),
+                    value: plain(item),
+                });
             }
             (None, None) => {}
         }
@@ -96,7 +120,11 @@ pub(super) fn xml(text: &str) -> Vec<Line> {
         let (name, rest) = line.trim().strip_prefix('<')?.split_once('>')?;
         let (value, _) = rest.split_once("</")?;
         let name = name.split_whitespace().next()?.to_owned();
-        Some(Line { line: number(at), path: vec![name], value: value.trim().to_owned() })
+        Some(Line {
+            line: number(at),
+            path: vec![name],
+            value: value.trim().to_owned(),
+        })
     };
     text.lines().enumerate().filter_map(one).collect()
 }
@@ -114,7 +142,10 @@ mod tests {
     use super::*;
 
     fn shown(lines: &[Line]) -> Vec<String> {
-        lines.iter().map(|line| format!("{} {}={}", line.line, line.path.join("."), line.value)).collect()
+        lines
+            .iter()
+            .map(|line| format!("{} {}={}", line.line, line.path.join("."), line.value))
+            .collect()
     }
 
     #[test]
@@ -133,9 +164,13 @@ mod tests {
 
     #[test]
     fn leaves_of_json_and_xml_have_their_lines() {
-        let text =
-            "{\n\"bind_addr\": \"127.0.0.1\",\n\"ports\": {\"http\": 1},\n\"retry_join\": [\"a\", \"b\"]}";
-        let wanted = ["2 bind_addr=127.0.0.1", "3 ports.http=1", "4 retry_join=a", "4 retry_join=b"];
+        let text = "{\n\"bind_addr\": \"127.0.0.1\",\n\"ports\": {\"http\": 1},\n\"retry_join\": [\"a\", \"b\"]}";
+        let wanted = [
+            "2 bind_addr=127.0.0.1",
+            "3 ports.http=1",
+            "4 retry_join=a",
+            "4 retry_join=b",
+        ];
         assert_eq!(shown(&json_lines(text)), wanted);
         assert!(json("no JSON").is_empty() && json("{").is_empty());
         assert_eq!(json(r#"{"a":{"b":1}}"#), [("b".to_owned(), "1".to_owned())]);

@@ -17,8 +17,8 @@ use std::net::IpAddr;
 
 pub use answers::{ClusterNode, Membership};
 pub use program::{
-    Addressing, Config, Endpoint, HostCheck, HostSetting, Malformed, PROGRAMS, Program, Requirement,
-    SERVICE_NAME, Version, version,
+    Addressing, Config, Endpoint, HostCheck, HostSetting, Malformed, PROGRAMS, Program,
+    Requirement, SERVICE_NAME, Version, version,
 };
 pub use service::is_settings;
 pub use settings::{Origin, Setting, Settings, setting_names};
@@ -142,7 +142,11 @@ impl Resolved {
         if self.tasks.is_empty() {
             Vec::new()
         } else {
-            addrs.iter().filter(|addr| !self.tasks.contains(addr)).copied().collect()
+            addrs
+                .iter()
+                .filter(|addr| !self.tasks.contains(addr))
+                .copied()
+                .collect()
         }
     }
 }
@@ -174,7 +178,9 @@ impl HttpProbe {
 
     /// The name alone.
     pub fn name(&self) -> &str {
-        self.authority().rsplit_once(':').map_or(self.authority(), |(name, _)| name)
+        self.authority()
+            .rsplit_once(':')
+            .map_or(self.authority(), |(name, _)| name)
     }
 }
 

@@ -1,6 +1,8 @@
 //! NiFi: `nifi.properties`, or the variables from which the official image writes it.
 
-use super::program::{Config, Endpoint, HostCheck, HostSetting, Malformed, Program, Version, host_of};
+use super::program::{
+    Config, Endpoint, HostCheck, HostSetting, Malformed, Program, Version, host_of,
+};
 use super::settings::{Origin, Setting, Settings};
 
 pub(super) const NIFI: Program = Program {
@@ -68,7 +70,10 @@ const WRITTEN: [(&str, &str); 5] = [
     ("nifi.web.http.host", "NIFI_WEB_HTTP_HOST"),
     ("nifi.web.https.host", "NIFI_WEB_HTTPS_HOST"),
     ("nifi.cluster.node.address", "NIFI_CLUSTER_ADDRESS"),
-    ("nifi.cluster.load.balance.host", "NIFI_CLUSTER_LOAD_BALANCE_HOST"),
+    (
+        "nifi.cluster.load.balance.host",
+        "NIFI_CLUSTER_LOAD_BALANCE_HOST",
+    ),
     ("nifi.remote.input.host", "NIFI_REMOTE_INPUT_HOST"),
 ];
 
@@ -77,7 +82,9 @@ fn without_written(settings: &Settings) -> Settings {
     let is_written = |setting: &Setting| {
         let mut variables = WRITTEN.iter().filter(|(line, _)| *line == setting.name);
         variables.any(|(_, variable)| {
-            settings.value(&[variable]).is_some_and(|value| value.value == setting.value)
+            settings
+                .value(&[variable])
+                .is_some_and(|value| value.value == setting.value)
         })
     };
     let mut settings = settings.clone();
@@ -86,19 +93,30 @@ fn without_written(settings: &Settings) -> Settings {
 }
 
 fn read(settings: &Settings, version: Version) -> Config {
-    let in_file = settings.entries.iter().any(|setting| matches!(setting.origin, Origin::File { .. }));
+    let in_file = settings
+        .entries
+        .iter()
+        .any(|setting| matches!(setting.origin, Origin::File { .. }));
     let settings = &without_written(settings);
     let clustered = settings.is_true(&["nifi.cluster.is.node", "NIFI_CLUSTER_IS_NODE"]);
     let plain = is_plain(settings, in_file, version);
     let web = web(settings, in_file, plain, version);
-    let address = host(settings, in_file, "nifi.cluster.node.address", "NIFI_CLUSTER_ADDRESS");
+    let address = host(
+        settings,
+        in_file,
+        "nifi.cluster.node.address",
+        "NIFI_CLUSTER_ADDRESS",
+    );
     let mut endpoints = vec![web];
     if clustered {
         endpoints.push(Endpoint {
             what: "cluster node".into(),
             bind: None,
             advertise: address.as_ref().map(advertised),
-            port: settings.port(&["nifi.cluster.node.protocol.port", "NIFI_CLUSTER_NODE_PROTOCOL_PORT"]),
+            port: settings.port(&[
+                "nifi.cluster.node.protocol.port",
+                "NIFI_CLUSTER_NODE_PROTOCOL_PORT",
+            ]),
         });
         endpoints.extend(load_balance(settings, address.as_ref(), version));
     }
@@ -111,17 +129,34 @@ fn read(settings: &Settings, version: Version) -> Config {
         }));
     }
     let peers = settings.value(&["nifi.zookeeper.connect.string", "NIFI_ZK_CONNECT_STRING"]);
-    let host_check = if plain { None } else { host_check(settings, version) };
+    let host_check = if plain {
+        None
+    } else {
+        host_check(settings, version)
+    };
     Config {
         clustered,
         endpoints,
-        identity: settings.value(&["nifi.cluster.node.address", "NIFI_CLUSTER_ADDRESS"]).cloned(),
+        identity: settings
+            .value(&["nifi.cluster.node.address", "NIFI_CLUSTER_ADDRESS"])
+            .cloned(),
         peers: peers
-            .map(|setting| setting.value.split(',').map(|it| host_of(it).to_owned()).collect())
+            .map(|setting| {
+                setting
+                    .value
+                    .split(',')
+                    .map(|it| host_of(it).to_owned())
+                    .collect()
+            })
             .unwrap_or_default(),
         tls: !plain,
         host_check,
-        malformed: settings.entries.iter().filter(|setting| is_malformed(setting)).map(malformed).collect(),
+        malformed: settings
+            .entries
+            .iter()
+            .filter(|setting| is_malformed(setting))
+            .map(malformed)
+            .collect(),
         ..Config::default()
     }
 }
@@ -129,7 +164,9 @@ fn read(settings: &Settings, version: Version) -> Config {
 /// What `HostHeaderHandler` and, in later versions, `HostPortValidatorHandler` and Jetty's check of the SNI require.
 fn host_check(settings: &Settings, version: Version) -> Option<HostCheck> {
     let listed = settings.first(&["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"]);
-    let listed = listed.map(|setting| setting.value.clone()).unwrap_or_default();
+    let listed = listed
+        .map(|setting| setting.value.clone())
+        .unwrap_or_default();
     let is_generated = listed.is_empty() && settings.value(&["KEYSTORE_PATH"]).is_none();
     match version? {
         version if version >= PORT_CHECKED && is_generated => Some(HostCheck::Certificate),
@@ -154,27 +191,55 @@ fn is_plain(settings: &Settings, in_file: bool, version: Version) -> bool {
 /// The web server binds the host that it advertises, unless interfaces are named for it.
 fn web(settings: &Settings, in_file: bool, plain: bool, version: Version) -> Endpoint {
     let (scheme, variable, interfaces) = if plain {
-        ("nifi.web.http", "NIFI_WEB_HTTP", "nifi.web.http.network.interface.")
+        (
+            "nifi.web.http",
+            "NIFI_WEB_HTTP",
+            "nifi.web.http.network.interface.",
+        )
     } else {
-        ("nifi.web.https", "NIFI_WEB_HTTPS", "nifi.web.https.network.interface.")
+        (
+            "nifi.web.https",
+            "NIFI_WEB_HTTPS",
+            "nifi.web.https.network.interface.",
+        )
     };
     let port = settings.port(&[&format!("{scheme}.port"), &format!("{variable}_PORT")]);
     let default = (!in_file && version.is_some()).then_some(if plain { 8080 } else { 8443 });
-    let host = host(settings, in_file, &format!("{scheme}.host"), &format!("{variable}_HOST"));
-    let by_interface = settings.beginning(interfaces).any(|(_, setting)| !setting.value.is_empty());
+    let host = host(
+        settings,
+        in_file,
+        &format!("{scheme}.host"),
+        &format!("{variable}_HOST"),
+    );
+    let by_interface = settings
+        .beginning(interfaces)
+        .any(|(_, setting)| !setting.value.is_empty());
     Endpoint {
         what: super::WEB_SERVER.into(),
-        bind: if by_interface { None } else { host.as_ref().map(HostSetting::of) },
+        bind: if by_interface {
+            None
+        } else {
+            host.as_ref().map(HostSetting::of)
+        },
         advertise: host.as_ref().map(advertised),
         port: port.or(default),
     }
 }
 
 /// This one listens at the host that it advertises, and takes the cluster's address where it has none.
-fn load_balance(settings: &Settings, address: Option<&Setting>, version: Version) -> Option<Endpoint> {
-    let known =
-        settings.first(&["nifi.cluster.load.balance.port"]).is_some() || version >= Some(LOAD_BALANCE);
-    let own = settings.value(&["nifi.cluster.load.balance.host", "NIFI_CLUSTER_LOAD_BALANCE_HOST"]);
+fn load_balance(
+    settings: &Settings,
+    address: Option<&Setting>,
+    version: Version,
+) -> Option<Endpoint> {
+    let known = settings
+        .first(&["nifi.cluster.load.balance.port"])
+        .is_some()
+        || version >= Some(LOAD_BALANCE);
+    let own = settings.value(&[
+        "nifi.cluster.load.balance.host",
+        "NIFI_CLUSTER_LOAD_BALANCE_HOST",
+    ]);
     let setting = own.or(address).filter(|setting| !setting.value.is_empty());
     if known {
         setting.map(|setting| Endpoint {
@@ -182,7 +247,9 @@ fn load_balance(settings: &Settings, address: Option<&Setting>, version: Version
             bind: Some(HostSetting::of(setting)),
             // The cluster's address is an endpoint of its own.
             advertise: own.map(HostSetting::of),
-            port: settings.port(&["nifi.cluster.load.balance.port"]).or(Some(6342)),
+            port: settings
+                .port(&["nifi.cluster.load.balance.port"])
+                .or(Some(6342)),
         })
     } else {
         None
@@ -193,7 +260,12 @@ fn load_balance(settings: &Settings, address: Option<&Setting>, version: Version
 fn host(settings: &Settings, in_file: bool, line: &str, variable: &str) -> Option<Setting> {
     let unsaid = || Setting::unset(line);
     if in_file {
-        Some(settings.first(&[line, variable]).cloned().unwrap_or_else(unsaid))
+        Some(
+            settings
+                .first(&[line, variable])
+                .cloned()
+                .unwrap_or_else(unsaid),
+        )
     } else {
         settings.value(&[variable]).cloned()
     }
@@ -208,7 +280,12 @@ fn advertised(setting: &Setting) -> HostSetting {
 }
 
 fn malformed(setting: &Setting) -> Malformed {
-    let meant = setting.value.trim_matches(['=', ' ', '/']).rsplit("//").next().unwrap_or_default();
+    let meant = setting
+        .value
+        .trim_matches(['=', ' ', '/'])
+        .rsplit("//")
+        .next()
+        .unwrap_or_default();
     Malformed {
         setting: setting.clone(),
         why: format!("takes {:?} for {}", setting.value, setting.name),

@@ -249,12 +249,18 @@ pub struct HostSetting {
 impl HostSetting {
     /// A setting whose value is a host.
     pub fn of(setting: &Setting) -> Self {
-        Self { host: setting.value.clone(), setting: setting.clone() }
+        Self {
+            host: setting.value.clone(),
+            setting: setting.clone(),
+        }
     }
 
     /// A setting whose value contains a host.
     pub fn host(host: &str, setting: &Setting) -> Self {
-        Self { host: host.to_owned(), setting: setting.clone() }
+        Self {
+            host: host.to_owned(),
+            setting: setting.clone(),
+        }
     }
 }
 
@@ -312,12 +318,15 @@ impl Program {
         targets: impl Iterator<Item = &'a str> + Clone,
     ) -> Option<&'static Self> {
         let image = image_name(image);
-        PROGRAMS.iter().find(|it| it.images.contains(&image)).or_else(|| {
-            PROGRAMS.iter().find(|it| {
-                names.clone().any(|name| it.signature_vars.contains(&name))
-                    || targets.clone().any(|target| it.files.contains(&target))
+        PROGRAMS
+            .iter()
+            .find(|it| it.images.contains(&image))
+            .or_else(|| {
+                PROGRAMS.iter().find(|it| {
+                    names.clone().any(|name| it.signature_vars.contains(&name))
+                        || targets.clone().any(|target| it.files.contains(&target))
+                })
             })
-        })
     }
 
     /// What follows from the settings of a task of this service.
@@ -360,12 +369,18 @@ fn image_name(image: &str) -> &str {
 /// The version in an image's tag.
 pub fn version(image: &str) -> Version {
     // With a digest, `latest` may be years old.
-    if matches!(image.trim_start_matches("docker.io/"), "apache/nifi" | "apache/nifi:latest") {
+    if matches!(
+        image.trim_start_matches("docker.io/"),
+        "apache/nifi" | "apache/nifi:latest"
+    ) {
         return Some(nifi::LATEST);
     }
     let image = image.split('@').next().unwrap_or_default();
     let tag = image.rsplit('/').next()?.split_once(':')?.1;
-    let mut numbers = tag.trim_start_matches('v').split(['.', '-', '_']).map(|part| part.parse().ok());
+    let mut numbers = tag
+        .trim_start_matches('v')
+        .split(['.', '-', '_'])
+        .map(|part| part.parse().ok());
     Some((numbers.next()??, numbers.next().flatten().unwrap_or(0)))
 }
 
@@ -383,7 +398,12 @@ pub(super) fn host_of(text: &str) -> &str {
 
 /// The port of `host:port`.
 pub(super) fn port_of(text: &str) -> Option<u16> {
-    text.trim().rsplit_once(':')?.1.trim_end_matches('/').parse().ok()
+    text.trim()
+        .rsplit_once(':')?
+        .1
+        .trim_end_matches('/')
+        .parse()
+        .ok()
 }
 
 #[cfg(test)]
@@ -397,11 +417,18 @@ mod tests {
     #[test]
     fn an_image_is_known_by_its_own_name_only() {
         assert_eq!(program("apache/nifi:1.28.1"), Some("nifi"));
-        assert_eq!(program("registry.example.com:5000/team/nifi@sha256:00"), Some("nifi"));
+        assert_eq!(
+            program("registry.example.com:5000/team/nifi@sha256:00"),
+            Some("nifi")
+        );
         assert_eq!(program("confluentinc/cp-zookeeper"), Some("zookeeper"));
-        for other in
-            ["apache/nifi-registry:1", "zookeeper/exporter", "kafka-ui:1", "nifi.example.com/web:1", ""]
-        {
+        for other in [
+            "apache/nifi-registry:1",
+            "zookeeper/exporter",
+            "kafka-ui:1",
+            "nifi.example.com/web:1",
+            "",
+        ] {
             assert_eq!(program(other), None, "{other}");
         }
     }

@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 
 impl Program {
     /// The program that a service runs: as the user names it, by the service's name, as its label does, or as its image shows.
-    pub fn of_service(service: &Service, named: &BTreeMap<String, String>) -> Option<&'static Self> {
+    pub fn of_service(
+        service: &Service,
+        named: &BTreeMap<String, String>,
+    ) -> Option<&'static Self> {
         match named.get(&service.name).or(service.labels.get(LABEL)) {
             Some(name) => Self::named(name),
             None => {
@@ -19,25 +22,50 @@ impl Program {
 
     /// Its settings in the environment and the arguments of a service.
     pub fn settings_of(&self, service: &Service) -> Settings {
-        Settings::from_env_and_args(environment(service), &command_line(service), &|name| self.wants(name))
+        Settings::from_env_and_args(environment(service), &command_line(service), &|name| {
+            self.wants(name)
+        })
     }
 
     /// Whether it may take settings from this mounted file.
     pub fn reads(&self, path: &str) -> bool {
-        self.file_names().any(|name| path.rsplit('/').next() == Some(name)) || is_settings(path)
+        self.file_names()
+            .any(|name| path.rsplit('/').next() == Some(name))
+            || is_settings(path)
     }
 }
 
 /// Whether a path has the extension of a configuration file.
 pub fn is_settings(path: &str) -> bool {
-    const ENDS: &[&str] = &["properties", "conf", "cfg", "cnf", "ini", "yml", "yaml", "json", "xml", "hcl"];
-    path.rsplit_once('.').is_some_and(|(_, end)| ENDS.contains(&end)) && path != "/etc/resolv.conf"
+    const ENDS: &[&str] = &[
+        "properties",
+        "conf",
+        "cfg",
+        "cnf",
+        "ini",
+        "yml",
+        "yaml",
+        "json",
+        "xml",
+        "hcl",
+    ];
+    path.rsplit_once('.')
+        .is_some_and(|(_, end)| ENDS.contains(&end))
+        && path != "/etc/resolv.conf"
 }
 
 fn environment(service: &Service) -> impl Iterator<Item = (&str, &str)> {
-    service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    service
+        .env
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()))
 }
 
 fn command_line(service: &Service) -> Vec<String> {
-    service.command.iter().chain(&service.args).cloned().collect()
+    service
+        .command
+        .iter()
+        .chain(&service.args)
+        .cloned()
+        .collect()
 }

@@ -29,7 +29,11 @@ pub struct Setting {
 impl Setting {
     /// One that is not set.
     pub fn unset(name: &str) -> Self {
-        Self { name: name.to_owned(), value: String::new(), origin: Origin::Unset }
+        Self {
+            name: name.to_owned(),
+            value: String::new(),
+            origin: Origin::Unset,
+        }
     }
 }
 
@@ -84,12 +88,18 @@ impl Settings {
         let mut entries = Vec::new();
         let mut push = |name: &str, value: &str, origin: Origin| {
             if wanted(name) {
-                entries.push(Setting { name: name.to_owned(), value: value.to_owned(), origin });
+                entries.push(Setting {
+                    name: name.to_owned(),
+                    value: value.to_owned(),
+                    origin,
+                });
             }
         };
         for (variable, value) in env {
             push(variable, value, Origin::Environment);
-            let within = || Origin::Nested { variable: variable.to_owned() };
+            let within = || Origin::Nested {
+                variable: variable.to_owned(),
+            };
             for (name, value) in options(value) {
                 push(name, value, within());
             }
@@ -100,21 +110,32 @@ impl Settings {
         for (name, value) in options(&args.join(" ")) {
             push(name, value, Origin::Argument);
         }
-        Self { entries, files: Vec::new() }
+        Self {
+            entries,
+            files: Vec::new(),
+        }
     }
 
     /// Adds the wanted settings of a file: lines of `name=value`, `name: value` or `name value`, or the leaves of JSON,
     /// YAML and XML.
     pub fn add_file(&mut self, path: &str, text: &str, wanted: &dyn Fn(&str) -> bool) {
         self.files.push(path.to_owned());
-        let extension = path.rsplit_once('.').map(|(_, extension)| extension).unwrap_or_default();
+        let extension = path
+            .rsplit_once('.')
+            .map(|(_, extension)| extension)
+            .unwrap_or_default();
         let found = match extension {
             "json" => config_files::json_lines(text),
             "yml" | "yaml" => config_files::yaml(text),
             "xml" => config_files::xml(text),
             _ => Vec::new(),
         };
-        for config_files::Line { line, path: names, value } in found {
+        for config_files::Line {
+            line,
+            path: names,
+            value,
+        } in found
+        {
             // The whole path where it is wanted, as for Elasticsearch, else its last name.
             let whole = names.join(".");
             let name = match names.last() {
@@ -122,8 +143,15 @@ impl Settings {
                 _ => whole,
             };
             if wanted(&name) {
-                let origin = Origin::File { path: path.to_owned(), line };
-                self.entries.push(Setting { name, value, origin });
+                let origin = Origin::File {
+                    path: path.to_owned(),
+                    line,
+                };
+                self.entries.push(Setting {
+                    name,
+                    value,
+                    origin,
+                });
             }
         }
         if matches!(extension, "json" | "yml" | "yaml" | "xml") {
@@ -147,21 +175,41 @@ impl Settings {
                 let line = u32::try_from(index + 1).unwrap_or(u32::MAX);
                 let value = value.trim();
                 // A quote at the end alone belongs to the last of several words.
-                let value = if value.starts_with('"') { value.trim_matches('"') } else { value }.to_owned();
-                let origin = Origin::File { path: path.to_owned(), line };
-                self.entries.push(Setting { name: name.to_owned(), value, origin });
+                let value = if value.starts_with('"') {
+                    value.trim_matches('"')
+                } else {
+                    value
+                }
+                .to_owned();
+                let origin = Origin::File {
+                    path: path.to_owned(),
+                    line,
+                };
+                self.entries.push(Setting {
+                    name: name.to_owned(),
+                    value,
+                    origin,
+                });
             }
         }
     }
 
     /// The first of these names that is set, even if blank; the last of two entries counts.
     pub fn first(&self, names: &[&str]) -> Option<&Setting> {
-        names.iter().find_map(|name| self.entries.iter().rev().find(|setting| setting.name == *name))
+        names.iter().find_map(|name| {
+            self.entries
+                .iter()
+                .rev()
+                .find(|setting| setting.name == *name)
+        })
     }
 
     /// The first of these names that has a value.
     pub fn value(&self, names: &[&str]) -> Option<&Setting> {
-        names.iter().find_map(|name| self.first(&[name]).filter(|setting| !setting.value.is_empty()))
+        names.iter().find_map(|name| {
+            self.first(&[name])
+                .filter(|setting| !setting.value.is_empty())
+        })
     }
 
     /// The port of the first of these names.
@@ -171,17 +219,26 @@ impl Settings {
 
     /// Whether the first of these names is true.
     pub fn is_true(&self, names: &[&str]) -> bool {
-        self.first(names).is_some_and(|setting| setting.value.eq_ignore_ascii_case("true"))
+        self.first(names)
+            .is_some_and(|setting| setting.value.eq_ignore_ascii_case("true"))
     }
 
     /// The settings with this prefix.
-    pub fn beginning<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a Setting)> {
-        self.entries.iter().filter_map(move |setting| Some((setting.name.strip_prefix(prefix)?, setting)))
+    pub fn beginning<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = (&'a str, &'a Setting)> {
+        self.entries
+            .iter()
+            .filter_map(move |setting| Some((setting.name.strip_prefix(prefix)?, setting)))
     }
 }
 
 /// The names of the variables of an environment, and of the properties that they and the arguments set.
-pub fn setting_names<'a>(env: impl IntoIterator<Item = (&'a str, &'a str)>, args: &[String]) -> Vec<String> {
+pub fn setting_names<'a>(
+    env: impl IntoIterator<Item = (&'a str, &'a str)>,
+    args: &[String],
+) -> Vec<String> {
     let mut names = Vec::new();
     let properties = |text: &str| -> Vec<String> {
         options(text)
@@ -202,19 +259,28 @@ pub fn setting_names<'a>(env: impl IntoIterator<Item = (&'a str, &'a str)>, args
 /// The options in a command line or in a variable such as `JAVA_OPTS`: `-name=value`, `--name value`, `-Dname=value`. A URL
 /// that belongs to no option has no name.
 fn options(line: &str) -> Vec<(&str, &str)> {
-    let words: Vec<&str> = line.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect();
+    let words: Vec<&str> = line
+        .split_whitespace()
+        .map(|word| word.trim_matches(['"', '\'']))
+        .collect();
     let mut options = Vec::new();
     for (at, word) in words.iter().enumerate() {
-        let Some(option) = word.strip_prefix('-').map(|rest| rest.strip_prefix('-').unwrap_or(rest)) else {
+        let Some(option) = word
+            .strip_prefix('-')
+            .map(|rest| rest.strip_prefix('-').unwrap_or(rest))
+        else {
             let before = at.checked_sub(1).and_then(|at| words.get(at));
-            let is_value = before.is_some_and(|before| before.starts_with('-') && !before.contains('='));
+            let is_value =
+                before.is_some_and(|before| before.starts_with('-') && !before.contains('='));
             if word.contains("://") && !is_value {
                 options.push(("", *word));
             }
             continue;
         };
         // `-Dname` of Java, `-Ename` of Elasticsearch and `-Cname` of CrateDB set a property of that name.
-        let property = option.strip_prefix(['C', 'D', 'E']).filter(|name| name.contains('.'));
+        let property = option
+            .strip_prefix(['C', 'D', 'E'])
+            .filter(|name| name.contains('.'));
         let option = property.unwrap_or(option);
         let next = words.get(at + 1).filter(|next| !next.starts_with('-'));
         match option.split_once('=') {
@@ -234,8 +300,7 @@ mod tests {
 
     #[test]
     fn reads_options_however_they_are_written() {
-        let line =
-            "agent -bind=10.0.0.1 --advertise 10.0.0.2 -Dhazelcast.local.publicAddress=x -E node.name=y -ui";
+        let line = "agent -bind=10.0.0.1 --advertise 10.0.0.2 -Dhazelcast.local.publicAddress=x -E node.name=y -ui";
         let options = options(line);
         for pair in [
             ("bind", "10.0.0.1"),
@@ -251,7 +316,9 @@ mod tests {
     fn reads_only_what_is_asked_for_and_the_last_of_two() {
         let mut settings = Settings::default();
         let text = "# a=1\nnifi.security.keystorePasswd=hunter2\na=1\na = 2\nb==3\nnetwork.host: 0.0.0.0\n";
-        settings.add_file("/c", text, &|name| ["a", "b", "network.host"].contains(&name));
+        settings.add_file("/c", text, &|name| {
+            ["a", "b", "network.host"].contains(&name)
+        });
         assert_eq!(settings.first(&["a"]).unwrap().value, "2");
         assert_eq!(settings.first(&["b"]).unwrap().value, "=3");
         assert_eq!(settings.first(&["network.host"]).unwrap().value, "0.0.0.0");
@@ -273,7 +340,8 @@ mod tests {
         ];
         swarm_fuzz::fuzz("app_settings", 2_000, &seeds, |bytes| {
             let text = String::from_utf8_lossy(bytes);
-            let mut settings = Settings::from_env_and_args([("A", &*text)], &[text.to_string()], &|_| true);
+            let mut settings =
+                Settings::from_env_and_args([("A", &*text)], &[text.to_string()], &|_| true);
             for path in ["/a.json", "/a.yml", "/a.xml", "/a.properties"] {
                 settings.add_file(path, &text, &|_| true);
             }

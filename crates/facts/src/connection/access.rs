@@ -69,19 +69,33 @@ struct Logged {
 
 /// The status, if the line is one of an access log.
 pub fn status(line: &str) -> Option<u16> {
-    logged(line).filter(|entry| !entry.is_error_line).map(|entry| entry.status)
+    logged(line)
+        .filter(|entry| !entry.is_error_line)
+        .map(|entry| entry.status)
 }
 
 /// Counts the recent requests by route, without those of the doctor.
 pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
     let mut routes = BTreeMap::<_, (Requests, Option<Timestamp>)>::new();
-    let mut entries: Vec<(Line<'_>, Logged)> =
-        lines.filter_map(|line| Some((line, logged(line.text)?))).collect();
+    let mut entries: Vec<(Line<'_>, Logged)> = lines
+        .filter_map(|line| Some((line, logged(line.text)?)))
+        .collect();
     let has_access_log = entries.iter().any(|(_, entry)| !entry.is_error_line);
     entries.retain(|(_, entry)| !(has_access_log && entry.is_error_line));
     let omits_successes = !has_access_log || skips_successes(&entries);
-    for (line, entry) in entries.into_iter().filter(|(line, _)| line.is_within(MAX_REQUEST_AGE, now)) {
-        let Logged { route, site, status, seconds, upstream, number, .. } = entry;
+    for (line, entry) in entries
+        .into_iter()
+        .filter(|(line, _)| line.is_within(MAX_REQUEST_AGE, now))
+    {
+        let Logged {
+            route,
+            site,
+            status,
+            seconds,
+            upstream,
+            number,
+            ..
+        } = entry;
         let key = (site, route.clone());
         // Traefik logs no user agent by default, so any request since the start of this run may be ours.
         if line.text.contains("swarm-doctor/") || number.is_some() && line.at >= Some(now) {
@@ -98,15 +112,22 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
         if line.at >= Some(now) && matches!(status, 300..=403) {
             continue;
         }
-        let (counts, last_success) =
-            routes.entry(key).or_insert((Requests { route, omits_successes, ..Requests::default() }, None));
+        let (counts, last_success) = routes.entry(key).or_insert((
+            Requests {
+                route,
+                omits_successes,
+                ..Requests::default()
+            },
+            None,
+        ));
         let has_failed = matches!(status, 500 | 502..=504);
         // A WebSocket is logged with 101 or 0 when it ends.
-        let is_slow = !has_failed && status >= 200 && (status == ABANDONED || seconds >= Some(SLOW));
+        let is_slow =
+            !has_failed && status >= 200 && (status == ABANDONED || seconds >= Some(SLOW));
         if has_failed {
-            counts.lapsed = line
-                .at
-                .filter(|at| last_success.is_some_and(|before| at.duration_since(before) <= MAX_LAPSE_DELAY));
+            counts.lapsed = line.at.filter(|at| {
+                last_success.is_some_and(|before| at.duration_since(before) <= MAX_LAPSE_DELAY)
+            });
         } else if status < 400 {
             *last_success = line.at;
         }
@@ -117,27 +138,40 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
         counts.total += 1;
         counts.failed += u32::from(has_failed);
         counts.slow += u32::from(is_slow);
-        counts.streak = if has_failed || is_slow { counts.streak + 1 } else { 0 };
+        counts.streak = if has_failed || is_slow {
+            counts.streak + 1
+        } else {
+            0
+        };
         (counts.status, counts.at, counts.upstream) = (status, line.at, upstream);
     }
     let mut routes: Vec<Requests> = routes.into_values().map(|(counts, _)| counts).collect();
     routes.sort_by_key(|route| std::cmp::Reverse((route.failed, route.slow, route.total)));
     routes.truncate(MAX_ROUTES);
     for route in &mut routes {
-        route.senders.retain(|_, count| route.streak > 0 && *count * 2 > route.total);
+        route
+            .senders
+            .retain(|_, count| route.streak > 0 && *count * 2 > route.total);
     }
     routes
 }
 
 /// The address at the start of a line in the common format, if it may be that of a task.
 fn private_sender(line: &str) -> Option<IpAddr> {
-    line.split([' ', ':']).next()?.parse().ok().filter(Ipv4Addr::is_private).map(IpAddr::V4)
+    line.split([' ', ':'])
+        .next()?
+        .parse()
+        .ok()
+        .filter(Ipv4Addr::is_private)
+        .map(IpAddr::V4)
 }
 
 /// Whether a log has only failures, although its numbers show many more requests.
 fn skips_successes(entries: &[(Line<'_>, Logged)]) -> bool {
     let numbers = entries.iter().filter_map(|(_, entry)| entry.number);
-    let (Some(first), Some(last)) = (numbers.clone().min(), numbers.max()) else { return false };
+    let (Some(first), Some(last)) = (numbers.clone().min(), numbers.max()) else {
+        return false;
+    };
     last - first >= 2 * entries.len() as u64 && entries.iter().all(|(_, entry)| entry.status >= 400)
 }
 
@@ -148,16 +182,21 @@ pub fn note_log_filter(routes: &mut [Requests], read: impl Fn(&str) -> Option<St
     }
     for (proxy, path) in PROXY_FILES {
         let text = read(path).unwrap_or_default();
-        let statements: Vec<_> = super::proxy::statements(proxy, &text).map(|(_, words)| words).collect();
+        let statements: Vec<_> = super::proxy::statements(proxy, &text)
+            .map(|(_, words)| words)
+            .collect();
         let is_filter = |words: &Vec<&str>| match (proxy, &words[..]) {
             (Proxy::Haproxy, ["option", "dontlog-normal"]) => true,
-            (Proxy::Nginx, ["map", "$status", variable, ..]) => {
-                statements.iter().flatten().any(|word| word.strip_prefix("if=") == Some(variable))
-            }
+            (Proxy::Nginx, ["map", "$status", variable, ..]) => statements
+                .iter()
+                .flatten()
+                .any(|word| word.strip_prefix("if=") == Some(variable)),
             _ => false,
         };
         if statements.iter().any(is_filter) {
-            routes.iter_mut().for_each(|route| route.omits_successes = true);
+            routes
+                .iter_mut()
+                .for_each(|route| route.omits_successes = true);
         }
     }
 }
@@ -167,7 +206,11 @@ fn logged(line: &str) -> Option<Logged> {
         return in_json(line, "");
     }
     // Caddy's console format has the time, the level, the logger and the message before its JSON.
-    if let Some(logger) = line.split('\t').nth(2).filter(|logger| logger.starts_with("http.log.")) {
+    if let Some(logger) = line
+        .split('\t')
+        .nth(2)
+        .filter(|logger| logger.starts_with("http.log."))
+    {
         return in_json(line.rsplit('\t').next()?, logger);
     }
     // Servers escape the quotes that a client sends, so the first pair holds the request, or the host before it.
@@ -178,23 +221,51 @@ fn logged(line: &str) -> Option<Logged> {
     };
     let route = route(path_in(request)?);
     // HAProxy: `backend/server 0/0/1/2/3 200`, where the last timer is the whole time.
-    let Some(status) =
-        after.split_whitespace().next().and_then(|word| word.parse().ok()).filter(|status| *status < 600)
+    let Some(status) = after
+        .split_whitespace()
+        .next()
+        .and_then(|word| word.parse().ok())
+        .filter(|status| *status < 600)
     else {
         let words: Vec<&str> = before.split(' ').collect();
-        let found = words.windows(3).find(|three| three[1].matches('/').count() == 4)?;
-        let seconds = found[1].rsplit('/').next()?.parse::<f64>().ok().map(|millis| millis / 1000.0);
+        let found = words
+            .windows(3)
+            .find(|three| three[1].matches('/').count() == 4)?;
+        let seconds = found[1]
+            .rsplit('/')
+            .next()?
+            .parse::<f64>()
+            .ok()
+            .map(|millis| millis / 1000.0);
         let site = found[0].split('/').next()?.to_owned();
-        return Some(Logged { route, site, status: found[2].parse().ok()?, seconds, ..Logged::default() });
+        return Some(Logged {
+            route,
+            site,
+            status: found[2].parse().ok()?,
+            seconds,
+            ..Logged::default()
+        });
     };
-    let entry = Logged { route, site: host.to_owned(), status, ..Logged::default() };
+    let entry = Logged {
+        route,
+        site: host.to_owned(),
+        status,
+        ..Logged::default()
+    };
     let last: Vec<&str> = after.rsplit(' ').take(4).collect();
     if let [time, server, router, number] = last[..]
         && let Some(Ok(millis)) = time.strip_suffix("ms").map(str::parse::<f64>)
     {
-        let site = if router.contains('@') { router.to_owned() } else { String::new() };
-        let number =
-            if router.starts_with('"') && server.starts_with('"') { number.parse().ok() } else { None };
+        let site = if router.contains('@') {
+            router.to_owned()
+        } else {
+            String::new()
+        };
+        let number = if router.starts_with('"') && server.starts_with('"') {
+            number.parse().ok()
+        } else {
+            None
+        };
         return Some(Logged {
             site,
             seconds: Some(millis / 1000.0),
@@ -205,32 +276,50 @@ fn logged(line: &str) -> Option<Logged> {
     }
     // `$request_time` of nginx has three decimals, and follows what the client sent.
     let mut words = after.rsplit('"').next()?.split([' ', '=']);
-    let seconds = words.find(|word| word.split_once('.').is_some_and(|(_, decimals)| decimals.len() == 3));
-    Some(Logged { seconds: seconds.and_then(|word| word.parse().ok()), ..entry })
+    let seconds = words.find(|word| {
+        word.split_once('.')
+            .is_some_and(|(_, decimals)| decimals.len() == 3)
+    });
+    Some(Logged {
+        seconds: seconds.and_then(|word| word.parse().ok()),
+        ..entry
+    })
 }
 
 /// The text before, inside and after the first pair of quotes.
 fn split_at_quotes(text: &str) -> Option<(&str, &str, &str)> {
     let (before, rest) = text.split_once('"')?;
-    let (inside, after) = rest.split_once('"').filter(|(inside, _)| !inside.ends_with('\\'))?;
+    let (inside, after) = rest
+        .split_once('"')
+        .filter(|(inside, _)| !inside.ends_with('\\'))?;
     Some((before, inside, after))
 }
 
 /// The path in `GET /cart HTTP/1.1`.
 fn path_in(request: &str) -> Option<&str> {
-    let [_, path, version] = request.split(' ').collect::<Vec<_>>()[..] else { return None };
+    let [_, path, version] = request.split(' ').collect::<Vec<_>>()[..] else {
+        return None;
+    };
     version.starts_with("HTTP/").then_some(path)
 }
 
 /// The keys are those of Traefik, of Caddy, and the names of the variables of nginx.
 fn in_json(line: &str, logger: &str) -> Option<Logged> {
-    let entry: Value = line.contains("tatus\"").then(|| serde_json::from_str(line).ok())??;
+    let entry: Value = line
+        .contains("tatus\"")
+        .then(|| serde_json::from_str(line).ok())??;
     let text = |keys: &[&str]| keys.iter().find_map(|key| entry.pointer(key)?.as_str());
-    let number = |key: &str| entry[key].as_f64().or_else(|| entry[key].as_str()?.parse().ok());
+    let number = |key: &str| {
+        entry[key]
+            .as_f64()
+            .or_else(|| entry[key].as_str()?.parse().ok())
+    };
     let path = text(&["/RequestPath", "/request/uri", "/request_uri", "/uri"]);
     Some(Logged {
         route: route(path.or_else(|| path_in(text(&["/request"])?))?),
-        site: text(&["/RouterName", "/request/host", "/host"]).unwrap_or_default().to_owned(),
+        site: text(&["/RouterName", "/request/host", "/host"])
+            .unwrap_or_default()
+            .to_owned(),
         status: number("DownstreamStatus").or(number("status"))? as u16,
         seconds: number("Duration")
             .map(|nanos| nanos / 1e9)
@@ -238,12 +327,17 @@ fn in_json(line: &str, logger: &str) -> Option<Logged> {
             .or(number("request_time")),
         upstream: text(&["/ServiceAddr", "/upstream_addr"]).and_then(address),
         number: entry["RequestCount"].as_u64(),
-        is_error_line: text(&["/logger"]).unwrap_or(logger).starts_with("http.log.error"),
+        is_error_line: text(&["/logger"])
+            .unwrap_or(logger)
+            .starts_with("http.log.error"),
     })
 }
 
 fn address(server: &str) -> Option<IpAddr> {
-    super::host_and_port(server.trim_matches('"'))?.0.parse().ok()
+    super::host_and_port(server.trim_matches('"'))?
+        .0
+        .parse()
+        .ok()
 }
 
 /// The route that a path counts for. Its other parts may be IDs or secrets.
@@ -251,9 +345,18 @@ pub fn route(path: &str) -> String {
     let path = path.split('?').next().unwrap_or_default();
     // HAProxy logs the whole URL of a request over HTTP/2.
     let path = path.split_once("://").map_or(path, |(_, rest)| rest);
-    let is_word =
-        |part: &&str| (1..=12).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_lowercase());
-    format!("/{}", path.split('/').skip(1).take(2).take_while(is_word).collect::<Vec<_>>().join("/"))
+    let is_word = |part: &&str| {
+        (1..=12).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_lowercase())
+    };
+    format!(
+        "/{}",
+        path.split('/')
+            .skip(1)
+            .take(2)
+            .take_while(is_word)
+            .collect::<Vec<_>>()
+            .join("/")
+    )
 }
 
 #[cfg(test)]
@@ -292,14 +395,21 @@ mod tests {
                 None,
             ),
             (r#"{"request":"GET /cart HTTP/1.1","status":"502"}"#, None),
-            (r#"{"DownstreamStatus":502,"Duration":2500000000,"RequestPath":"/cart"}"#, Some(2.5)),
+            (
+                r#"{"DownstreamStatus":502,"Duration":2500000000,"RequestPath":"/cart"}"#,
+                Some(2.5),
+            ),
             (
                 r#"{"logger":"http.log.access","request":{"uri":"/cart"},"duration":2.5,"status":502}"#,
                 Some(2.5),
             ),
         ] {
             let read = logged(line).unwrap();
-            assert_eq!((read.route.as_str(), read.status, read.seconds), ("/cart", 502, seconds), "{line}");
+            assert_eq!(
+                (read.route.as_str(), read.status, read.seconds),
+                ("/cart", 502, seconds),
+                "{line}"
+            );
         }
     }
 
@@ -307,9 +417,14 @@ mod tests {
     fn a_failure_between_successes_is_a_lapse_and_an_outage_is_not() {
         let second = |count: usize| Timestamp::from_second(count as i64).unwrap();
         let lapsed = |statuses: &[u16]| {
-            let texts: Vec<_> =
-                statuses.iter().map(|status| format!(r#"a "GET / HTTP/1.1" {status} 1"#)).collect();
-            let lines = texts.iter().enumerate().map(|(at, text)| Line { at: Some(second(at)), text });
+            let texts: Vec<_> = statuses
+                .iter()
+                .map(|status| format!(r#"a "GET / HTTP/1.1" {status} 1"#))
+                .collect();
+            let lines = texts.iter().enumerate().map(|(at, text)| Line {
+                at: Some(second(at)),
+                text,
+            });
             requests(lines, second(10))[0].lapsed
         };
         assert_eq!(lapsed(&[200, 502, 200]), Some(second(1)));
@@ -319,7 +434,10 @@ mod tests {
 
     /// One line each second. The run starts with the fourth.
     fn counted(texts: &[String]) -> Requests {
-        let lines = (0..).zip(texts).map(|(at, text)| Line { at: Timestamp::from_second(at).ok(), text });
+        let lines = (0..).zip(texts).map(|(at, text)| Line {
+            at: Timestamp::from_second(at).ok(),
+            text,
+        });
         requests(lines, Timestamp::from_second(3).unwrap()).remove(0)
     }
 
@@ -335,11 +453,14 @@ mod tests {
         let mut outage = [counted(&[(8, 500), (9, 500), (10, 500)].map(of_traefik))];
         note_log_filter(&mut outage, |_| Some("# option dontlog-normal".into()));
         assert!(!outage[0].omits_successes);
-        note_log_filter(&mut outage, |_| Some("defaults\n  option dontlog-normal".into()));
+        note_log_filter(&mut outage, |_| {
+            Some("defaults\n  option dontlog-normal".into())
+        });
         assert!(outage[0].omits_successes);
 
-        let of_caddy =
-            |logger| format!(r#"{{"logger":"http.log.{logger}","request":{{"uri":"/"}},"status":502}}"#);
+        let of_caddy = |logger| {
+            format!(r#"{{"logger":"http.log.{logger}","request":{{"uri":"/"}},"status":502}}"#)
+        };
         assert!(counted(&["error"].map(of_caddy)).omits_successes);
         let both = counted(&["error", "access"].map(of_caddy));
         assert_eq!((both.failed, both.omits_successes), (1, false));
@@ -353,7 +474,10 @@ mod tests {
 
     #[test]
     fn a_client_cannot_choose_the_status() {
-        assert_eq!(status(r#"a - - [t] "GET / HTTP/1.1" 200 1 "-" "\"GET / HTTP/1.1\" 500 1""#), Some(200));
+        assert_eq!(
+            status(r#"a - - [t] "GET / HTTP/1.1" 200 1 "-" "\"GET / HTTP/1.1\" 500 1""#),
+            Some(200)
+        );
         assert_eq!(status(r#"a - - [t] "GET / HTTP/1.1\" 500 1" 400 1"#), None);
         assert_eq!(
             status(r#"[error] connect() failed, request: "GET / HTTP/1.1", upstream: "http://a""#),

@@ -19,7 +19,17 @@ const SCHEMES: &[(&[&str], u16)] = &[
     (&["sqlserver"], 1433),
 ];
 /// Schemes that name no TCP server.
-const OTHER_SCHEMES: &[&str] = &["udp", "unix", "file", "sqlite", "s3", "gs", "statsd", "mongodb+srv", "dns"];
+const OTHER_SCHEMES: &[&str] = &[
+    "udp",
+    "unix",
+    "file",
+    "sqlite",
+    "s3",
+    "gs",
+    "statsd",
+    "mongodb+srv",
+    "dns",
+];
 
 /// One address.
 pub(super) struct Address<'a> {
@@ -35,8 +45,9 @@ pub(super) struct Address<'a> {
 impl<'a> Address<'a> {
     /// Reads `[scheme://][user@]host[:port][/path]`.
     pub(super) fn parse(text: &'a str) -> Option<Self> {
-        let (scheme, rest) =
-            text.split_once("://").map_or((None, text), |(scheme, rest)| (Some(scheme), rest));
+        let (scheme, rest) = text
+            .split_once("://")
+            .map_or((None, text), |(scheme, rest)| (Some(scheme), rest));
         // `jdbc:postgresql`, `--url=http`.
         let scheme = scheme.and_then(|scheme| scheme.rsplit([':', '=']).next());
         if scheme.is_some_and(|scheme| OTHER_SCHEMES.contains(&scheme)) {
@@ -45,11 +56,21 @@ impl<'a> Address<'a> {
         let authority = rest.split(['/', '?', '#']).next()?;
         let written = authority.rsplit(['@', '=']).next()?;
         let (host, port) = match written.strip_prefix('[') {
-            Some(rest) => rest.split_once(']').map(|(host, port)| (host, port.strip_prefix(':')))?,
-            None => written.split_once(':').map_or((written, None), |(host, port)| (host, Some(port))),
+            Some(rest) => rest
+                .split_once(']')
+                .map(|(host, port)| (host, port.strip_prefix(':')))?,
+            None => written
+                .split_once(':')
+                .map_or((written, None), |(host, port)| (host, Some(port))),
         };
         // ZooKeeper writes two ports. Only its leader listens on the first one.
-        let last = |ports: &str| ports.split(':').take(2).map_while(|port| port.parse::<u16>().ok()).last();
+        let last = |ports: &str| {
+            ports
+                .split(':')
+                .take(2)
+                .map_while(|port| port.parse::<u16>().ok())
+                .last()
+        };
         let port = match port {
             Some(ports) => Some(last(ports)?),
             None => None,
@@ -66,14 +87,22 @@ impl<'a> Address<'a> {
 fn usual_port(scheme: &str) -> Option<u16> {
     // `postgresql+psycopg2`.
     let name = scheme.split('+').next()?;
-    SCHEMES.iter().find(|(names, _)| names.contains(&name)).map(|(_, port)| *port)
+    SCHEMES
+        .iter()
+        .find(|(names, _)| names.contains(&name))
+        .map(|(_, port)| *port)
 }
 
 /// The host and the port of an address that the user typed, such as `db:5432` or `postgres://db`.
 pub fn typed_address(text: &str) -> Option<(String, Option<u16>)> {
-    let with_scheme = if text.contains("://") { text.to_owned() } else { format!("tcp://{text}") };
-    let Some(url) =
-        url::Url::parse(&with_scheme).ok().filter(|url| url.has_host() && !url.authority().contains('='))
+    let with_scheme = if text.contains("://") {
+        text.to_owned()
+    } else {
+        format!("tcp://{text}")
+    };
+    let Some(url) = url::Url::parse(&with_scheme)
+        .ok()
+        .filter(|url| url.has_host() && !url.authority().contains('='))
     else {
         // What is copied from a setting need not be a URL: `jdbc:postgresql://db`, `server.1=zk1:2888:3888`.
         return Address::parse(text).map(|address| (address.host.to_owned(), address.port));
@@ -81,7 +110,9 @@ pub fn typed_address(text: &str) -> Option<(String, Option<u16>)> {
     let host = url.host_str()?.trim_matches(['[', ']']);
     let is_name = host.parse::<IpAddr>().is_err()
         && host.contains(|char: char| char.is_ascii_alphabetic())
-        && host.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
+        && host
+            .chars()
+            .all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
     let port = url.port_or_known_default().or(usual_port(url.scheme()));
     let is_tcp = !OTHER_SCHEMES.contains(&url.scheme()) && port != Some(0);
     (is_tcp && (is_name || is_host(host))).then(|| (host.to_owned(), port))
@@ -94,7 +125,9 @@ pub(super) fn is_host(text: &str) -> bool {
         Err(_) => {
             text.len() <= 253
                 && text.starts_with(|char: char| char.is_ascii_alphabetic())
-                && text.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
+                && text
+                    .chars()
+                    .all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
         }
     }
 }

@@ -13,10 +13,17 @@ pub fn announced<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
     let mut found: Vec<Listener> = Vec::new();
     for line in lines.filter(|line| !line.is_failure()) {
         let lower = line.text.to_ascii_lowercase();
-        let Some(start) = WORDS.before_socket.words().filter_map(|words| lower.find(words)).min() else {
+        let Some(start) = WORDS
+            .before_socket
+            .words()
+            .filter_map(|words| lower.find(words))
+            .min()
+        else {
             continue;
         };
-        let Some((addr, port)) = socket(&lower[start..]) else { continue };
+        let Some((addr, port)) = socket(&lower[start..]) else {
+            continue;
+        };
         let listener = Listener {
             protocol: Protocol::Tcp,
             addr,
@@ -45,7 +52,13 @@ fn socket(text: &str) -> Option<(IpAddr, u16)> {
         "localhost" => Some(Ipv4Addr::LOCALHOST.into()),
         host => host.parse::<IpAddr>().ok().filter(IpAddr::is_loopback),
     };
-    Some((words.iter().find_map(local).unwrap_or(Ipv4Addr::UNSPECIFIED.into()), port))
+    Some((
+        words
+            .iter()
+            .find_map(local)
+            .unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
+        port,
+    ))
 }
 
 #[cfg(test)]
@@ -59,10 +72,22 @@ mod tests {
                 "[2026-01-01 10:00:00 +0000] [1] [INFO] Listening at: http://127.0.0.1:8000 (1)",
                 "127.0.0.1:8000",
             ),
-            ("LOG:  listening on IPv4 address \"0.0.0.0\", port 5432", "0.0.0.0:5432"),
-            ("LOG:  listening on IPv4 address \"127.0.0.1\", port 5432", "127.0.0.1:5432"),
-            ("LOG:  listening on Unix socket \"/var/run/postgresql/.s.PGSQL.5432\"", ""),
-            ("1:M 01 Jan 2026 10:00:00.000 * Running mode=standalone, port=6379.", "0.0.0.0:6379"),
+            (
+                "LOG:  listening on IPv4 address \"0.0.0.0\", port 5432",
+                "0.0.0.0:5432",
+            ),
+            (
+                "LOG:  listening on IPv4 address \"127.0.0.1\", port 5432",
+                "127.0.0.1:5432",
+            ),
+            (
+                "LOG:  listening on Unix socket \"/var/run/postgresql/.s.PGSQL.5432\"",
+                "",
+            ),
+            (
+                "1:M 01 Jan 2026 10:00:00.000 * Running mode=standalone, port=6379.",
+                "0.0.0.0:6379",
+            ),
             ("Now listening on: http://[::]:8080", "0.0.0.0:8080"),
             (" * Running on http://localhost:5000/", "127.0.0.1:5000"),
             ("10:00:00 server listening on 3000", "0.0.0.0:3000"),
@@ -70,7 +95,10 @@ mod tests {
         ] {
             let found = announced([Line { at: None, text }].into_iter());
             assert_eq!(
-                found.first().map(|it| format!("{}:{}", it.addr, it.port)).unwrap_or_default(),
+                found
+                    .first()
+                    .map(|it| format!("{}:{}", it.addr, it.port))
+                    .unwrap_or_default(),
                 wanted,
                 "{text}"
             );

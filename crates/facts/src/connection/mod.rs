@@ -31,7 +31,8 @@ pub use quoted::{echoed_setting, named_setting, quoted, quoted_setting};
 pub use settings::of_settings;
 pub use stopped::StoppedContainer;
 pub use traefik::{
-    traefik_arguments, traefik_files, traefik_flags, traefik_options, traefik_routes, with_joined_values,
+    traefik_arguments, traefik_files, traefik_flags, traefik_options, traefik_routes,
+    with_joined_values,
 };
 
 use crate::container::{Attachment, Connect};
@@ -57,7 +58,9 @@ pub const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_mins(10);
 
 /// The TCP sockets of the program in a container.
 pub fn sockets(listeners: &[Listener]) -> impl Iterator<Item = &Listener> + Clone {
-    listeners.iter().filter(|listener| listener.protocol == Protocol::Tcp && listener.addr != EMBEDDED_DNS)
+    listeners
+        .iter()
+        .filter(|listener| listener.protocol == Protocol::Tcp && listener.addr != EMBEDDED_DNS)
 }
 
 /// A container: that of a task, or a plain one.
@@ -197,7 +200,10 @@ pub struct AnonymousVolume {
 impl Client {
     /// The errors that show its present state, the most telling first.
     pub fn present_errors(&self) -> impl Iterator<Item = &String> {
-        self.meanwhile.iter().rev().chain(self.repeated.iter().rev())
+        self.meanwhile
+            .iter()
+            .rev()
+            .chain(self.repeated.iter().rev())
     }
 
     /// One of its errors, with the lines that continue it.
@@ -211,7 +217,11 @@ impl Client {
 
     /// The name of its service, else its own.
     pub fn label(&self) -> &str {
-        if self.service.is_empty() { &self.name } else { &self.service }
+        if self.service.is_empty() {
+            &self.name
+        } else {
+            &self.service
+        }
     }
 }
 
@@ -238,26 +248,43 @@ pub struct Dependency {
 impl Dependency {
     /// One that was neither seen to fail nor probed.
     pub fn new(host: &str, port: Option<u16>, origin: Origin) -> Self {
-        Self { host: host.to_owned(), port, origin, port_is_logged: false, failure: None, probe: None }
+        Self {
+            host: host.to_owned(),
+            port,
+            origin,
+            port_is_logged: false,
+            failure: None,
+            probe: None,
+        }
     }
 
     /// Whether the program connects to it all the time, inside the swarm, and says nothing where that fails.
     pub fn is_polled(&self) -> bool {
-        matches!(self.origin, Origin::File { proxy: Some(Proxy::Prometheus), .. })
-            && (self.is_loopback() || !self.host.trim_start_matches("tasks.").contains('.'))
+        matches!(
+            self.origin,
+            Origin::File {
+                proxy: Some(Proxy::Prometheus),
+                ..
+            }
+        ) && (self.is_loopback() || !self.host.trim_start_matches("tasks.").contains('.'))
     }
 
     /// Whether a variable names the usual port of a database or cache, at a host that looks like one in the swarm.
     pub fn is_inner_database(&self) -> bool {
         matches!(self.origin, Origin::Variable { .. })
-            && self.port.is_some_and(|port| port == REDIS_PORT || DATABASE_PORTS.contains(&port))
+            && self
+                .port
+                .is_some_and(|port| port == REDIS_PORT || DATABASE_PORTS.contains(&port))
             && (self.is_loopback() || !self.host.contains(['.', ':']))
     }
 
     /// Whether its host is the container itself.
     pub fn is_loopback(&self) -> bool {
         self.host.eq_ignore_ascii_case("localhost")
-            || self.host.parse::<IpAddr>().is_ok_and(|addr| addr.is_loopback())
+            || self
+                .host
+                .parse::<IpAddr>()
+                .is_ok_and(|addr| addr.is_loopback())
     }
 }
 
@@ -327,7 +354,12 @@ pub struct Failure {
 impl Failure {
     /// The first one, at an unknown time.
     pub fn new(error: Error, line: String) -> Self {
-        Self { error, line, at: None, earlier: 0 }
+        Self {
+            error,
+            line,
+            at: None,
+            earlier: 0,
+        }
     }
 }
 
@@ -371,7 +403,12 @@ pub struct Connection {
 /// `CLIENT=HOST:PORT`.
 impl fmt::Display for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}", self.client, Dependency::new(&self.host, self.port, Origin::Asked))
+        write!(
+            f,
+            "{}={}",
+            self.client,
+            Dependency::new(&self.host, self.port, Origin::Asked)
+        )
     }
 }
 
@@ -379,9 +416,15 @@ impl std::str::FromStr for Connection {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parts = text.split_once('=').and_then(|(client, to)| Some((client, typed_address(to)?)));
+        let parts = text
+            .split_once('=')
+            .and_then(|(client, to)| Some((client, typed_address(to)?)));
         let (client, (host, port)) = parts.ok_or("write CLIENT=NAME:PORT, such as web=db:5432")?;
-        Ok(Self { client: client.to_owned(), host, port })
+        Ok(Self {
+            client: client.to_owned(),
+            host,
+            port,
+        })
     }
 }
 

@@ -13,15 +13,20 @@ impl Configuration<'_> {
         if self.is_cut_off {
             return None;
         }
-        let listens =
-            |server: usize, flag: &str| self.inside(server, "listen").any(|(_, words)| words.contains(&flag));
-        let mut servers: Vec<usize> =
-            (0..self.directives.len()).filter(|at| self.directives[*at].words == ["server"]).collect();
+        let listens = |server: usize, flag: &str| {
+            self.inside(server, "listen")
+                .any(|(_, words)| words.contains(&flag))
+        };
+        let mut servers: Vec<usize> = (0..self.directives.len())
+            .filter(|at| self.directives[*at].words == ["server"])
+            .collect();
         servers.retain(|server| listens(*server, "ssl") || !url.tls);
         let port = url.port.to_string();
         let has_port = |server: &usize| {
-            let mut addresses =
-                self.inside(*server, "listen").filter_map(|(_, words)| words.first()).peekable();
+            let mut addresses = self
+                .inside(*server, "listen")
+                .filter_map(|(_, words)| words.first())
+                .peekable();
             addresses.peek().is_none() && url.port == 80
                 || addresses.any(|address| address.rsplit(':').next() == Some(&port))
         };
@@ -42,9 +47,16 @@ impl Configuration<'_> {
         }
         let server = match (&named[..], &servers[..]) {
             ([only], _) | ([], [only]) => *only,
-            ([], [.., last]) if !servers.iter().flat_map(names).any(|(_, name)| name.starts_with('~')) => {
-                let default =
-                    servers.iter().find(|server| listens(**server, "default_server")).unwrap_or(&servers[0]);
+            ([], [.., last])
+                if !servers
+                    .iter()
+                    .flat_map(names)
+                    .any(|(_, name)| name.starts_with('~')) =>
+            {
+                let default = servers
+                    .iter()
+                    .find(|server| listens(**server, "default_server"))
+                    .unwrap_or(&servers[0]);
                 // A default server with locations is meant to serve.
                 if self.inside(*default, "location").next().is_some() {
                     return None;
@@ -62,7 +74,9 @@ impl Configuration<'_> {
 
     fn location(&self, server: usize, path: &str) -> Option<(Routed, usize)> {
         let is_indirect = |block| {
-            ["rewrite", "if", "try_files"].iter().any(|name| self.inside(block, name).next().is_some())
+            ["rewrite", "if", "try_files"]
+                .iter()
+                .any(|name| self.inside(block, name).next().is_some())
         };
         let (mut longest, mut by_regex) = (None, None);
         for (at, words) in self.inside(server, "location") {
@@ -72,8 +86,10 @@ impl Configuration<'_> {
                     longest = longest.max(Some((prefix.len(), words.len() == 2, at)))
                 }
                 [kind @ ("~" | "~*"), pattern] if by_regex.is_none() => {
-                    let regex =
-                        regex::RegexBuilder::new(pattern).case_insensitive(kind == "~*").build().ok()?;
+                    let regex = regex::RegexBuilder::new(pattern)
+                        .case_insensitive(kind == "~*")
+                        .build()
+                        .ok()?;
                     by_regex = regex.is_match(path).then_some(at);
                 }
                 _ => {}
@@ -95,10 +111,16 @@ impl Configuration<'_> {
         if is_indirect(location) || self.inside(location, "location").next().is_some() {
             return None;
         }
-        let mut passes = FORWARDING.into_iter().chain(["scgi_pass", "memcached_pass"]);
+        let mut passes = FORWARDING
+            .into_iter()
+            .chain(["scgi_pass", "memcached_pass"]);
         match passes.find_map(|name| self.inside(location, name).next()) {
             Some((pass, _)) => Some((Routed::Forwarded, pass)),
-            None => self.inside(location, "include").next().is_none().then_some((Routed::Local, location)),
+            None => self
+                .inside(location, "include")
+                .next()
+                .is_none()
+                .then_some((Routed::Local, location)),
         }
     }
 }
@@ -108,7 +130,11 @@ pub fn nginx_route(files: &[(String, String)], url: &Url) -> Option<Routing> {
     let configuration = Configuration::read(files);
     let (routed, at) = configuration.route(url)?;
     let place = route_line(at, &configuration);
-    Some(Routing { routed, file: place.path, line: place.line })
+    Some(Routing {
+        routed,
+        file: place.path,
+        line: place.line,
+    })
 }
 
 /// What nginx does with a request, and the directives that apply to it: all but those of other servers and locations.

@@ -44,12 +44,16 @@ impl<'a> Line<'a> {
         output
             .lines()
             .filter_map(|line| line.split_once(' '))
-            .map(|(at, text)| Self { at: at.parse().ok(), text })
+            .map(|(at, text)| Self {
+                at: at.parse().ok(),
+                text,
+            })
     }
 
     /// Whether it was written at most `max_age` ago.
     pub fn is_within(self, max_age: SignedDuration, now: Timestamp) -> bool {
-        self.at.is_some_and(|at| now.duration_since(at).as_secs() <= max_age.as_secs())
+        self.at
+            .is_some_and(|at| now.duration_since(at).as_secs() <= max_age.as_secs())
     }
 
     /// Whether it reports that a connection failed.
@@ -65,15 +69,20 @@ impl<'a> Line<'a> {
 
     /// Whether its words are not the program's own: it logs a request, or a line of source code in a Python traceback.
     pub(super) fn is_quotation(self) -> bool {
-        const CODE: [&str; 8] = ["File \"", "for ", "raise ", "return ", "self.", "with ", "await ", "if "];
-        let is_code =
-            CODE.iter().any(|start| self.text.trim_start().starts_with(start)) && self.text.starts_with("  ");
+        const CODE: [&str; 8] = [
+            "File \"", "for ", "raise ", "return ", "self.", "with ", "await ", "if ",
+        ];
+        let is_code = CODE
+            .iter()
+            .any(|start| self.text.trim_start().starts_with(start))
+            && self.text.starts_with("  ");
         is_code || super::access::status(self.text).is_some() && !self.text.starts_with('{')
     }
 
     /// Whether it also says how. Otherwise the server may have answered, and refused a login.
     pub(super) fn is_network_error(self) -> bool {
-        self.failure().is_some_and(|error| error != Error::Unspecified)
+        self.failure()
+            .is_some_and(|error| error != Error::Unspecified)
     }
 
     /// The part of it that is kept.
@@ -84,7 +93,10 @@ impl<'a> Line<'a> {
 
 fn error_in(lower: &str) -> Option<Error> {
     // In lower case, FileNotFoundError and ModuleNotFoundError have the ENOTFOUND of a failed lookup in them.
-    if lower.match_indices("enotfound").any(|(at, _)| lower[..at].ends_with(char::is_alphabetic)) {
+    if lower
+        .match_indices("enotfound")
+        .any(|(at, _)| lower[..at].ends_with(char::is_alphabetic))
+    {
         return None;
     }
     Row::first(&WORDS.failure, lower)?.kind
@@ -92,7 +104,8 @@ fn error_in(lower: &str) -> Option<Error> {
 
 /// Whether a text reports that a connection failed in this way.
 pub fn has_failure(text: &str, error: Error) -> bool {
-    text.lines().any(|line| error_in(&line.to_ascii_lowercase()) == Some(error))
+    text.lines()
+        .any(|line| error_in(&line.to_ascii_lowercase()) == Some(error))
 }
 
 /// Notes the newest failure of each dependency, and adds those that only the output names. `addresses_of` gives the addresses
@@ -106,18 +119,25 @@ pub fn add_failures<'a>(
     let mut without_host = None;
     for line in newest_first {
         let lower = line.text.to_ascii_lowercase();
-        let Some(error) = error_in(&lower) else { continue };
+        let Some(error) = error_in(&lower) else {
+            continue;
+        };
         if line.is_quotation() {
             continue;
         }
-        let failure = Failure { at: line.at, ..Failure::new(error, line.kept()) };
+        let failure = Failure {
+            at: line.at,
+            ..Failure::new(error, line.kept())
+        };
         let named = named_in(&lower, error);
-        let is_mentioned =
-            |host: &str| words(&lower).any(|word| word.split(':').next() == Some(&host.to_ascii_lowercase()));
+        let is_mentioned = |host: &str| {
+            words(&lower).any(|word| word.split(':').next() == Some(&host.to_ascii_lowercase()))
+        };
         let is_it = |it: &Dependency, (host, port): &(&str, Option<u16>)| {
             let same_host = it.host.eq_ignore_ascii_case(host)
                 || host.parse().is_ok_and(|addr: IpAddr| {
-                    addresses_of(&it.host).contains(&addr) || (addr.is_loopback() && it.is_loopback())
+                    addresses_of(&it.host).contains(&addr)
+                        || (addr.is_loopback() && it.is_loopback())
                 });
             same_host && (port.is_none() || it.port.is_none() || it.port == *port)
         };
@@ -150,28 +170,40 @@ pub fn add_failures<'a>(
     // Hosts outside the swarm are not probed on such weak grounds.
     let of_swarm = |dependency: &&mut Dependency| {
         let is_host = matches!(&dependency.origin, Origin::Variable { variable, .. } if super::settings::names_host(variable));
-        dependency.failure.as_ref().is_none_or(|failure| failure.error == Error::Unspecified)
+        dependency
+            .failure
+            .as_ref()
+            .is_none_or(|failure| failure.error == Error::Unspecified)
             && !dependency.host.contains('.')
             && (is_host || !addresses_of(&dependency.host).is_empty())
     };
     dependencies
         .iter_mut()
         .filter(of_swarm)
-        .for_each(|dependency| dependency.failure = without_host.clone().or(dependency.failure.take()));
+        .for_each(|dependency| {
+            dependency.failure = without_host.clone().or(dependency.failure.take())
+        });
 }
 
 impl Failure {
     /// The address at which the program says that it failed.
     pub fn address(&self) -> Option<IpAddr> {
-        named_in(&self.line.to_ascii_lowercase(), self.error).iter().find_map(|(host, _)| host.parse().ok())
+        named_in(&self.line.to_ascii_lowercase(), self.error)
+            .iter()
+            .find_map(|(host, _)| host.parse().ok())
     }
 }
 
 /// Keeps the newest failure that says most, and counts the others.
 fn count(newest: &mut Option<Failure>, failure: &Failure) {
     match newest {
-        Some(newest) if newest.error == Error::Unspecified && failure.error != Error::Unspecified => {
-            *newest = Failure { earlier: newest.earlier + 1, ..failure.clone() };
+        Some(newest)
+            if newest.error == Error::Unspecified && failure.error != Error::Unspecified =>
+        {
+            *newest = Failure {
+                earlier: newest.earlier + 1,
+                ..failure.clone()
+            };
         }
         Some(newest) => newest.earlier += 1,
         None => *newest = Some(failure.clone()),
@@ -180,24 +212,37 @@ fn count(newest: &mut Option<Failure>, failure: &Failure) {
 
 pub(super) fn words(line: &str) -> impl Iterator<Item = &str> {
     let words = line.split(|char: char| char.is_whitespace() || "\"'`,;(){}<>=\\".contains(char));
-    words.map(|word| word.trim_end_matches([':', '.'])).filter(|word| !word.is_empty())
+    words
+        .map(|word| word.trim_end_matches([':', '.']))
+        .filter(|word| !word.is_empty())
 }
 
 /// The hosts that a line says the program tried, each with its port.
 fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
-    let after =
-        |words_before: &str| Some(words(line.split_once(words_before)?.1).next()?.trim_end_matches(']'));
+    let after = |words_before: &str| {
+        Some(
+            words(line.split_once(words_before)?.1)
+                .next()?
+                .trim_end_matches(']'),
+        )
+    };
     let unresolved = if error == Error::Unresolved {
         WORDS.before_name.words().filter_map(after).collect()
     } else {
         Vec::new()
     };
-    let mut named: Vec<_> =
-        unresolved.into_iter().filter_map(Address::parse).map(|it| (it.host, it.port)).collect();
+    let mut named: Vec<_> = unresolved
+        .into_iter()
+        .filter_map(Address::parse)
+        .map(|it| (it.host, it.port))
+        .collect();
     // What follows these in a line of nginx is about its own client.
     let of_nginx = line.contains(", request: ");
     let end = if of_nginx {
-        [", host: ", ", referrer: "].iter().filter_map(|it| line.find(it)).min()
+        [", host: ", ", referrer: "]
+            .iter()
+            .filter_map(|it| line.find(it))
+            .min()
     } else {
         None
     };
@@ -207,8 +252,14 @@ fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
     let port = port_at.and_then(|at| all.get(at + 1)?.parse::<u16>().ok());
     for (at, word) in all.iter().enumerate() {
         // Java writes `db/10.0.1.2:5432`.
-        let word = if word.contains("://") { word } else { word.rsplit('/').next().unwrap_or(word) };
-        let Some(address) = Address::parse(word) else { continue };
+        let word = if word.contains("://") {
+            word
+        } else {
+            word.rsplit('/').next().unwrap_or(word)
+        };
+        let Some(address) = Address::parse(word) else {
+            continue;
+        };
         let is_addr = address.host.parse::<IpAddr>().is_ok();
         let leads_port = port.is_some()
             && port_at > Some(at)
@@ -235,13 +286,31 @@ mod tests {
     use super::*;
 
     fn failed(known: &[(&str, Option<u16>)], line: &str) -> String {
-        let mut all =
-            known.iter().map(|(host, port)| Dependency::new(host, *port, Origin::Argument)).collect();
-        add_failures(&mut all, [Line { at: None, text: line }].into_iter(), |host| {
-            if host == "db" { vec![[10, 0, 1, 2].into()] } else { vec![] }
-        });
-        let shown =
-            |dependency: &Dependency| Some(format!("{dependency} {:?}", dependency.failure.as_ref()?.error));
+        let mut all = known
+            .iter()
+            .map(|(host, port)| Dependency::new(host, *port, Origin::Argument))
+            .collect();
+        add_failures(
+            &mut all,
+            [Line {
+                at: None,
+                text: line,
+            }]
+            .into_iter(),
+            |host| {
+                if host == "db" {
+                    vec![[10, 0, 1, 2].into()]
+                } else {
+                    vec![]
+                }
+            },
+        );
+        let shown = |dependency: &Dependency| {
+            Some(format!(
+                "{dependency} {:?}",
+                dependency.failure.as_ref()?.error
+            ))
+        };
         all.iter().filter_map(shown).collect::<Vec<_>>().join(", ")
     }
 
@@ -251,21 +320,36 @@ mod tests {
             "FileNotFoundError: [Errno 2] No such file or directory: '/a'",
             super::Error::Unresolved
         ));
-        assert!(super::has_failure("Error: getaddrinfo ENOTFOUND db", super::Error::Unresolved));
+        assert!(super::has_failure(
+            "Error: getaddrinfo ENOTFOUND db",
+            super::Error::Unresolved
+        ));
     }
 
     #[test]
     fn a_line_of_any_program_names_the_host_and_the_error() {
         for (line, wanted) in [
-            ("Error: connect ECONNREFUSED 127.0.0.1:6379", "127.0.0.1:6379 Refused"),
+            (
+                "Error: connect ECONNREFUSED 127.0.0.1:6379",
+                "127.0.0.1:6379 Refused",
+            ),
             ("Error: getaddrinfo ENOTFOUND cache", "cache Unresolved"),
-            ("main.go:12: dial tcp: lookup db on 127.0.0.11:53: no such host", "db Unresolved"),
-            ("read tcp 10.0.1.5:43210->10.0.1.2:5432: i/o timeout", "10.0.1.2:5432 Unanswered"),
+            (
+                "main.go:12: dial tcp: lookup db on 127.0.0.11:53: no such host",
+                "db Unresolved",
+            ),
+            (
+                "read tcp 10.0.1.5:43210->10.0.1.2:5432: i/o timeout",
+                "10.0.1.2:5432 Unanswered",
+            ),
             (
                 "psql: error: connection to server at \"db\" (10.0.1.2), port 5432 failed: Connection refused",
                 "db:5432 Refused",
             ),
-            ("could not translate host name \"db\" to address: Name or service not known", "db Unresolved"),
+            (
+                "could not translate host name \"db\" to address: Name or service not known",
+                "db Unresolved",
+            ),
             (
                 "Could not connect to Redis at cache:6379: Temporary failure in name resolution",
                 "cache:6379 Unresolved",
@@ -283,15 +367,27 @@ mod tests {
                  request: \"GET / HTTP/1.1\", upstream: \"http://10.0.1.9:3000/\", host: \"shop:8080\"",
                 "10.0.1.9:3000 Unanswered",
             ),
-            ("java.net.ConnectException: Connection refused: db/10.0.1.2:5432", "10.0.1.2:5432 Refused"),
+            (
+                "java.net.ConnectException: Connection refused: db/10.0.1.2:5432",
+                "10.0.1.2:5432 Refused",
+            ),
             ("wget: bad address 'api:81'", "api:81 Unresolved"),
-            ("Main Server Error [Error: getaddrinfo ENOTFOUND panel-db] {", "panel-db Unresolved"),
-            ("Error: P1001: Can't reach database server at `localhost:5432`", "localhost:5432 Unspecified"),
+            (
+                "Main Server Error [Error: getaddrinfo ENOTFOUND panel-db] {",
+                "panel-db Unresolved",
+            ),
+            (
+                "Error: P1001: Can't reach database server at `localhost:5432`",
+                "localhost:5432 Unspecified",
+            ),
             (
                 "Connection to node -1 (kafka/10.0.1.4:9092) could not be established.",
                 "10.0.1.4:9092 Unspecified",
             ),
-            ("    for res in _socket.getaddrinfo(host, port, family, type, proto, flags):", ""),
+            (
+                "    for res in _socket.getaddrinfo(host, port, family, type, proto, flags):",
+                "",
+            ),
             ("12:00:01 GET /db:5432 200", ""),
         ] {
             assert_eq!(failed(&[], line), wanted, "{line}");
@@ -300,21 +396,37 @@ mod tests {
 
     #[test]
     fn a_failure_belongs_to_the_dependency_with_its_name_or_address() {
-        let known = [("db", Some(80)), ("cache", None), ("mail.example", Some(25))];
+        let known = [
+            ("db", Some(80)),
+            ("cache", None),
+            ("mail.example", Some(25)),
+        ];
         let nginx = "[error] 7#7: *1 connect() failed (111: Connection refused) while connecting to upstream, client: 10.0.0.2, \
             server: , request: \"GET / HTTP/1.1\", upstream: \"http://10.0.1.2:80/\", host: \"127.0.0.1:8080\"";
         assert_eq!(failed(&known, nginx), "db:80 Refused");
         assert_eq!(
-            failed(&known, "wget: can't connect to remote host (10.0.1.2): Connection refused"),
+            failed(
+                &known,
+                "wget: can't connect to remote host (10.0.1.2): Connection refused"
+            ),
             "db:80 Refused"
         );
         assert_eq!(
-            failed(&known, "Error 111 connecting to cache:6379. Connection refused."),
+            failed(
+                &known,
+                "Error 111 connecting to cache:6379. Connection refused."
+            ),
             "cache:6379 Refused"
         );
-        assert_eq!(failed(&known, "(2002, \"Can't connect to server on 'db' (115)\")"), "db:80 Unspecified");
+        assert_eq!(
+            failed(&known, "(2002, \"Can't connect to server on 'db' (115)\")"),
+            "db:80 Unspecified"
+        );
         assert_eq!(failed(&known, "unable to connect to the printer"), "");
-        assert_eq!(failed(&known, "gaierror: Name or service not known"), "db:80 Unresolved");
+        assert_eq!(
+            failed(&known, "gaierror: Name or service not known"),
+            "db:80 Unresolved"
+        );
     }
 
     #[test]

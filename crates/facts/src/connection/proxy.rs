@@ -36,9 +36,11 @@ impl Proxy {
     pub fn in_image(image: &str) -> Option<Self> {
         match crate::service::base_name(image) {
             "traefik" => Some(Self::Traefik),
-            "nginx" | "nginx-proxy" | "nginx-proxy-manager" | "nginx-unprivileged" | "openresty" => {
-                Some(Self::Nginx)
-            }
+            "nginx"
+            | "nginx-proxy"
+            | "nginx-proxy-manager"
+            | "nginx-unprivileged"
+            | "openresty" => Some(Self::Nginx),
             "caddy" | "caddy-docker-proxy" => Some(Self::Caddy),
             "haproxy" => Some(Self::Haproxy),
             _ => None,
@@ -47,8 +49,14 @@ impl Proxy {
 
     /// The proxy whose configuration is in the folder of this file.
     pub fn of_path(path: &str) -> Option<Self> {
-        let is_near = |main: &str| main.rsplit_once('/').is_some_and(|(folder, _)| path.starts_with(folder));
-        PROXY_FILES.into_iter().find(|(_, main)| is_near(main)).map(|(proxy, _)| proxy)
+        let is_near = |main: &str| {
+            main.rsplit_once('/')
+                .is_some_and(|(folder, _)| path.starts_with(folder))
+        };
+        PROXY_FILES
+            .into_iter()
+            .find(|(_, main)| is_near(main))
+            .map(|(proxy, _)| proxy)
     }
 }
 
@@ -103,7 +111,11 @@ pub fn matches_include(pattern: &str) -> impl Fn(&str) -> bool + use<> {
         require_literal_leading_dot: true,
     };
     let pattern = glob::Pattern::new(pattern).ok();
-    move |path| pattern.as_ref().is_some_and(|pattern| pattern.matches_with(path, AS_IN_SHELL))
+    move |path| {
+        pattern
+            .as_ref()
+            .is_some_and(|pattern| pattern.matches_with(path, AS_IN_SHELL))
+    }
 }
 
 /// The targets in the files of Prometheus, each given with its path.
@@ -114,13 +126,17 @@ pub fn prometheus_targets(files: &[(String, String)]) -> Vec<Dependency> {
             let targets: &[&str] = match words.as_slice() {
                 ["-", "targets:", targets @ ..] | ["targets:", targets @ ..] => targets,
                 ["-", target]
-                    if !target.ends_with(':') && !target.contains("://") && target.contains(':') =>
+                    if !target.ends_with(':')
+                        && !target.contains("://")
+                        && target.contains(':') =>
                 {
                     std::slice::from_ref(target)
                 }
                 _ => &[],
             };
-            let servers = targets.iter().filter_map(|target| Upstream::written(target, path, line));
+            let servers = targets
+                .iter()
+                .filter_map(|target| Upstream::written(target, path, line));
             found.extend(servers.filter_map(|server| server.in_file(Proxy::Prometheus, &[])));
         }
     }
@@ -138,12 +154,14 @@ mod tests {
         let servers = match proxy {
             Proxy::Prometheus => prometheus_targets(&files),
             Proxy::Traefik => traefik::declared(Vec::new(), &files, &[]).servers_in_files(),
-            _ => RouteTable::from_files(proxy, &files).unwrap().servers_in_files(),
+            _ => RouteTable::from_files(proxy, &files)
+                .unwrap()
+                .servers_in_files(),
         };
         let shown = |server: Dependency| match &server.origin {
-            Origin::File { at, sites, .. } => {
-                format!("{} {server} {}", at.line, sites.join(",")).trim().to_owned()
-            }
+            Origin::File { at, sites, .. } => format!("{} {server} {}", at.line, sites.join(","))
+                .trim()
+                .to_owned(),
             _ => String::new(),
         };
         servers.into_iter().map(shown).collect()
@@ -156,10 +174,16 @@ mod tests {
             idle: {loadBalancer: {servers: [{url: 'http://idle'}]}}\n\
             tcp: {services: {db: {loadBalancer: {servers: [{address: 'db:5432'}]}}}}\n\
             udp: {services: {dns: {loadBalancer: {servers: [{address: 'dns:53'}]}}}}\n";
-        assert_eq!(found(Proxy::Traefik, "a.yml", yaml), ["8 app:3000 a.example", "9 idle:80", "10 db:5432"]);
+        assert_eq!(
+            found(Proxy::Traefik, "a.yml", yaml),
+            ["8 app:3000 a.example", "9 idle:80", "10 db:5432"]
+        );
         let toml = "[[http.services.a.loadBalancer.servers]]\nurl = 'https://app:8443/'\n\
             [[http.services.b.loadBalancer.servers]]\nurl = 'https://app:8443/'";
-        assert_eq!(found(Proxy::Traefik, "a.toml", toml), ["2 app:8443", "4 app:8443"]);
+        assert_eq!(
+            found(Proxy::Traefik, "a.toml", toml),
+            ["2 app:8443", "4 app:8443"]
+        );
         let template = "http:\n  services:\n  {{ if env \"A\" }}\n    a:\n      loadBalancer:\n        servers:\n          \
             - url: http://app:81\n          - url: http://app{{ env \"B\" }}:81\n  {{ end }}\n";
         assert_eq!(found(Proxy::Traefik, "a.yml", template), ["7 app:81"]);
@@ -174,22 +198,37 @@ mod tests {
             server { proxy_pass http://blog:82$request_uri; proxy_pass http://$host:83; } include conf.d/*.conf;";
         assert_eq!(
             found(Proxy::Nginx, "", text),
-            ["1 api:81 shop.example", "1 b:81", "4 web:80 shop.example", "5 blog:82"]
+            [
+                "1 api:81 shop.example",
+                "1 b:81",
+                "4 web:80 shop.example",
+                "5 blog:82"
+            ]
         );
         assert_eq!(includes(Proxy::Nginx, text), ["conf.d/*.conf"]);
     }
 
     #[test]
     fn the_other_programs_name_them_by_line() {
-        let caddy = "shop.example {\n reverse_proxy @api api:81 api2:81 {\n }\n reverse_proxy /b/* web\n}";
+        let caddy =
+            "shop.example {\n reverse_proxy @api api:81 api2:81 {\n }\n reverse_proxy /b/* web\n}";
         assert_eq!(
             found(Proxy::Caddy, "", caddy),
-            ["2 api2:81 shop.example", "2 api:81 shop.example", "4 web:80 shop.example"]
+            [
+                "2 api2:81 shop.example",
+                "2 api:81 shop.example",
+                "4 web:80 shop.example"
+            ]
         );
-        let haproxy =
-            "backend b\n server one api:81 check\n server-template w 3 tasks.web:80 check\n server two db";
+        let haproxy = "backend b\n server one api:81 check\n server-template w 3 tasks.web:80 check\n server two db";
         let jobs = "- job_name: a\n  static_configs:\n  - targets: ['api:81', \"web:82\"]\n  - targets:\n    - node:9100";
-        assert_eq!(found(Proxy::Prometheus, "", jobs), ["3 api:81", "3 web:82", "5 node:9100"]);
-        assert_eq!(found(Proxy::Haproxy, "", haproxy), ["2 api:81", "3 tasks.web:80", "4 db"]);
+        assert_eq!(
+            found(Proxy::Prometheus, "", jobs),
+            ["3 api:81", "3 web:82", "5 node:9100"]
+        );
+        assert_eq!(
+            found(Proxy::Haproxy, "", haproxy),
+            ["2 api:81", "3 tasks.web:80", "4 db"]
+        );
     }
 }

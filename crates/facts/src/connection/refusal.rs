@@ -10,8 +10,16 @@ use super::router::Router;
 use crate::service::Service;
 
 /// Parts of the directives that leave the decision to a script, a file or another server. If that fails, any status may result.
-const DELEGATING: [&str; 8] =
-    ["auth_request", "auth_basic", "forward_auth", "forwardauth", "_by_lua", "lua.", "spoe", "plugin"];
+const DELEGATING: [&str; 8] = [
+    "auth_request",
+    "auth_basic",
+    "forward_auth",
+    "forwardauth",
+    "_by_lua",
+    "lua.",
+    "spoe",
+    "plugin",
+];
 /// The middlewares of Traefik that never answer with an error.
 pub(super) const PASSING: [&str; 9] = [
     "addprefix",
@@ -48,7 +56,9 @@ impl Failed<'_> {
             && let Some((routed, directives)) = directives_on_route(files, self.url)
         {
             return routed != Routed::Forwarded
-                || directives.iter().any(|words| self.may_result_from(proxy, words));
+                || directives
+                    .iter()
+                    .any(|words| self.may_result_from(proxy, words));
         }
         let mut directives = files.iter().flat_map(|(_, text)| statements(proxy, text));
         // HAProxy answers 503 to a request that it has no backend for.
@@ -71,7 +81,10 @@ impl Failed<'_> {
         if self.is_forwarded() {
             return false;
         }
-        if options.iter().any(|option| option.to_ascii_lowercase().contains("middlewares")) {
+        if options
+            .iter()
+            .any(|option| option.to_ascii_lowercase().contains("middlewares"))
+        {
             return true;
         }
         let labels = || services.iter().flat_map(|service| service.labels.keys());
@@ -84,13 +97,18 @@ impl Failed<'_> {
             kind.is_some_and(|kind| PASSING.contains(&kind.to_ascii_lowercase().as_str()))
         };
         let is_guarded = |router: Router<'_>| {
-            router.option("middlewares").is_some_and(|all| !all.split(',').all(is_passing))
+            router
+                .option("middlewares")
+                .is_some_and(|all| !all.split(',').all(is_passing))
         };
         if let Some(router) = Router::taking(self.url, services) {
             return is_guarded(router);
         }
-        let mut possible = Router::all(services).filter(|router| router.matches(self.url) != Some(false));
-        self.is_client_error() || possible.any(is_guarded) || self.may_be_refused_by(Proxy::Traefik, files)
+        let mut possible =
+            Router::all(services).filter(|router| router.matches(self.url) != Some(false));
+        self.is_client_error()
+            || possible.any(is_guarded)
+            || self.may_be_refused_by(Proxy::Traefik, files)
     }
 
     fn is_client_error(&self) -> bool {
@@ -105,23 +123,35 @@ impl Failed<'_> {
     /// Whether a directive can make the proxy give this answer without asking the backend.
     fn may_result_from(&self, proxy: Proxy, words: &[&str]) -> bool {
         let has = |parts: &[&str]| {
-            words.iter().any(|word| parts.iter().any(|part| word.to_ascii_lowercase().contains(part)))
+            words.iter().any(|word| {
+                parts
+                    .iter()
+                    .any(|part| word.to_ascii_lowercase().contains(part))
+            })
         };
-        let is_status = |word: &str| word.parse().is_ok_and(|status| self.reply == Reply::Status(status));
+        let is_status = |word: &str| {
+            word.parse()
+                .is_ok_and(|status| self.reply == Reply::Status(status))
+        };
         match words {
             [] | [_, "off"] => false,
             // Caddy treats the server that decides like a backend.
             _ if has(&DELEGATING) => proxy == Proxy::Caddy || !self.is_forwarded(),
-            ["error_page" | "try_files", ..] => {
-                words.iter().filter_map(|word| word.strip_prefix('=')).any(is_status)
-            }
+            ["error_page" | "try_files", ..] => words
+                .iter()
+                .filter_map(|word| word.strip_prefix('='))
+                .any(is_status),
             ["errorfile" | "maxconn" | "proxy_cache_valid", ..] => false,
-            ["internal"] | ["deny" | "secure_link" | "ssl_verify_client", ..] => self.is_client_error(),
+            ["internal"] | ["deny" | "secure_link" | "ssl_verify_client", ..] => {
+                self.is_client_error()
+            }
             ["listen", ..] => {
                 self.reply == Reply::Status(400)
                     && (has(&["proxy_protocol"]) || has(&["ssl"]) && !self.url.tls)
             }
-            ["limit_req" | "limit_conn", ..] => matches!(self.reply, Reply::Status(503) | Reply::Silent),
+            ["limit_req" | "limit_conn", ..] => {
+                matches!(self.reply, Reply::Status(503) | Reply::Silent)
+            }
             ["error", ..] if self.reply == Reply::Status(500) => true,
             _ if has(&["tarpit", "silent-drop"]) && !self.is_forwarded() => true,
             _ => words.iter().copied().any(is_status),

@@ -32,7 +32,8 @@ impl Url {
     /// Whether its host is that of a site, which may begin with a wildcard.
     pub fn is_for(&self, site: &str) -> bool {
         let domain = site.trim_start_matches('*');
-        site.trim_start_matches('.').eq_ignore_ascii_case(&self.host)
+        site.trim_start_matches('.')
+            .eq_ignore_ascii_case(&self.host)
             || domain.starts_with('.') && self.host.ends_with(domain)
     }
 
@@ -40,7 +41,10 @@ impl Url {
     pub fn secrets(&self) -> swarm_redaction::Secrets {
         let query = self.path.split_once('?').map_or("", |(_, query)| query);
         let parameters = query.split('&').filter(|parameter| parameter.contains('='));
-        let tokens = self.path.split(['/', '?', '&', '=', ';']).filter(|word| may_be_token(word));
+        let tokens = self
+            .path
+            .split(['/', '?', '&', '=', ';'])
+            .filter(|word| may_be_token(word));
         let mut secrets = swarm_redaction::Secrets::default();
         parameters.chain(tokens).for_each(|part| secrets.add(part));
         secrets
@@ -48,33 +52,57 @@ impl Url {
 
     /// The URL with asterisks in place of those parts.
     pub fn masked(&self) -> Self {
-        Self { path: self.secrets().mask(&self.path), ..self.clone() }
+        Self {
+            path: self.secrets().mask(&self.path),
+            ..self.clone()
+        }
     }
 
     /// Where a redirect leads, if that is within the same site.
     pub fn redirected(&self, location: &str) -> Option<Self> {
-        let next: Self =
-            url::Url::parse(&self.to_string()).ok()?.join(location).ok()?.as_str().parse().ok()?;
-        (next.host.trim_start_matches("www.") == self.host.trim_start_matches("www.")).then_some(next)
+        let next: Self = url::Url::parse(&self.to_string())
+            .ok()?
+            .join(location)
+            .ok()?
+            .as_str()
+            .parse()
+            .ok()?;
+        (next.host.trim_start_matches("www.") == self.host.trim_start_matches("www."))
+            .then_some(next)
     }
 
     /// Its scheme, host and port.
     pub fn site(&self) -> String {
-        Self { path: String::new(), ..self.clone() }.to_string()
+        Self {
+            path: String::new(),
+            ..self.clone()
+        }
+        .to_string()
     }
 
     /// The value of the header `Host`.
     pub fn authority(&self) -> String {
-        let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
+        let host = if self.host.contains(':') {
+            format!("[{}]", self.host)
+        } else {
+            self.host.clone()
+        };
         let usual_port = if self.tls { 443 } else { 80 };
-        if self.port == usual_port { host } else { format!("{host}:{}", self.port) }
+        if self.port == usual_port {
+            host
+        } else {
+            format!("{host}:{}", self.port)
+        }
     }
 }
 
 /// Words such as `oauth2` and `shop-api` are also the names of hosts, which a log has to keep.
 fn may_be_token(word: &str) -> bool {
     let digits = word.chars().filter(char::is_ascii_digit).count();
-    let has_inner_capital = word.chars().skip(1).any(|letter| letter.is_ascii_uppercase());
+    let has_inner_capital = word
+        .chars()
+        .skip(1)
+        .any(|letter| letter.is_ascii_uppercase());
     let is_irregular = word.len() >= 6 && (digits >= 2 || has_inner_capital);
     (is_irregular || word.len() >= 20) && word.parse::<IpAddr>().is_err()
 }
@@ -93,17 +121,34 @@ impl FromStr for Url {
             "https" => true,
             _ => return Err(wrong("it begins with neither http:// nor https://")),
         };
-        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        let port =
-            url.port_or_known_default().filter(|port| *port != 0).ok_or_else(|| wrong("its port is 0"))?;
+        let host = url
+            .host_str()
+            .unwrap_or_default()
+            .trim_matches(['[', ']'])
+            .to_owned();
+        let port = url
+            .port_or_known_default()
+            .filter(|port| *port != 0)
+            .ok_or_else(|| wrong("its port is 0"))?;
         let path = url[url::Position::BeforePath..url::Position::AfterQuery].to_owned();
-        Ok(Self { tls, host, port, path })
+        Ok(Self {
+            tls,
+            host,
+            port,
+            path,
+        })
     }
 }
 
 impl fmt::Display for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}://{}{}", if self.tls { "https" } else { "http" }, self.authority(), self.path)
+        write!(
+            f,
+            "{}://{}{}",
+            if self.tls { "https" } else { "http" },
+            self.authority(),
+            self.path
+        )
     }
 }
 
@@ -336,7 +381,10 @@ mod tests {
     #[test]
     fn a_url_loses_its_login_and_its_fragment() {
         for (typed, sent) in [
-            ("https://ann:made-up@Shop.example:443/a?b=/c#d", "https://shop.example/a?b=/c"),
+            (
+                "https://ann:made-up@Shop.example:443/a?b=/c#d",
+                "https://shop.example/a?b=/c",
+            ),
             ("http://[::1]:8080?next=/x", "http://[::1]:8080/?next=/x"),
         ] {
             assert_eq!(typed.parse::<Url>().unwrap().to_string(), sent);

@@ -20,17 +20,24 @@ impl<'a> Router<'a> {
     pub fn all(services: &'a [Service]) -> impl Iterator<Item = Self> {
         services.iter().flat_map(|service| {
             let labels = service.labels.iter().chain(&service.container_labels);
-            let rules = labels
-                .filter(|(label, _)| label.starts_with("traefik.http.routers.") && label.ends_with(".rule"));
-            rules.map(move |(label, rule)| Self { service, label, rule })
+            let rules = labels.filter(|(label, _)| {
+                label.starts_with("traefik.http.routers.") && label.ends_with(".rule")
+            });
+            rules.map(move |(label, rule)| Self {
+                service,
+                label,
+                rule,
+            })
         })
     }
 
     /// The router with the highest priority among those whose rule matches. `None` also where a rule before it cannot be decided.
     pub fn taking(url: &Url, services: &'a [Service]) -> Option<Self> {
         let possible = Self::all(services).filter(|router| router.matches(url) != Some(false));
-        let priority = |router: &Self| traefik_rule::priority(router.rule, router.option("priority"));
-        let first = possible.max_by_key(|router| (router.has_tls() == url.tls, priority(router)))?;
+        let priority =
+            |router: &Self| traefik_rule::priority(router.rule, router.option("priority"));
+        let first =
+            possible.max_by_key(|router| (router.has_tls() == url.tls, priority(router)))?;
         first.matches(url).map(|_| first)
     }
 
@@ -40,14 +47,22 @@ impl<'a> Router<'a> {
     }
 
     pub(super) fn option(&self, option: &str) -> Option<&'a str> {
-        self.service.labels.get(&self.label_of(option)).map(String::as_str)
+        self.service
+            .labels
+            .get(&self.label_of(option))
+            .map(String::as_str)
     }
 
     /// Whether its own labels turn TLS on.
     pub fn has_tls(&self) -> bool {
         let below = self.label_of("tls.");
-        self.option("tls").is_some_and(|set| set.eq_ignore_ascii_case("true"))
-            || self.service.labels.keys().any(|label| label.starts_with(&below))
+        self.option("tls")
+            .is_some_and(|set| set.eq_ignore_ascii_case("true"))
+            || self
+                .service
+                .labels
+                .keys()
+                .any(|label| label.starts_with(&below))
     }
 
     /// Whether its rule matches a GET; `None` where it is invalid or asks for more than the URL.
@@ -63,31 +78,58 @@ mod tests {
     #[test]
     fn priority_0_is_the_length_of_the_rule_and_a_negative_one_comes_last() {
         let service = |name: &str, rule: &str, priority: &str| {
-            let labels = [("rule", rule), ("priority", priority)]
-                .map(|(option, value)| (format!("traefik.http.routers.{name}.{option}"), value.to_owned()));
-            Service { name: name.into(), labels: labels.into(), ..Service::default() }
+            let labels = [("rule", rule), ("priority", priority)].map(|(option, value)| {
+                (
+                    format!("traefik.http.routers.{name}.{option}"),
+                    value.to_owned(),
+                )
+            });
+            Service {
+                name: name.into(),
+                labels: labels.into(),
+                ..Service::default()
+            }
         };
         let url = "http://a.example/api".parse().unwrap();
         for (priority, wanted) in [("0", "api"), ("-1", "web")] {
             let api = service("api", "Host(`a.example`) && PathPrefix(`/api`)", priority);
             let services = [api, service("web", "Host(`a.example`)", "5")];
-            assert_eq!(Router::taking(&url, &services).unwrap().service.name, wanted, "{priority}");
+            assert_eq!(
+                Router::taking(&url, &services).unwrap().service.name,
+                wanted,
+                "{priority}"
+            );
         }
     }
 
     #[test]
     fn a_rule_is_decided_only_where_the_url_decides_it() {
-        let (service, url) = (Service::default(), "http://a.example/api/x?y".parse().unwrap());
+        let (service, url) = (
+            Service::default(),
+            "http://a.example/api/x?y".parse().unwrap(),
+        );
         for (rule, wanted) in [
             ("Host(`a.example`) && !PathPrefix(`/api`)", Some(false)),
-            ("Host(`b`) && Path(`/`) || (Host(`b`, `*.example`) && Path(\"/api/x\"))", Some(true)),
+            (
+                "Host(`b`) && Path(`/`) || (Host(`b`, `*.example`) && Path(\"/api/x\"))",
+                Some(true),
+            ),
             ("Host(`*.a.example`) || Host(`.example`)", Some(false)),
             ("HostRegexp(`.+`) && PathPrefix(`/api`)", None),
             ("Header(`a`, `b`) && Host(`b`)", Some(false)),
             ("Host('a.example')", None),
             ("Host(`a.example`", None),
         ] {
-            assert_eq!(Router { service: &service, label: "", rule }.matches(&url), wanted, "{rule}");
+            assert_eq!(
+                Router {
+                    service: &service,
+                    label: "",
+                    rule
+                }
+                .matches(&url),
+                wanted,
+                "{rule}"
+            );
         }
     }
 }

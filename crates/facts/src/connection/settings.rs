@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 /// The ends of variables that hold a host without a scheme or a port.
 const HOST_SUFFIXES: &[&str] = &[
-    "HOST", "HOSTS", "HOSTNAME", "SERVER", "SERVERS", "ADDR", "ADDRESS", "ENDPOINT", "URL", "URI", "BROKERS",
+    "HOST", "HOSTS", "HOSTNAME", "SERVER", "SERVERS", "ADDR", "ADDRESS", "ENDPOINT", "URL", "URI",
+    "BROKERS",
 ];
 /// Parts of the names of settings with an address of the program itself, or one that only browsers use.
 const INBOUND_WORDS: &[&str] = &[
@@ -25,13 +26,17 @@ const INBOUND_WORDS: &[&str] = &[
     "CALLBACK",
 ];
 /// Ports that are usually UDP, which no probe can test.
-const UDP_PORTS: &[u16] =
-    &[53, 69, 123, 161, 162, 514, 2000, 5775, 6831, 6832, 8089, 8094, 8125, 9125, 12201];
+const UDP_PORTS: &[u16] = &[
+    53, 69, 123, 161, 162, 514, 2000, 5775, 6831, 6832, 8089, 8094, 8125, 9125, 12201,
+];
 
 impl Service {
     /// The servers that its settings name.
     pub fn named_servers(&self) -> Vec<Dependency> {
-        let env = self.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let env = self
+            .env
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
         of_settings(env, self.command.iter().chain(&self.args))
     }
 }
@@ -51,7 +56,11 @@ pub fn of_settings<'a>(
             dependencies.push(Dependency::new(host, port, Origin::Argument));
         }
     }
-    dependencies.retain(|dependency| dependency.port.is_none_or(|port| !UDP_PORTS.contains(&port)));
+    dependencies.retain(|dependency| {
+        dependency
+            .port
+            .is_none_or(|port| !UDP_PORTS.contains(&port))
+    });
     let mut listed = BTreeSet::new();
     dependencies.retain(|dependency| listed.insert((dependency.host.clone(), dependency.port)));
     dependencies
@@ -71,7 +80,10 @@ fn in_variables(env: &[(&str, &str)]) -> Vec<Dependency> {
                 port = Some(number);
                 port_variable = Some(name.to_owned());
             }
-            let origin = Origin::Variable { variable: variable.to_owned(), port_variable };
+            let origin = Origin::Variable {
+                variable: variable.to_owned(),
+                port_variable,
+            };
             dependencies.push(Dependency::new(host, port, origin));
         }
     }
@@ -99,7 +111,10 @@ pub(super) fn names_host(variable: &str) -> bool {
 /// Returns the part of a name before its word for a host, in upper case: `DB_` for `db_host`.
 pub(super) fn stem(name: &str) -> Option<String> {
     let upper = name.to_ascii_uppercase();
-    HOST_SUFFIXES.iter().find_map(|suffix| upper.strip_suffix(suffix)).map(str::to_owned)
+    HOST_SUFFIXES
+        .iter()
+        .find_map(|suffix| upper.strip_suffix(suffix))
+        .map(str::to_owned)
 }
 
 /// Whether a setting holds an address that the program does not connect to.
@@ -113,13 +128,19 @@ fn addresses(value: &str, expects_host: bool) -> Vec<(&str, Option<u16>)> {
     if let Some(host) = parameter(value, &["host", "server"])
         && is_host(host)
     {
-        return vec![(host, parameter(value, &["port"]).and_then(|port| port.parse().ok()))];
+        return vec![(
+            host,
+            parameter(value, &["port"]).and_then(|port| port.parse().ok()),
+        )];
     }
     let mut candidates: Vec<Address<'_>> = words(value).filter_map(Address::parse).collect();
     if !expects_host || candidates.iter().any(|address| address.is_evident) {
         candidates.retain(|address| address.is_evident);
     }
-    candidates.iter().map(|address| (address.host, address.port)).collect()
+    candidates
+        .iter()
+        .map(|address| (address.host, address.port))
+        .collect()
 }
 
 /// Reads a parameter of a connection string: `host=db port=5432` of libpq, or `Server=db;Port=3306` of ADO.NET.
@@ -143,7 +164,11 @@ fn words(value: &str) -> impl Iterator<Item = &str> {
 mod tests {
     fn found(env: &[(&str, &str)], command: &str) -> String {
         let found = super::of_settings(env.iter().copied(), [command.to_owned()].iter());
-        found.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+        found
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     #[test]
@@ -156,13 +181,25 @@ mod tests {
             ("host=db port=5432 user=app", "db:5432"),
             ("Server=db;Port=3306;Database=shop", "db:3306"),
             ("zk1:2181,zk2:2181/nifi", "zk1:2181 zk2:2181"),
-            ("server.1=zk1:2888:3888;2181 server.2=zk2:2888:3888:observer", "zk1:3888 zk2:3888"),
+            (
+                "server.1=zk1:2888:3888;2181 server.2=zk2:2888:3888:observer",
+                "zk1:3888 zk2:3888",
+            ),
             ("http://[::1]:8080/", "[::1]:8080"),
         ] {
             assert_eq!(found(&[("SETTING", value)], ""), wanted);
         }
-        assert_eq!(found(&[("DB_HOST", "db"), ("DB_PORT", "5433"), ("PORT", "80")], ""), "db:5433");
-        assert_eq!(found(&[("PGHOST", "db")], "serve --upstream=http://api:81/v1"), "db api:81");
+        assert_eq!(
+            found(
+                &[("DB_HOST", "db"), ("DB_PORT", "5433"), ("PORT", "80")],
+                ""
+            ),
+            "db:5433"
+        );
+        assert_eq!(
+            found(&[("PGHOST", "db")], "serve --upstream=http://api:81/v1"),
+            "db api:81"
+        );
     }
 
     #[test]
@@ -178,7 +215,11 @@ mod tests {
             ("SOCKET_URL", "unix:///run/a.sock"),
             ("IMAGE", "redis:7.2"),
         ] {
-            assert_eq!(found(&[setting], "--advertise-addr=web:80 run"), "", "{setting:?}");
+            assert_eq!(
+                found(&[setting], "--advertise-addr=web:80 run"),
+                "",
+                "{setting:?}"
+            );
         }
     }
 }

@@ -4,7 +4,13 @@ use crate::parse::yaml_paths;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The options whose value is kept, after `providers.docker.` or `providers.swarm.`.
-const WITH_VALUE: [&str; 5] = ["allowemptyservices", "endpoint", "exposedbydefault", "network", "swarmmode"];
+const WITH_VALUE: [&str; 5] = [
+    "allowemptyservices",
+    "endpoint",
+    "exposedbydefault",
+    "network",
+    "swarmmode",
+];
 
 /// A command line with `--name=value` for each `--name value`. Traefik takes both, but a switch takes only the first.
 pub fn with_joined_values<'a>(words: impl IntoIterator<Item = &'a String>) -> Vec<String> {
@@ -49,7 +55,9 @@ fn is_truth_value(word: &str) -> bool {
 
 /// The paths at which a Traefik with these arguments and variables looks for its file, the first that exists counting.
 pub fn traefik_files(args: &[String], variable: impl Fn(&str) -> Option<String>) -> Vec<String> {
-    let named = traefik_arguments(args).into_iter().rfind(|(name, _)| name == "configfile");
+    let named = traefik_arguments(args)
+        .into_iter()
+        .rfind(|(name, _)| name == "configfile");
     // The runtime sets HOME where the container does not, and the image runs as root in `/`.
     let home = variable("HOME").unwrap_or_else(|| "/root".to_owned());
     let xdg = variable("XDG_CONFIG_HOME").unwrap_or_default();
@@ -58,18 +66,29 @@ pub fn traefik_files(args: &[String], variable: impl Fn(&str) -> Option<String>)
     let usual = folders
         .iter()
         .flat_map(|folder| ["toml", "yaml", "yml"].map(|end| format!("{folder}/traefik.{end}")));
-    named.map(|(_, path)| path).into_iter().chain(usual).collect()
+    named
+        .map(|(_, path)| path)
+        .into_iter()
+        .chain(usual)
+        .collect()
 }
 
 /// The providers and entry points of a file. All other settings, which may be secrets, are left out.
 pub fn traefik_options(path: &str, text: &str) -> Vec<String> {
     let mut settings = Vec::new();
     if path.ends_with(".toml") {
-        toml_paths("", &toml::Value::Table(text.parse().unwrap_or_default()), &mut settings)
+        toml_paths(
+            "",
+            &toml::Value::Table(text.parse().unwrap_or_default()),
+            &mut settings,
+        )
     } else {
         settings = yaml_paths(text)
     }
-    settings.iter().filter_map(|(name, value)| harmless_option(name, value)).collect()
+    settings
+        .iter()
+        .filter_map(|(name, value)| harmless_option(name, value))
+        .collect()
 }
 
 /// The same options of a Traefik without such a file. It reads its variables only if it has no flags.
@@ -77,13 +96,18 @@ pub fn traefik_flags(args: &[String], variables: &[String]) -> Vec<String> {
     // Of an option that is given twice, the last counts.
     let mut settings = BTreeMap::from_iter(traefik_arguments(args));
     if settings.is_empty() {
-        let own = variables.iter().filter_map(|variable| variable.strip_prefix("TRAEFIK_")?.split_once('='));
+        let own = variables
+            .iter()
+            .filter_map(|variable| variable.strip_prefix("TRAEFIK_")?.split_once('='));
         settings.extend(own.map(|(name, value)| (name.replace('_', "."), value.to_owned())));
     }
     let mut options = BTreeSet::new();
     for (name, value) in settings {
         // An option turns on each section above it.
-        options.extend(name.match_indices('.').filter_map(|(end, _)| harmless_option(&name[..end], "")));
+        options.extend(
+            name.match_indices('.')
+                .filter_map(|(end, _)| harmless_option(&name[..end], "")),
+        );
         options.extend(harmless_option(&name, &value));
     }
     options.into_iter().collect()
@@ -110,19 +134,29 @@ fn harmless_option(name: &str, value: &str) -> Option<String> {
 
 /// The file, or the files of a folder, with the routes of a Traefik that has these options.
 pub fn traefik_routes(options: &[String]) -> Option<String> {
-    options.iter().filter_map(|option| option.split_once('=')).find_map(|(name, path)| {
-        match name.to_ascii_lowercase().as_str() {
-            "--providers.file.directory" => Some(format!("{}/*.[ty]*ml", path.trim_end_matches('/'))),
+    options
+        .iter()
+        .filter_map(|option| option.split_once('='))
+        .find_map(|(name, path)| match name.to_ascii_lowercase().as_str() {
+            "--providers.file.directory" => {
+                Some(format!("{}/*.[ty]*ml", path.trim_end_matches('/')))
+            }
             "--providers.file.filename" => Some(path.to_owned()),
             _ => None,
-        }
-    })
+        })
 }
 
 fn toml_paths(path: &str, value: &toml::Value, all: &mut Vec<(String, String)>) {
     for (key, value) in value.as_table().into_iter().flatten() {
-        let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
-        let text = value.as_bool().map(|it| it.to_string()).or(value.as_str().map(str::to_owned));
+        let path = if path.is_empty() {
+            key.clone()
+        } else {
+            format!("{path}.{key}")
+        };
+        let text = value
+            .as_bool()
+            .map(|it| it.to_string())
+            .or(value.as_str().map(str::to_owned));
         all.push((path.clone(), text.unwrap_or_default()));
         toml_paths(&path, value, all);
     }
@@ -136,38 +170,66 @@ mod tests {
 
     #[test]
     fn a_value_may_follow_its_flag_after_a_blank() {
-        for line in
-            ["--configFile /conf/a.yml", "traefik --api -configfile /conf/a.yml", "--configFile=/conf/a.yml"]
-        {
-            assert_eq!(super::traefik_files(&words(line), |_| None)[0], "/conf/a.yml", "{line}");
+        for line in [
+            "--configFile /conf/a.yml",
+            "traefik --api -configfile /conf/a.yml",
+            "--configFile=/conf/a.yml",
+        ] {
+            assert_eq!(
+                super::traefik_files(&words(line), |_| None)[0],
+                "/conf/a.yml",
+                "{line}"
+            );
         }
         let line = "--providers.file.directory /old --providers.file.directory /routes";
         let options = super::traefik_flags(&words(line), &[]);
-        assert_eq!(options, ["--providers.file", "--providers.file.directory=/routes"]);
+        assert_eq!(
+            options,
+            ["--providers.file", "--providers.file.directory=/routes"]
+        );
     }
 
     #[test]
     fn a_value_after_a_switch_ends_the_options() {
-        let options = super::traefik_arguments(&words("--providers.swarm.exposedByDefault false --api"));
-        assert_eq!(options, [("providers.swarm.exposedbydefault".to_owned(), "true".to_owned())]);
+        let options =
+            super::traefik_arguments(&words("--providers.swarm.exposedByDefault false --api"));
+        assert_eq!(
+            options,
+            [(
+                "providers.swarm.exposedbydefault".to_owned(),
+                "true".to_owned()
+            )]
+        );
     }
 
     #[test]
     fn the_folders_of_the_user_come_between_etc_and_the_working_directory() {
-        let mut files =
-            super::traefik_files(&[], |name| (name == "XDG_CONFIG_HOME").then(|| "/config/".into()));
+        let mut files = super::traefik_files(&[], |name| {
+            (name == "XDG_CONFIG_HOME").then(|| "/config/".into())
+        });
         files.retain(|path| path.ends_with(".yml"));
         assert_eq!(
             files,
-            ["/etc/traefik/traefik.yml", "/config/traefik.yml", "/root/.config/traefik.yml", "/traefik.yml"]
+            [
+                "/etc/traefik/traefik.yml",
+                "/config/traefik.yml",
+                "/root/.config/traefik.yml",
+                "/traefik.yml"
+            ]
         );
     }
 
     #[test]
     fn an_entry_point_keeps_its_tls() {
         for (path, text) in [
-            ("/traefik.yml", "entryPoints:\n  secure:\n    http:\n      tls: {}\n"),
-            ("/traefik.toml", "[entryPoints.secure.http.tls]\noptions = 'clients@file'\n"),
+            (
+                "/traefik.yml",
+                "entryPoints:\n  secure:\n    http:\n      tls: {}\n",
+            ),
+            (
+                "/traefik.toml",
+                "[entryPoints.secure.http.tls]\noptions = 'clients@file'\n",
+            ),
         ] {
             assert_eq!(
                 super::traefik_options(path, text),
@@ -186,8 +248,7 @@ mod tests {
         ];
         let yaml = "entryPoints:\n  web: {address: ':80'}\nproviders:\n  docker:\n    swarmMode: true\n    password: x\n";
         assert_eq!(super::traefik_options("/traefik.yml", yaml), wanted);
-        let toml =
-            "[entryPoints.web]\naddress = ':80'\n[providers.docker]\nswarmMode = true\npassword = 'x'\n";
+        let toml = "[entryPoints.web]\naddress = ':80'\n[providers.docker]\nswarmMode = true\npassword = 'x'\n";
         assert_eq!(super::traefik_options("/traefik.toml", toml), wanted);
     }
 }

@@ -6,7 +6,15 @@ use std::ops::Range;
 /// Rules are evaluated by recursion, so their length is limited.
 const MAX_RULE_BYTES: usize = 2_000;
 /// Matchers that take one value from version 3 on, and took several before.
-const SINGLE_VALUED: &[&str] = &["Host", "HostRegexp", "HostSNI", "Path", "PathPrefix", "Method", "ClientIP"];
+const SINGLE_VALUED: &[&str] = &[
+    "Host",
+    "HostRegexp",
+    "HostSNI",
+    "Path",
+    "PathPrefix",
+    "Method",
+    "ClientIP",
+];
 const OPERATORS: [&str; 5] = ["&&", "||", "!", "(", ")"];
 
 #[derive(PartialEq)]
@@ -29,7 +37,10 @@ pub(super) fn matches(rule: &str, url: &Url) -> Option<bool> {
     if rule.len() > MAX_RULE_BYTES || !unread.is_empty() {
         return None;
     }
-    let mut evaluator = Evaluator { tokens: &tokens, url };
+    let mut evaluator = Evaluator {
+        tokens: &tokens,
+        url,
+    };
     let truth = evaluator.alternatives()?;
     (evaluator.tokens.is_empty() && truth != Truth::Unknown).then_some(truth == Truth::Yes)
 }
@@ -51,7 +62,9 @@ pub(super) fn is_wildcard(host: &str) -> bool {
 pub fn is_host_of(host: &str, url: &Url) -> bool {
     let (host, asked) = (host.trim_end_matches('.'), url.host.trim_end_matches('.'));
     match host.strip_prefix("*.") {
-        Some(domain) => asked.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
+        Some(domain) => asked
+            .split_once('.')
+            .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
         None => host == "*" || host.eq_ignore_ascii_case(asked),
     }
 }
@@ -75,7 +88,10 @@ pub fn for_version_3(rule: &str) -> Option<String> {
         if values.len() < 2 || !SINGLE_VALUED.contains(&name) {
             continue;
         }
-        let singles: Vec<String> = values.iter().map(|value| format!("{name}(`{value}`)")).collect();
+        let singles: Vec<String> = values
+            .iter()
+            .map(|value| format!("{name}(`{value}`)"))
+            .collect();
         let either = singles.join(" || ");
         if span.len() == rule.len() {
             return Some(either);
@@ -98,7 +114,10 @@ fn tokenize(rule: &str) -> (Vec<Token<'_>>, &str) {
     let mut tokens = Vec::new();
     let mut rest = rule.trim_start();
     loop {
-        if let Some(operator) = OPERATORS.iter().find(|operator| rest.starts_with(*operator)) {
+        if let Some(operator) = OPERATORS
+            .iter()
+            .find(|operator| rest.starts_with(*operator))
+        {
             tokens.push(Token::Operator(operator));
             rest = rest[operator.len()..].trim_start();
         } else if let Some(matcher) = Matcher::parse(rule, rule.len() - rest.len()) {
@@ -117,9 +136,16 @@ impl<'a> Matcher<'a> {
         loop {
             rest = rest.trim_start();
             if let Some(after) = rest.strip_prefix(')') {
-                return Some(Self { name: name.trim(), values, span: start..rule.len() - after.len() });
+                return Some(Self {
+                    name: name.trim(),
+                    values,
+                    span: start..rule.len() - after.len(),
+                });
             }
-            let quote = rest.chars().next().filter(|quote| matches!(quote, '`' | '"'))?;
+            let quote = rest
+                .chars()
+                .next()
+                .filter(|quote| matches!(quote, '`' | '"'))?;
             let (value, after) = rest[1..].split_once(quote)?;
             values.push(value);
             rest = after.trim_start().strip_prefix(',').unwrap_or(after);
@@ -189,7 +215,11 @@ impl Evaluator<'_> {
             }
             Token::Operator(_) => None,
             Token::Matcher(matcher) => Some(
-                matcher.values.iter().map(|value| matcher.test(value, self.url)).fold(Truth::No, Ord::max),
+                matcher
+                    .values
+                    .iter()
+                    .map(|value| matcher.test(value, self.url))
+                    .fold(Truth::No, Ord::max),
             ),
         }
     }
@@ -202,12 +232,24 @@ mod tests {
     #[test]
     fn each_matcher_gets_one_value() {
         let of = |rule: &str| for_version_3(rule).unwrap_or_default();
-        assert_eq!(of("Host(`a.org`, `b.org`)"), "Host(`a.org`) || Host(`b.org`)");
-        assert_eq!(of("Host(`a`,`b`) && PathPrefix(`/x`)"), "(Host(`a`) || Host(`b`)) && PathPrefix(`/x`)");
-        assert_eq!(of("PathPrefix(`/x`) && Host(`a`,`b`)"), "PathPrefix(`/x`) && (Host(`a`) || Host(`b`))");
-        for right in
-            ["Host(`a`) || Host(`b`)", "Header(`X-A`, `b`)", "HostRegexp(`^(a|b)[,.]org$`)", "Host(`a"]
-        {
+        assert_eq!(
+            of("Host(`a.org`, `b.org`)"),
+            "Host(`a.org`) || Host(`b.org`)"
+        );
+        assert_eq!(
+            of("Host(`a`,`b`) && PathPrefix(`/x`)"),
+            "(Host(`a`) || Host(`b`)) && PathPrefix(`/x`)"
+        );
+        assert_eq!(
+            of("PathPrefix(`/x`) && Host(`a`,`b`)"),
+            "PathPrefix(`/x`) && (Host(`a`) || Host(`b`))"
+        );
+        for right in [
+            "Host(`a`) || Host(`b`)",
+            "Header(`X-A`, `b`)",
+            "HostRegexp(`^(a|b)[,.]org$`)",
+            "Host(`a",
+        ] {
             assert_eq!(for_version_3(right), None, "{right}");
         }
     }

@@ -12,21 +12,42 @@ use x509_parser::x509::X509Name;
 /// The first certificate of the file: a node's own comes before those that issued it.
 pub(crate) fn certificate(file: RawArtifact<'_>) -> Fact<Option<Certificate>> {
     match file.content() {
-        Fact::Seen(Sourced { value: Some(pem), source }) => match of_pem(pem) {
+        Fact::Seen(Sourced {
+            value: Some(pem),
+            source,
+        }) => match of_pem(pem) {
             Ok(certificate) => {
                 let written = file.entry().and_then(|entry| entry.written);
-                Fact::Seen(Sourced { value: Some(Certificate { written, ..certificate }), source })
+                Fact::Seen(Sourced {
+                    value: Some(Certificate {
+                        written,
+                        ..certificate
+                    }),
+                    source,
+                })
             }
-            Err(what) => Fact::Unseen(Gap { source, why: GapReason::Malformed { line: 0, what } }),
+            Err(what) => Fact::Unseen(Gap {
+                source,
+                why: GapReason::Malformed { line: 0, what },
+            }),
         },
-        Fact::Seen(Sourced { value: None, source }) => Fact::Seen(Sourced { value: None, source }),
+        Fact::Seen(Sourced {
+            value: None,
+            source,
+        }) => Fact::Seen(Sourced {
+            value: None,
+            source,
+        }),
         Fact::Unseen(gap) => Fact::Unseen(gap),
     }
 }
 
 /// The first certificate of a text.
 pub fn of_pem(pem: &[u8]) -> Result<Certificate, String> {
-    let pem = Pem::iter_from_buffer(pem).next().ok_or("no PEM block")?.map_err(|error| error.to_string())?;
+    let pem = Pem::iter_from_buffer(pem)
+        .next()
+        .ok_or("no PEM block")?
+        .map_err(|error| error.to_string())?;
     of_der(&pem.contents)
 }
 
@@ -53,7 +74,11 @@ fn first<'a, I>(name: &'a X509Name<'a>, attributes: impl Fn(&'a X509Name<'a>) ->
 where
     I: Iterator<Item = &'a x509_parser::x509::AttributeTypeAndValue<'a>>,
 {
-    attributes(name).next().and_then(|value| value.as_str().ok()).unwrap_or_default().to_owned()
+    attributes(name)
+        .next()
+        .and_then(|value| value.as_str().ok())
+        .unwrap_or_default()
+        .to_owned()
 }
 
 #[cfg(test)]
@@ -62,7 +87,8 @@ mod tests {
 
     #[test]
     fn fuzz_certificates() {
-        let pem = include_bytes!("../../../../fixtures/healthy/one-manager/node1/files/swarm-node.crt");
+        let pem =
+            include_bytes!("../../../../fixtures/healthy/one-manager/node1/files/swarm-node.crt");
         let der = Pem::iter_from_buffer(pem).next().unwrap().unwrap().contents;
         assert!(of_pem(pem).is_ok() && of_der(&der).is_ok());
         swarm_fuzz::fuzz("certificates", 5_000, &[pem.to_vec(), der], |bytes| {

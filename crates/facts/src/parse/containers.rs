@@ -110,7 +110,10 @@ struct EndpointSettings {
 /// The containers of the list that could be inspected. One that could not be has ended since it was listed.
 pub(crate) fn containers(list: RawArtifact<'_>) -> Fact<Vec<Container>> {
     list.json().map(|listed: Vec<ContainerSummary>| {
-        let mut containers: Vec<_> = listed.into_iter().filter_map(|it| container(list, it.id)).collect();
+        let mut containers: Vec<_> = listed
+            .into_iter()
+            .filter_map(|it| container(list, it.id))
+            .collect();
         containers.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         containers
     })
@@ -120,8 +123,13 @@ fn container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> {
     let inspected = list.bundle.artifacts.get(&member(list.path, id.as_str()))?;
     let seen: Inspected = serde_json::from_str(&super::lossy(inspected)).ok()?;
     let label = |name: &str| seen.config.labels.get(name).cloned().unwrap_or_default();
-    let [netns, hosts, resolv_conf] = ["netns.json", "hosts", "resolv.conf"].map(|file| in_task(&id, file));
-    let inside = |path| RawArtifact { need: FactGroup::TaskNetns, path, ..list };
+    let [netns, hosts, resolv_conf] =
+        ["netns.json", "hosts", "resolv.conf"].map(|file| in_task(&id, file));
+    let inside = |path| RawArtifact {
+        need: FactGroup::TaskNetns,
+        path,
+        ..list
+    };
     let attachment = |(name, settings): (&String, &EndpointSettings)| Attachment {
         network: settings.network.clone(),
         name: name.clone(),
@@ -129,18 +137,38 @@ fn container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> {
         aliases: settings.aliases.clone(),
     };
     let health = |state: &HealthState| {
-        let failed = state.log.last().filter(|last| last.exit_code != 0 && state.status != "healthy");
+        let failed = state
+            .log
+            .last()
+            .filter(|last| last.exit_code != 0 && state.status != "healthy");
         let failure = failed.map(|last| last.output.clone());
-        Health { test: seen.config.healthcheck.test.clone(), streak: state.failing_streak, failure }
+        Health {
+            test: seen.config.healthcheck.test.clone(),
+            streak: state.failing_streak,
+            failure,
+        }
     };
     let port = |(target, bindings): (&String, &Option<Vec<Binding>>)| {
-        let (target, published) = (target.strip_suffix("/tcp")?, &bindings.as_ref()?.first()?.port);
+        let (target, published) = (
+            target.strip_suffix("/tcp")?,
+            &bindings.as_ref()?.first()?.port,
+        );
         let (published, target) = (published.parse().ok()?, target.parse().ok()?);
-        Some(PublishedPort { protocol: Some(Protocol::Tcp), published, target, ingress: false })
+        Some(PublishedPort {
+            protocol: Some(Protocol::Tcp),
+            published,
+            target,
+            ingress: false,
+        })
     };
     Some(Container {
         health: seen.state.health.as_ref().map(health),
-        ports: seen.network_settings.ports.iter().filter_map(port).collect(),
+        ports: seen
+            .network_settings
+            .ports
+            .iter()
+            .filter_map(port)
+            .collect(),
         name: seen.name.trim_start_matches('/').to_owned(),
         task: label("com.docker.swarm.task.id").as_str().into(),
         service: label("com.docker.swarm.service.id").as_str().into(),
@@ -150,11 +178,25 @@ fn container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> {
         pid: seen.state.pid,
         paused: seen.state.paused,
         created: seen.created.parse().ok(),
-        attachments: seen.network_settings.networks.iter().map(attachment).collect(),
-        dns: seen.host_config.dns.iter().filter_map(|server| server.parse().ok()).collect(),
+        attachments: seen
+            .network_settings
+            .networks
+            .iter()
+            .map(attachment)
+            .collect(),
+        dns: seen
+            .host_config
+            .dns
+            .iter()
+            .filter_map(|server| server.parse().ok())
+            .collect(),
         netns: inside(&netns).json(),
-        hosts: inside(&hosts).text().map(|text| super::hosts::hosts_file(&text)),
-        resolv_conf: inside(&resolv_conf).text().map(|text| super::resolv_conf::resolv_conf(&text)),
+        hosts: inside(&hosts)
+            .text()
+            .map(|text| super::hosts::hosts_file(&text)),
+        resolv_conf: inside(&resolv_conf)
+            .text()
+            .map(|text| super::resolv_conf::resolv_conf(&text)),
         id,
     })
 }

@@ -25,24 +25,39 @@ pub(crate) fn daemon_json(file: RawArtifact<'_>) -> Fact<Option<DaemonJson>> {
                     what: "the text is not UTF-8".to_owned(),
                 }),
             };
-            DaemonJson { path, written, parsed, text: Text(text) }
+            DaemonJson {
+                path,
+                written,
+                parsed,
+                text: Text(text),
+            }
         })
     });
     match fact {
-        Fact::Seen(Sourced { value: Some(DaemonJson { parsed: Ok(options), .. }), source })
-            if keys(&options) > MAX_KEYS =>
-        {
-            Fact::Unseen(Gap {
-                source,
-                why: GapReason::Undecidable { what: format!("it has more than {MAX_KEYS} keys") },
-            })
-        }
+        Fact::Seen(Sourced {
+            value:
+                Some(DaemonJson {
+                    parsed: Ok(options),
+                    ..
+                }),
+            source,
+        }) if keys(&options) > MAX_KEYS => Fact::Unseen(Gap {
+            source,
+            why: GapReason::Undecidable {
+                what: format!("it has more than {MAX_KEYS} keys"),
+            },
+        }),
         fact => fact,
     }
 }
 
 fn keys(options: &serde_json::Map<String, Value>) -> usize {
-    options.len() + options.values().filter_map(Value::as_object).map(serde_json::Map::len).sum::<usize>()
+    options.len()
+        + options
+            .values()
+            .filter_map(Value::as_object)
+            .map(serde_json::Map::len)
+            .sum::<usize>()
 }
 
 /// Parses as dockerd does: one JSON object and nothing after it. An empty file and `null` set no option; engines before
@@ -64,8 +79,15 @@ fn read(text: &str) -> Result<serde_json::Map<String, Value>, ParseError> {
             let number = |n: usize| u32::try_from(n).unwrap_or(0);
             let message = error.to_string();
             // serde_json appends the position to its message; it is shown separately.
-            let what = message.rsplit_once(" at line ").map_or(message.as_str(), |(what, _)| what).to_owned();
-            Err(ParseError { line: number(error.line()), column: number(error.column()), what })
+            let what = message
+                .rsplit_once(" at line ")
+                .map_or(message.as_str(), |(what, _)| what)
+                .to_owned();
+            Err(ParseError {
+                line: number(error.line()),
+                column: number(error.column()),
+                what,
+            })
         }
     }
 }
@@ -95,8 +117,16 @@ mod tests {
     #[test]
     fn rejects_non_objects_and_trailing_text() {
         assert!(read("[]").unwrap_err().what.contains("an array"));
-        for text in ["{} {}", "{\"debug\": true} // why", "{\"debug\": true} trailing"] {
-            assert_eq!(read(text).unwrap_err().what, "trailing characters", "{text}");
+        for text in [
+            "{} {}",
+            "{\"debug\": true} // why",
+            "{\"debug\": true} trailing",
+        ] {
+            assert_eq!(
+                read(text).unwrap_err().what,
+                "trailing characters",
+                "{text}"
+            );
         }
     }
 

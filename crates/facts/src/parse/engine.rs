@@ -78,15 +78,30 @@ struct ClusterAnswer {
 
 #[derive(Deserialize)]
 pub(crate) struct RemoteAnswer {
-    #[serde(rename = "NodeID", alias = "node_id", default, deserialize_with = "or_default")]
+    #[serde(
+        rename = "NodeID",
+        alias = "node_id",
+        default,
+        deserialize_with = "or_default"
+    )]
     node_id: NodeId,
-    #[serde(rename = "Addr", alias = "addr", default, deserialize_with = "or_default")]
+    #[serde(
+        rename = "Addr",
+        alias = "addr",
+        default,
+        deserialize_with = "or_default"
+    )]
     addr: String,
 }
 
 /// Managers from `GET /info` or from `state.json`, whose keys are spelled differently.
 pub(crate) fn remote_managers(answers: Vec<RemoteAnswer>) -> Vec<RemoteManager> {
-    let one = |a: RemoteAnswer| Some(RemoteManager { addr: a.addr.parse().ok()?, node_id: a.node_id });
+    let one = |a: RemoteAnswer| {
+        Some(RemoteManager {
+            addr: a.addr.parse().ok()?,
+            node_id: a.node_id,
+        })
+    };
     let mut managers: Vec<_> = answers.into_iter().filter_map(one).collect();
     managers.sort();
     managers
@@ -103,7 +118,11 @@ pub(crate) fn info(answer: InfoAnswer) -> Info {
         warnings: answer.warnings,
         operating_system: answer.operating_system,
         security_options: answer.security_options,
-        proxy: Proxy { http: answer.http_proxy, https: answer.https_proxy, bypass: answer.no_proxy },
+        proxy: Proxy {
+            http: answer.http_proxy,
+            https: answer.https_proxy,
+            bypass: answer.no_proxy,
+        },
         containerd_store: answer
             .driver_status
             .iter()
@@ -144,6 +163,16 @@ struct ComponentAnswer {
 }
 
 pub(crate) fn version(answer: VersionAnswer) -> Version {
-    let program = answer.components.into_iter().next().unwrap_or_default().name;
-    Version { engine: answer.version, api: answer.api, min_api: answer.min_api, program }
+    let program = answer
+        .components
+        .into_iter()
+        .next()
+        .unwrap_or_default()
+        .name;
+    Version {
+        engine: answer.version,
+        api: answer.api,
+        min_api: answer.min_api,
+        program,
+    }
 }

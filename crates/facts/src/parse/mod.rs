@@ -51,39 +51,61 @@ pub(crate) struct RawArtifact<'a> {
 impl<'a> RawArtifact<'a> {
     /// The artifact of a fact.
     pub(crate) fn new<A: Artifact>(bundle: &'a Bundle) -> Self {
-        Self { bundle, need: A::NEED, path: A::PATH }
+        Self {
+            bundle,
+            need: A::NEED,
+            path: A::PATH,
+        }
     }
 
     /// The content: `None` where the thing is known not to exist.
     fn content(self) -> Fact<Option<&'a [u8]>> {
         let Self { bundle, need, path } = self;
         // A kind that was missed as a whole has one entry under a name of its own.
-        let whole =
-            || bundle.entries(need).find(|entry| matches!(entry.status, ArtifactStatus::Failed { .. }));
+        let whole = || {
+            bundle
+                .entries(need)
+                .find(|entry| matches!(entry.status, ArtifactStatus::Failed { .. }))
+        };
         match self.entry().or_else(whole) {
             Some(entry) => look(bundle, entry),
             None => {
-                let source = Source { need, artifact: path.into(), origin: need.name().into() };
-                Fact::Unseen(Gap { source, why: GapReason::NotAsked { reason: "not in the bundle".into() } })
+                let source = Source {
+                    need,
+                    artifact: path.into(),
+                    origin: need.name().into(),
+                };
+                Fact::Unseen(Gap {
+                    source,
+                    why: GapReason::NotAsked {
+                        reason: "not in the bundle".into(),
+                    },
+                })
             }
         }
     }
 
     /// Its entry in the manifest.
     fn entry(self) -> Option<&'a Entry> {
-        self.bundle.entries(self.need).find(|entry| entry.artifact == self.path)
+        self.bundle
+            .entries(self.need)
+            .find(|entry| entry.artifact == self.path)
     }
 
     /// The content as text; an absent file is empty, as the programs that read such files take it.
     pub(crate) fn text(self) -> Fact<String> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        self.content().map(|bytes| bytes.map(text).unwrap_or_default())
+        self.content()
+            .map(|bytes| bytes.map(text).unwrap_or_default())
     }
 
     /// The value of JSON that has to be there.
     pub(crate) fn json<T: DeserializeOwned>(self) -> Fact<T> {
         match self.required() {
-            Fact::Seen(Sourced { value: text, source }) => match serde_json::from_str(&text) {
+            Fact::Seen(Sourced {
+                value: text,
+                source,
+            }) => match serde_json::from_str(&text) {
                 Ok(value) => Fact::Seen(Sourced { value, source }),
                 Err(error) => Fact::Unseen(malformed(source, &error)),
             },
@@ -93,12 +115,22 @@ impl<'a> RawArtifact<'a> {
 
     fn required(self) -> Fact<Cow<'a, str>> {
         match self.content() {
-            Fact::Seen(Sourced { value: Some(bytes), source }) => {
-                Fact::Seen(Sourced { value: lossy(bytes), source })
-            }
-            Fact::Seen(Sourced { value: None, source }) => {
+            Fact::Seen(Sourced {
+                value: Some(bytes),
+                source,
+            }) => Fact::Seen(Sourced {
+                value: lossy(bytes),
+                source,
+            }),
+            Fact::Seen(Sourced {
+                value: None,
+                source,
+            }) => {
                 let what = format!("{} is not there", source.origin);
-                Fact::Unseen(Gap { source, why: GapReason::Unreachable { what } })
+                Fact::Unseen(Gap {
+                    source,
+                    why: GapReason::Unreachable { what },
+                })
             }
             Fact::Unseen(gap) => Fact::Unseen(gap),
         }
@@ -107,7 +139,13 @@ impl<'a> RawArtifact<'a> {
     /// The value of JSON that may be known not to exist.
     pub(crate) fn optional_json<T: DeserializeOwned>(self) -> Fact<Option<T>> {
         match self.content() {
-            Fact::Seen(Sourced { value: None, source }) => Fact::Seen(Sourced { value: None, source }),
+            Fact::Seen(Sourced {
+                value: None,
+                source,
+            }) => Fact::Seen(Sourced {
+                value: None,
+                source,
+            }),
             _ => self.json().map(Some),
         }
     }
@@ -122,24 +160,46 @@ fn look<'a>(bundle: &'a Bundle, entry: &Entry) -> Fact<Option<&'a [u8]>> {
     let source = source(entry);
     match &entry.status {
         ArtifactStatus::Collected => match bundle.artifacts.get(&entry.artifact) {
-            Some(content) => Fact::Seen(Sourced { value: Some(content.as_slice()), source }),
+            Some(content) => Fact::Seen(Sourced {
+                value: Some(content.as_slice()),
+                source,
+            }),
             None => {
                 let what = "the manifest lists it and the bundle lacks it".into();
-                Fact::Unseen(Gap { source, why: GapReason::Malformed { line: 0, what } })
+                Fact::Unseen(Gap {
+                    source,
+                    why: GapReason::Malformed { line: 0, what },
+                })
             }
         },
-        ArtifactStatus::Absent => Fact::Seen(Sourced { value: None, source }),
-        ArtifactStatus::Failed { why } => Fact::Unseen(Gap { source, why: why.clone() }),
+        ArtifactStatus::Absent => Fact::Seen(Sourced {
+            value: None,
+            source,
+        }),
+        ArtifactStatus::Failed { why } => Fact::Unseen(Gap {
+            source,
+            why: why.clone(),
+        }),
     }
 }
 
 fn malformed(source: Source, error: &serde_json::Error) -> Gap {
     let line = u32::try_from(error.line()).unwrap_or(0);
-    Gap { source, why: GapReason::Malformed { line, what: error.to_string() } }
+    Gap {
+        source,
+        why: GapReason::Malformed {
+            line,
+            what: error.to_string(),
+        },
+    }
 }
 
 fn source(entry: &Entry) -> Source {
-    Source { need: entry.need, artifact: entry.artifact.clone(), origin: entry.origin.clone() }
+    Source {
+        need: entry.need,
+        artifact: entry.artifact.clone(),
+        origin: entry.origin.clone(),
+    }
 }
 
 /// Go leaves out what is empty or writes `null` for it; both mean the empty value.

@@ -101,8 +101,10 @@ struct EndpointAnswer {
 
 pub(crate) fn networks(list: RawArtifact<'_>) -> Fact<Vec<Network>> {
     list.json().map(|answers: Vec<Answer>| {
-        let mut networks: Vec<_> =
-            answers.into_iter().map(|answer| network(inspected(list, answer))).collect();
+        let mut networks: Vec<_> = answers
+            .into_iter()
+            .map(|answer| network(inspected(list, answer)))
+            .collect();
         networks.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         networks
     })
@@ -110,19 +112,34 @@ pub(crate) fn networks(list: RawArtifact<'_>) -> Fact<Vec<Network>> {
 
 /// A network from the answer to `GET /networks/ID?verbose=true`.
 pub fn inspected_network(answer: &[u8]) -> Option<Network> {
-    serde_json::from_str(&super::lossy(answer)).ok().map(network)
+    serde_json::from_str(&super::lossy(answer))
+        .ok()
+        .map(network)
 }
 
 /// The inspection of a network in place of its list entry, which lacks peers and services.
 fn inspected(list: RawArtifact<'_>, listed: Answer) -> Answer {
     let path = member(list.path, listed.id.as_str());
-    match list.bundle.artifacts.get(&path).and_then(|bytes| serde_json::from_str(&super::lossy(bytes)).ok()) {
+    match list
+        .bundle
+        .artifacts
+        .get(&path)
+        .and_then(|bytes| serde_json::from_str(&super::lossy(bytes)).ok())
+    {
         // Only an inspection has peers, and null there means that there are none.
-        Some(Answer { peers: None, driver, .. }) if driver == "overlay" => {
-            Answer { peers: Some(Vec::new()), ..listed }
-        }
+        Some(Answer {
+            peers: None,
+            driver,
+            ..
+        }) if driver == "overlay" => Answer {
+            peers: Some(Vec::new()),
+            ..listed
+        },
         Some(inspected) => inspected,
-        None => Answer { peers: None, ..listed },
+        None => Answer {
+            peers: None,
+            ..listed
+        },
     }
 }
 
@@ -151,7 +168,10 @@ fn network(answer: Answer) -> Network {
         internal: answer.internal,
         attachable: answer.attachable,
         dsr: answer.options.contains_key("dsr"),
-        mtu: answer.options.get("com.docker.network.driver.mtu").and_then(|mtu| mtu.parse().ok()),
+        mtu: answer
+            .options
+            .get("com.docker.network.driver.mtu")
+            .and_then(|mtu| mtu.parse().ok()),
         stack: answer.labels.get("com.docker.stack.namespace").cloned(),
         encrypted: encrypted(&answer.options),
         masqueraded: bridge.is_some() && masqueraded(&answer.options),
@@ -164,8 +184,16 @@ fn network(answer: Answer) -> Network {
         peers,
         records,
         endpoints,
-        ports: answer.services.iter().flat_map(|(name, service)| mesh_ports(name, &service.ports)).collect(),
-        servers: answer.services.iter().filter_map(|(name, service)| virtual_server(name, service)).collect(),
+        ports: answer
+            .services
+            .iter()
+            .flat_map(|(name, service)| mesh_ports(name, &service.ports))
+            .collect(),
+        servers: answer
+            .services
+            .iter()
+            .filter_map(|(name, service)| virtual_server(name, service))
+            .collect(),
     }
 }
 
@@ -174,7 +202,12 @@ fn non_empty(text: String) -> Option<String> {
 }
 
 fn sorted_peers(answers: Vec<PeerAnswer>) -> Vec<Peer> {
-    let parsed = |peer: PeerAnswer| Some(Peer { addr: peer.ip.parse().ok()?, name: peer.name });
+    let parsed = |peer: PeerAnswer| {
+        Some(Peer {
+            addr: peer.ip.parse().ok()?,
+            name: peer.name,
+        })
+    };
     let mut peers: Vec<_> = answers.into_iter().filter_map(parsed).collect();
     peers.sort_by_key(|peer| peer.addr);
     peers
@@ -192,14 +225,23 @@ fn bridge_name(answer: &Answer) -> Option<String> {
 }
 
 fn vnis(answer: &Answer) -> Vec<u32> {
-    let Some(list) = answer.options.get("com.docker.network.driver.overlay.vxlanid_list") else {
+    let Some(list) = answer
+        .options
+        .get("com.docker.network.driver.overlay.vxlanid_list")
+    else {
         return Vec::new();
     };
-    list.split(',').filter_map(|vni| vni.trim().parse().ok()).collect()
+    list.split(',')
+        .filter_map(|vni| vni.trim().parse().ok())
+        .collect()
 }
 
 fn virtual_server(service: &str, answer: &ServiceAnswer) -> Option<VirtualServer> {
-    let mut tasks: Vec<_> = answer.tasks.iter().filter_map(|task| task.addr.parse().ok()).collect();
+    let mut tasks: Vec<_> = answer
+        .tasks
+        .iter()
+        .filter_map(|task| task.addr.parse().ok())
+        .collect();
     tasks.sort();
     Some(VirtualServer {
         service: service.to_owned(),
@@ -219,7 +261,11 @@ fn endpoint_records(services: &BTreeMap<String, ServiceAnswer>) -> Vec<EndpointR
         })
     };
     let of_service = |(service, answer): (&String, &ServiceAnswer)| {
-        answer.tasks.iter().filter_map(|task| record(service, task)).collect::<Vec<_>>()
+        answer
+            .tasks
+            .iter()
+            .filter_map(|task| record(service, task))
+            .collect::<Vec<_>>()
     };
     let mut records: Vec<_> = services.iter().flat_map(of_service).collect();
     records.sort();
@@ -230,7 +276,11 @@ fn mesh_ports(service: &str, ports: &[String]) -> Vec<MeshPort> {
     let port = |text: &String| {
         let (target, published) = text.strip_prefix("Target: ")?.split_once(", Publish: ")?;
         let (target, published) = (target.parse().ok()?, published.parse().ok()?);
-        Some(MeshPort { service: service.to_owned(), published, target })
+        Some(MeshPort {
+            service: service.to_owned(),
+            published,
+            target,
+        })
     };
     let mut ports: Vec<_> = ports.iter().filter_map(port).collect();
     ports.sort();
@@ -239,14 +289,21 @@ fn mesh_ports(service: &str, ports: &[String]) -> Vec<MeshPort> {
 
 /// For the overlay driver the option without a value means yes.
 fn encrypted(options: &BTreeMap<String, String>) -> bool {
-    options
-        .get("encrypted")
-        .is_some_and(|value| !matches!(value.as_str(), "false" | "False" | "FALSE" | "f" | "F" | "0"))
+    options.get("encrypted").is_some_and(|value| {
+        !matches!(
+            value.as_str(),
+            "false" | "False" | "FALSE" | "f" | "F" | "0"
+        )
+    })
 }
 
 /// A bridge network is masqueraded unless an option changes that (libnetwork `drivers/bridge/bridge_linux.go`).
 fn masqueraded(options: &BTreeMap<String, String>) -> bool {
-    let option = |name: &str| options.get(&format!("com.docker.network.bridge.{name}")).map(String::as_str);
+    let option = |name: &str| {
+        options
+            .get(&format!("com.docker.network.bridge.{name}"))
+            .map(String::as_str)
+    };
     let off = |value: &str| matches!(value.to_lowercase().as_str(), "false" | "f" | "0");
     !option("enable_ip_masquerade").is_some_and(off)
         && !matches!(option("gateway_mode_ipv4"), Some("routed" | "isolated"))

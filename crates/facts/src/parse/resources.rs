@@ -15,7 +15,10 @@ pub(super) struct PlatformSpec {
 
 impl From<PlatformSpec> for Platform {
     fn from(spec: PlatformSpec) -> Self {
-        Self { os: spec.os, architecture: spec.architecture }
+        Self {
+            os: spec.os,
+            architecture: spec.architecture,
+        }
     }
 }
 
@@ -61,7 +64,10 @@ impl Amount {
     pub(super) fn kinds(&self) -> BTreeMap<String, u64> {
         let mut kinds = BTreeMap::new();
         for generic in &self.generic {
-            let discrete = generic.discrete_resource_spec.as_ref().map(|it| (&it.kind, it.value));
+            let discrete = generic
+                .discrete_resource_spec
+                .as_ref()
+                .map(|it| (&it.kind, it.value));
             let named = generic.named_resource_spec.as_ref().map(|it| (&it.kind, 1));
             for (kind, count) in discrete.into_iter().chain(named) {
                 let sum: &mut u64 = kinds.entry(kind.clone()).or_default();
@@ -74,6 +80,9 @@ impl Amount {
 
 impl From<Amount> for Resources {
     fn from(amount: Amount) -> Self {
-        Self { nano_cpus: amount.nano_cpus, memory_bytes: amount.memory_bytes }
+        Self {
+            nano_cpus: amount.nano_cpus,
+            memory_bytes: amount.memory_bytes,
+        }
     }
 }

@@ -26,22 +26,35 @@ pub(crate) fn services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
 
 fn service(answer: ServiceAnswer) -> Service {
     let previous = answer.previous_spec;
-    let changed_parts = previous.as_ref().map(|previous| answer.spec.parts_changed_since(previous));
-    let previous_template = previous.as_ref().and_then(|previous| previous.template.digest);
+    let changed_parts = previous
+        .as_ref()
+        .map(|previous| answer.spec.parts_changed_since(previous));
+    let previous_template = previous
+        .as_ref()
+        .and_then(|previous| previous.template.digest);
     let spec = answer.spec.fields;
     let template: TaskTemplate = serde_json::from_value(spec.task_template).unwrap_or_default();
     let container = template.container_spec;
     let edits = previous.as_ref().map(|previous| {
-        let PreviousSpec { task_template: old, labels } = &previous.fields;
+        let PreviousSpec {
+            task_template: old,
+            labels,
+        } = &previous.fields;
         edits(
             old.container_spec.values(labels, &old.resources.limits),
             container.values(&spec.labels, &template.resources.limits),
         )
     });
     let previous = previous.map(|spec| spec.fields.task_template.container_spec);
-    let old_configs = previous.as_ref().map(|old| &old.configs[..]).unwrap_or_default();
+    let old_configs = previous
+        .as_ref()
+        .map(|old| &old.configs[..])
+        .unwrap_or_default();
     let replaced_configs = replaced_configs(old_configs, &container.configs);
-    let changed = previous.as_ref().map(|previous| container.changed_since(previous)).unwrap_or_default();
+    let changed = previous
+        .as_ref()
+        .map(|previous| container.changed_since(previous))
+        .unwrap_or_default();
 
     let (mut networks, mut network_aliases) = (Vec::new(), Vec::new());
     for attachment in template.networks.into_iter().chain(spec.networks) {
@@ -61,7 +74,10 @@ fn service(answer: ServiceAnswer) -> Service {
     flaws.extend(answer.hidden.flaws);
 
     Service {
-        hidden: Hidden { flaws: flaws.into_iter().collect(), ..answer.hidden },
+        hidden: Hidden {
+            flaws: flaws.into_iter().collect(),
+            ..answer.hidden
+        },
         id: answer.id,
         overrides: container.overrides(&template.resources.limits),
         previous_command: previous
@@ -76,7 +92,9 @@ fn service(answer: ServiceAnswer) -> Service {
         replicas,
         hostname: container.hostname.filter(|name| !name.is_empty()),
         dnsrr: spec.endpoint_spec.mode == "dnsrr",
-        vips: virtual_ips.filter_map(|vip| Some((vip.network, bare(&vip.addr)?))).collect(),
+        vips: virtual_ips
+            .filter_map(|vip| Some((vip.network, bare(&vip.addr)?)))
+            .collect(),
         networks,
         network_aliases,
         ports: answer.endpoint.ports.into_iter().map(port).collect(),
@@ -95,11 +113,16 @@ fn service(answer: ServiceAnswer) -> Service {
             .log_driver
             .as_ref()
             .is_some_and(|driver| crate::service::disables_log_cache(&driver.options)),
-        log_driver: template.log_driver.map(|driver| driver.name).filter(|name| !name.is_empty()),
+        log_driver: template
+            .log_driver
+            .map(|driver| driver.name)
+            .filter(|name| !name.is_empty()),
         sysctls: container.sysctls,
         capabilities: container.capabilities,
         hosts: container.hosts,
-        previous_hostname: previous.as_ref().and_then(|previous| previous.hostname.clone()),
+        previous_hostname: previous
+            .as_ref()
+            .and_then(|previous| previous.hostname.clone()),
         previous_image: previous.map(|previous| previous.image),
         changed,
         changed_parts: changed_parts.unwrap_or_default(),
@@ -118,7 +141,11 @@ fn service(answer: ServiceAnswer) -> Service {
         reserved: template.resources.reservations.into(),
         limits: template.resources.limits.into(),
         restart_attempts: template.restart_policy.max_attempts,
-        restart_window: template.restart_policy.window.filter(|window| *window > 0).map(seconds),
+        restart_window: template
+            .restart_policy
+            .window
+            .filter(|window| *window > 0)
+            .map(seconds),
         restart: template.restart_policy.condition,
         update: answer.update_status.map(|update| UpdateStatus {
             state: update.state,
@@ -140,7 +167,11 @@ fn service(answer: ServiceAnswer) -> Service {
 /// The files of the configs that the last update has removed.
 fn replaced_configs(before: &[Reference], now: &[Reference]) -> Vec<ConfigFile> {
     let is_gone = |old: &&Reference| now.iter().all(|config| config.name != old.name);
-    before.iter().filter(is_gone).filter_map(config_file).collect()
+    before
+        .iter()
+        .filter(is_gone)
+        .filter_map(config_file)
+        .collect()
 }
 
 /// The last value of each variable, and the names that are set more than once.
@@ -161,8 +192,14 @@ fn visible_flaws(
     env: &BTreeMap<String, String>,
     labels: &BTreeMap<String, String>,
 ) -> BTreeMap<String, ValueFlaw> {
-    let values = env.iter().chain(labels.iter().filter(|(name, _)| name.starts_with("traefik.")));
-    values.filter_map(|(name, value)| Some((name.clone(), ValueFlaw::of(name, value)?))).collect()
+    let values = env.iter().chain(
+        labels
+            .iter()
+            .filter(|(name, _)| name.starts_with("traefik.")),
+    );
+    values
+        .filter_map(|(name, value)| Some((name.clone(), ValueFlaw::of(name, value)?)))
+        .collect()
 }
 
 /// Whole seconds of a duration in nanoseconds.
@@ -200,7 +237,11 @@ fn placement(spec: PlacementSpec) -> Placement {
     Placement {
         constraints: spec.constraints,
         max_replicas: spec.max_replicas,
-        spread_over: spec.preferences.into_iter().map(|it| it.spread.spread_descriptor).collect(),
+        spread_over: spec
+            .preferences
+            .into_iter()
+            .map(|it| it.spread.spread_descriptor)
+            .collect(),
         platforms: spec.platforms.into_iter().map(Platform::from).collect(),
     }
 }
@@ -215,13 +256,31 @@ fn named(variable: &str) -> (String, String) {
 fn config_file(Reference { name, file }: &Reference) -> Option<ConfigFile> {
     let (name, uid, gid) = (name.clone(), file.uid.clone(), file.gid.clone());
     let path = format!("/{}", file.name.trim_start_matches('/'));
-    (!file.name.is_empty()).then_some(ConfigFile { name, path, uid, gid, mode: file.mode })
+    (!file.name.is_empty()).then_some(ConfigFile {
+        name,
+        path,
+        uid,
+        gid,
+        mode: file.mode,
+    })
 }
 
 /// The path of a secret is relative to `/run/secrets`, and that of a config to the root.
 fn secret_files(secrets: Vec<Reference>, configs: Vec<Reference>) -> Vec<String> {
     let in_folder = |path: &str| path.strip_prefix("/run/secrets/").map(str::to_owned);
-    let of_secret = |path: String| if path.starts_with('/') { in_folder(&path) } else { Some(path) };
-    let of_configs = configs.into_iter().filter_map(|config| in_folder(&config.file.name));
-    secrets.into_iter().filter_map(|secret| of_secret(secret.file.name)).chain(of_configs).collect()
+    let of_secret = |path: String| {
+        if path.starts_with('/') {
+            in_folder(&path)
+        } else {
+            Some(path)
+        }
+    };
+    let of_configs = configs
+        .into_iter()
+        .filter_map(|config| in_folder(&config.file.name));
+    secrets
+        .into_iter()
+        .filter_map(|secret| of_secret(secret.file.name))
+        .chain(of_configs)
+        .collect()
 }

@@ -14,12 +14,18 @@ const PARTS: [(SpecPart, &[&str]); 13] = [
     (SpecPart::Ports, &["EndpointSpec", "Ports"]),
     (SpecPart::EndpointMode, &["EndpointSpec", "Mode"]),
     (SpecPart::Labels, &["Labels"]),
-    (SpecPart::ContainerLabels, &["TaskTemplate", "ContainerSpec", "Labels"]),
+    (
+        SpecPart::ContainerLabels,
+        &["TaskTemplate", "ContainerSpec", "Labels"],
+    ),
     (SpecPart::Networks, &["TaskTemplate", "Networks"]),
     (SpecPart::Placement, &["TaskTemplate", "Placement"]),
     (SpecPart::Resources, &["TaskTemplate", "Resources"]),
     (SpecPart::RestartPolicy, &["TaskTemplate", "RestartPolicy"]),
-    (SpecPart::StopGracePeriod, &["TaskTemplate", "ContainerSpec", "StopGracePeriod"]),
+    (
+        SpecPart::StopGracePeriod,
+        &["TaskTemplate", "ContainerSpec", "StopGracePeriod"],
+    ),
     (SpecPart::Logging, &["TaskTemplate", "LogDriver"]),
     (SpecPart::UpdateConfig, &["UpdateConfig"]),
     (SpecPart::RollbackConfig, &["RollbackConfig"]),
@@ -52,7 +58,10 @@ impl<T: DeserializeOwned> TryFrom<Value> for Digested<T> {
 
 impl<T> Digested<T> {
     pub(super) fn parts_changed_since<P>(&self, previous: &Digested<P>) -> Vec<SpecPart> {
-        (0..PARTS.len()).filter(|at| self.parts[*at] != previous.parts[*at]).map(|at| PARTS[at].0).collect()
+        (0..PARTS.len())
+            .filter(|at| self.parts[*at] != previous.parts[*at])
+            .map(|at| PARTS[at].0)
+            .collect()
     }
 }
 
@@ -65,7 +74,11 @@ fn meaning(value: &Value) -> u64 {
                 (key, meaning(entry)).hash(&mut hasher);
             }
         }
-        Value::Array(items) => items.iter().map(meaning).fold(0, u64::wrapping_add).hash(&mut hasher),
+        Value::Array(items) => items
+            .iter()
+            .map(meaning)
+            .fold(0, u64::wrapping_add)
+            .hash(&mut hasher),
         scalar => scalar.hash(&mut hasher),
     }
     hasher.finish()

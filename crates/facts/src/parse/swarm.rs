@@ -52,7 +52,11 @@ struct Description {
 
 #[derive(Default, Deserialize)]
 struct Tls {
-    #[serde(rename = "CertIssuerPublicKey", default, deserialize_with = "or_default")]
+    #[serde(
+        rename = "CertIssuerPublicKey",
+        default,
+        deserialize_with = "or_default"
+    )]
     issuer: String,
 }
 
@@ -123,7 +127,13 @@ pub(crate) fn nodes(answers: Vec<NodeAnswer>) -> Vec<Node> {
         issuer: answer.description.tls.issuer,
         kinds: answer.description.resources.kinds(),
         resources: answer.description.resources.into(),
-        plugins: answer.description.engine.plugins.into_iter().map(|p| (p.kind, p.name)).collect(),
+        plugins: answer
+            .description
+            .engine
+            .plugins
+            .into_iter()
+            .map(|p| (p.kind, p.name))
+            .collect(),
     };
     let mut nodes: Vec<_> = answers.into_iter().map(one).collect();
     nodes.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
@@ -147,7 +157,11 @@ pub(crate) struct ClusterAnswer {
     updated_at: Option<String>,
     #[serde(rename = "TLSInfo", default, deserialize_with = "or_default")]
     tls: Tls,
-    #[serde(rename = "RootRotationInProgress", default, deserialize_with = "or_default")]
+    #[serde(
+        rename = "RootRotationInProgress",
+        default,
+        deserialize_with = "or_default"
+    )]
     rotating: bool,
 }
 
@@ -214,15 +228,26 @@ pub(crate) fn cluster(answer: ClusterAnswer) -> Cluster {
             pools => pools,
         },
         autolock: answer.spec.encryption_config.autolock,
-        certificate_seconds: answer.spec.ca.expiry.map(|nanoseconds| nanoseconds / 1_000_000_000),
+        certificate_seconds: answer
+            .spec
+            .ca
+            .expiry
+            .map(|nanoseconds| nanoseconds / 1_000_000_000),
         external_cas: answer
             .spec
             .ca
             .external
             .into_iter()
-            .map(|ca| ExternalCa { url: ca.url, pinned: !ca.root.is_empty() })
+            .map(|ca| ExternalCa {
+                url: ca.url,
+                pinned: !ca.root.is_empty(),
+            })
             .collect(),
-        raft_ticks: answer.spec.raft.election_tick.zip(answer.spec.raft.heartbeat_tick),
+        raft_ticks: answer
+            .spec
+            .raft
+            .election_tick
+            .zip(answer.spec.raft.heartbeat_tick),
         task_history: answer.spec.orchestration.task_history_retention_limit,
         created: time(answer.created_at),
         updated: time(answer.updated_at),

@@ -83,7 +83,8 @@ struct TaskWords {
     blocked: Row,
 }
 
-static WORDS: LazyLock<TaskWords> = LazyLock::new(|| embedded(include_str!("../../words/tasks.toml")));
+static WORDS: LazyLock<TaskWords> =
+    LazyLock::new(|| embedded(include_str!("../../words/tasks.toml")));
 
 /// Why a task does not run.
 fn error(status: &TaskStatus) -> String {
@@ -99,17 +100,27 @@ impl From<Attachment> for TaskAttachment {
         Self {
             network: answer.network.id,
             ingress: answer.network.spec.ingress,
-            addresses: answer.addresses.iter().filter_map(|addr| bare(addr)).collect(),
+            addresses: answer
+                .addresses
+                .iter()
+                .filter_map(|addr| bare(addr))
+                .collect(),
         }
     }
 }
 
 pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
     let one = |answer: TaskAnswer| {
-        let attachments: Vec<TaskAttachment> =
-            answer.networks_attachments.into_iter().map(TaskAttachment::from).collect();
+        let attachments: Vec<TaskAttachment> = answer
+            .networks_attachments
+            .into_iter()
+            .map(TaskAttachment::from)
+            .collect();
         let error = error(&answer.status);
-        let container = answer.status.container_status.filter(|it| !it.id.as_str().is_empty());
+        let container = answer
+            .status
+            .container_status
+            .filter(|it| !it.id.as_str().is_empty());
         Task {
             id: answer.id,
             service: answer.service,

@@ -26,8 +26,15 @@ impl Template {
 impl<'de> Deserialize<'de> for Template {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let mut template = Self::default();
-        let digest = Reader { place: Place::Top, template: &mut template }.deserialize(from)?;
-        Ok(Self { digest: (digest != EMPTY && digest != NULL).then_some(digest), ..template })
+        let digest = Reader {
+            place: Place::Top,
+            template: &mut template,
+        }
+        .deserialize(from)?;
+        Ok(Self {
+            digest: (digest != EMPTY && digest != NULL).then_some(digest),
+            ..template
+        })
     }
 }
 
@@ -61,7 +68,10 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn at(&mut self, place: Place) -> Reader<'_> {
-        Reader { place, template: self.template }
+        Reader {
+            place,
+            template: self.template,
+        }
     }
 }
 
@@ -156,30 +166,45 @@ mod tests {
 
     #[test]
     fn reservations_are_read_and_limits_are_not() {
-        let text =
-            r#"{"Resources":{"Reservations":{"MemoryBytes":1,"NanoCPUs":2},"Limits":{"MemoryBytes":3}}}"#;
-        assert_eq!(read(text).reserved, Resources { memory_bytes: 1, nano_cpus: 2 });
+        let text = r#"{"Resources":{"Reservations":{"MemoryBytes":1,"NanoCPUs":2},"Limits":{"MemoryBytes":3}}}"#;
+        assert_eq!(
+            read(text).reserved,
+            Resources {
+                memory_bytes: 1,
+                nano_cpus: 2
+            }
+        );
     }
 
     #[test]
     fn the_placement_can_be_left_out() {
-        let placed = read(r#"{"ForceUpdate":1,"Placement":{"Constraints":["node.role==manager"]}}"#);
+        let placed =
+            read(r#"{"ForceUpdate":1,"Placement":{"Constraints":["node.role==manager"]}}"#);
         assert_ne!(placed.unplaced_digest(), placed.digest);
-        assert_eq!(placed.unplaced_digest(), read(r#"{"ForceUpdate":1}"#).digest);
+        assert_eq!(
+            placed.unplaced_digest(),
+            read(r#"{"ForceUpdate":1}"#).digest
+        );
     }
 
     #[test]
     fn each_value_counts_but_not_the_runtime_or_the_order_of_keys() {
-        let task =
-            r#"{"ForceUpdate":0,"ContainerSpec":{"Image":"web:1","Args":["a","b"],"Labels":{"Image":"x"}}}"#;
+        let task = r#"{"ForceUpdate":0,"ContainerSpec":{"Image":"web:1","Args":["a","b"],"Labels":{"Image":"x"}}}"#;
         let mut service: serde_json::Value = serde_json::from_str(task).unwrap();
         service["Runtime"] = "container".into();
         assert_eq!(read(task).image, "web:1");
         assert_eq!(read(task).digest, read(&service.to_string()).digest);
-        for (old, new) in
-            [(":0", ":1"), ("web:1", "web:2"), (r#""a","b""#, r#""b","a""#), ("Args", "Command")]
-        {
-            assert_ne!(read(task).digest, read(&task.replace(old, new)).digest, "{new}");
+        for (old, new) in [
+            (":0", ":1"),
+            ("web:1", "web:2"),
+            (r#""a","b""#, r#""b","a""#),
+            ("Args", "Command"),
+        ] {
+            assert_ne!(
+                read(task).digest,
+                read(&task.replace(old, new)).digest,
+                "{new}"
+            );
         }
         assert_eq!([read("{}").digest, read("null").digest], [None, None]);
     }

@@ -26,14 +26,26 @@ fn read(text: &str) -> Result<Token, Flaw> {
         ["SWMTKN", "2", fips @ ("0" | "1"), ..] => (5, *fips == "1"),
         _ => return Err(Flaw::Foreign),
     };
-    let [.., digest, secret] = parts.as_slice() else { return Err(Flaw::Foreign) };
+    let [.., digest, secret] = parts.as_slice() else {
+        return Err(Flaw::Foreign);
+    };
     if parts.len() != wants {
-        return Err(Flaw::Parts { has: parts.len(), wants });
+        return Err(Flaw::Parts {
+            has: parts.len(),
+            wants,
+        });
     }
-    for (part, text, wants) in [("authority", digest, DIGEST_LENGTH), ("secret", secret, SECRET_LENGTH)] {
+    for (part, text, wants) in [
+        ("authority", digest, DIGEST_LENGTH),
+        ("secret", secret, SECRET_LENGTH),
+    ] {
         let has = text.chars().count();
         if has != wants {
-            return Err(Flaw::Length { part: part.into(), has, wants });
+            return Err(Flaw::Length {
+                part: part.into(),
+                has,
+                wants,
+            });
         }
     }
     let root_ca = hex(digest).ok_or(Flaw::NoDigest)?;
@@ -79,11 +91,23 @@ mod tests {
     fn a_valid_token_gives_the_root_ca_digest_without_the_secret() {
         let sound = token(&format!("SWMTKN-1-{DIGEST}-{SECRET}"));
         let authority = "9a5b9d9dc2e2ca7bd8d6bb4e5ce8a1a6ea7b4d9f24e6e6a1d4d6e5d4b5e6f7a8";
-        let Token::Valid { root_ca: digest, fips: false } = &sound else { panic!("{sound:?}") };
+        let Token::Valid {
+            root_ca: digest,
+            fips: false,
+        } = &sound
+        else {
+            panic!("{sound:?}")
+        };
         assert_eq!(digest.len(), authority.len());
         assert!(!format!("{sound:?}").contains(SECRET));
-        assert!(matches!(token(&format!("SWMTKN-2-1-{DIGEST}-{SECRET}")), Token::Valid { fips: true, .. }));
-        assert!(matches!(token(&format!("SWMTKN-2-0-{DIGEST}-{SECRET}")), Token::Valid { fips: false, .. }));
+        assert!(matches!(
+            token(&format!("SWMTKN-2-1-{DIGEST}-{SECRET}")),
+            Token::Valid { fips: true, .. }
+        ));
+        assert!(matches!(
+            token(&format!("SWMTKN-2-0-{DIGEST}-{SECRET}")),
+            Token::Valid { fips: false, .. }
+        ));
     }
 
     #[test]
@@ -98,16 +122,33 @@ mod tests {
     #[test]
     fn what_is_wrong_is_told_by_kind() {
         assert_eq!(flaw(""), Flaw::Empty);
-        assert_eq!(flaw("SWMKEY-1-7c37Cc8654o6p38HnroywCi19pllOnGtb+dZ"), Flaw::UnlockKey);
+        assert_eq!(
+            flaw("SWMKEY-1-7c37Cc8654o6p38HnroywCi19pllOnGtb+dZ"),
+            Flaw::UnlockKey
+        );
         assert_eq!(flaw("hunter2"), Flaw::Foreign);
         assert_eq!(flaw("SWMTKN-3-a-b"), Flaw::Foreign);
         assert_eq!(flaw("SWMTKN-1"), Flaw::Parts { has: 2, wants: 4 });
-        assert_eq!(flaw(&format!("SWMTKN-1-{DIGEST}")), Flaw::Parts { has: 3, wants: 4 });
+        assert_eq!(
+            flaw(&format!("SWMTKN-1-{DIGEST}")),
+            Flaw::Parts { has: 3, wants: 4 }
+        );
         assert_eq!(flaw(&format!("SWMTKN-2-{DIGEST}-{SECRET}")), Flaw::Foreign);
-        let short = Flaw::Length { part: "secret".into(), has: 20, wants: 25 };
+        let short = Flaw::Length {
+            part: "secret".into(),
+            has: 20,
+            wants: 25,
+        };
         assert_eq!(flaw(&format!("SWMTKN-1-{DIGEST}-{}", &SECRET[..20])), short);
-        let short = Flaw::Length { part: "authority".into(), has: 49, wants: 50 };
+        let short = Flaw::Length {
+            part: "authority".into(),
+            has: 49,
+            wants: 50,
+        };
         assert_eq!(flaw(&format!("SWMTKN-1-{}-{SECRET}", &DIGEST[1..])), short);
-        assert_eq!(flaw(&format!("SWMTKN-1-{}-{SECRET}", "z".repeat(50))), Flaw::NoDigest);
+        assert_eq!(
+            flaw(&format!("SWMTKN-1-{}-{SECRET}", "z".repeat(50))),
+            Flaw::NoDigest
+        );
     }
 }

@@ -17,7 +17,9 @@ pub(super) fn is_set(value: &Value) -> bool {
 
 /// A time; Go writes the year 1 for "not set".
 pub(super) fn stamp(text: &str) -> Option<Timestamp> {
-    text.parse().ok().filter(|at: &Timestamp| at.as_second() > 0)
+    text.parse()
+        .ok()
+        .filter(|at: &Timestamp| at.as_second() > 0)
 }
 
 /// The address of an address with a prefix length.

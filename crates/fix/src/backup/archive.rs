@@ -52,7 +52,10 @@ fn listing(state: &Path, folder: &Path) -> io::Result<BTreeMap<PathBuf, (u64, Sy
         let entry = entry?;
         let (path, metadata) = (folder.join(entry.file_name()), entry.metadata()?);
         // The engine creates the task database again, and lost+found belongs to the file system.
-        if ["raft", "worker", "lost+found"].map(Path::new).contains(&path.as_path()) {
+        if ["raft", "worker", "lost+found"]
+            .map(Path::new)
+            .contains(&path.as_path())
+        {
             continue;
         } else if metadata.is_dir() {
             files.append(&mut listing(state, &path)?);
@@ -89,17 +92,30 @@ pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result
         tar.append_data(&mut header, path, content)
     };
     let mut files = BTreeMap::new();
-    for (path, size) in before.iter().map(|(path, (size, _))| (path, size)).chain(&log.files) {
+    for (path, size) in before
+        .iter()
+        .map(|(path, (size, _))| (path, size))
+        .chain(&log.files)
+    {
         let file = File::open(state.join(path))?;
-        let (name, mut content) =
-            (Path::new(STATE).join(path), Digesting(file.take(*size), swarm_os::sha256::start()));
+        let (name, mut content) = (
+            Path::new(STATE).join(path),
+            Digesting(file.take(*size), swarm_os::sha256::start()),
+        );
         append(&name, *size, &mut content)?;
         files.insert(name, sha256::hex(content.1.finish()));
     }
     if listing(state, Path::new(""))? != before {
-        return Err(io::Error::other("its keys or settings changed during each copy, which --stop prevents"));
+        return Err(io::Error::other(
+            "its keys or settings changed during each copy, which --stop prevents",
+        ));
     }
-    let manifest = Manifest { format: FORMAT, origin: origin.clone(), raft: log.end(), files };
+    let manifest = Manifest {
+        format: FORMAT,
+        origin: origin.clone(),
+        raft: log.end(),
+        files,
+    };
     let text = serde_json::to_vec_pretty(&manifest)?;
     append(Path::new(MANIFEST), text.len() as u64, &mut text.as_slice())?;
     tar.into_inner()?.finish()?.flush()
@@ -121,7 +137,10 @@ impl Unpacked {
         let unpacked = unpack(archive, &directory);
         // The first error is the one that counts.
         let manifest = unpacked.inspect_err(|_| drop(fs::remove_dir_all(&directory)))?;
-        Ok(Self { directory, manifest })
+        Ok(Self {
+            directory,
+            manifest,
+        })
     }
 
     /// The swarm state in it.
@@ -151,15 +170,29 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
             entry.take(MAX_MANIFEST).read_to_end(&mut manifest)?;
             continue;
         }
-        let is_inside =
-            path.starts_with(STATE) && path.components().all(|part| matches!(part, Component::Normal(_)));
+        let is_inside = path.starts_with(STATE)
+            && path
+                .components()
+                .all(|part| matches!(part, Component::Normal(_)));
         if !is_inside || !entry.header().entry_type().is_file() {
-            return Err(damaged(format!("it is not a backup of a swarm: it has {path:?}")));
+            return Err(damaged(format!(
+                "it is not a backup of a swarm: it has {path:?}"
+            )));
         }
         let place = directory.join(&path);
-        DirBuilder::new().recursive(true).mode(0o700).create(place.parent().unwrap_or(directory))?;
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(place.parent().unwrap_or(directory))?;
         let mut content = Digesting(entry, swarm_os::sha256::start());
-        io::copy(&mut content, &mut File::options().write(true).create_new(true).mode(0o600).open(place)?)?;
+        io::copy(
+            &mut content,
+            &mut File::options()
+                .write(true)
+                .create_new(true)
+                .mode(0o600)
+                .open(place)?,
+        )?;
         files.insert(path, sha256::hex(content.1.finish()));
     }
     // The checksum of the whole stands at its end.
@@ -175,7 +208,10 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
     let manifest: Manifest = serde_json::from_value(version)?;
     let differs = |path: &&PathBuf| files.get(*path) != manifest.files.get(*path);
     if let Some(path) = files.keys().chain(manifest.files.keys()).find(differs) {
-        return Err(damaged(format!("{} differs from the manifest", path.display())));
+        return Err(damaged(format!(
+            "{} differs from the manifest",
+            path.display()
+        )));
     }
     Log::read(&directory.join(STATE))?;
     if raft_log(&directory.join(STATE))? != Some(manifest.raft) {
@@ -219,7 +255,10 @@ mod tests {
     fn a_backup_that_is_cut_is_refused_and_leaves_nothing() {
         let (_folder, state) = saved_state();
         let (archive, scratch) = (packed(&state).unwrap(), tempfile::tempdir().unwrap());
-        for length in (0..archive.len()).step_by(97).chain(archive.len() - 16..archive.len()) {
+        for length in (0..archive.len())
+            .step_by(97)
+            .chain(archive.len() - 16..archive.len())
+        {
             assert!(
                 Unpacked::read(&archive[..length], scratch.path()).is_err(),
                 "{length} of {}",
@@ -235,15 +274,26 @@ mod tests {
         let tar = zstd::decode_all(packed(&state).unwrap().as_slice()).unwrap();
         let error = |tar: &[u8]| {
             let archive = zstd::encode_all(tar, 1).unwrap();
-            Unpacked::read(archive.as_slice(), folder.path()).err().unwrap().to_string()
+            Unpacked::read(archive.as_slice(), folder.path())
+                .err()
+                .unwrap()
+                .to_string()
         };
         let mut changed = tar.clone();
-        changed[tar.windows(7).position(|bytes| bytes == b"node_id").unwrap()] = b'{';
-        assert_eq!(error(&changed), "swarm/state.json differs from the manifest");
+        changed[tar
+            .windows(7)
+            .position(|bytes| bytes == b"node_id")
+            .unwrap()] = b'{';
+        assert_eq!(
+            error(&changed),
+            "swarm/state.json differs from the manifest"
+        );
         let mut foreign = tar::Builder::new(Vec::new());
         let mut header = tar::Header::new_gnu();
         header.set_size(0);
-        foreign.append_data(&mut header, "etc/passwd", io::empty()).unwrap();
+        foreign
+            .append_data(&mut header, "etc/passwd", io::empty())
+            .unwrap();
         assert!(error(&foreign.into_inner().unwrap()).contains("not a backup"));
     }
 }

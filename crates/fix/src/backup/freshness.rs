@@ -26,20 +26,27 @@ pub(super) async fn confirm(state: &Path, info: &Value, context: &FixContext<'_>
         }
         Some(_) => {}
     }
-    let node = format!("/nodes/{}", info["Swarm"]["NodeID"].as_str().unwrap_or_default());
+    let node = format!(
+        "/nodes/{}",
+        info["Swarm"]["NodeID"].as_str().unwrap_or_default()
+    );
     let deadline = context.system.uptime() + WRITE_TIMEOUT;
     let commit = loop {
         match save_unchanged(&node, context).await {
             Ok(commit) => break commit,
             // Another update of the node came first, or the managers are electing a leader.
-            Err(_) if context.system.uptime() < deadline => context.system.sleep(RETRY_INTERVAL).await,
+            Err(_) if context.system.uptime() < deadline => {
+                context.system.sleep(RETRY_INTERVAL).await
+            }
             Err(error) => return unknown(&format!("no leader confirmed it ({error})")),
         }
     };
     let deadline = context.system.uptime() + WRITE_TIMEOUT;
     while !Log::read(state).is_ok_and(|log| log.commit() >= commit) {
         if context.system.uptime() >= deadline {
-            return unknown(&format!("the manager has not caught up with entry {commit} of the leader"));
+            return unknown(&format!(
+                "the manager has not caught up with entry {commit} of the leader"
+            ));
         }
         context.system.sleep(RETRY_INTERVAL).await;
     }
@@ -49,11 +56,17 @@ pub(super) async fn confirm(state: &Path, info: &Value, context: &FixContext<'_>
 /// Returns the new version of the node, which is the commit index that the leader had before the write.
 async fn save_unchanged(path: &str, context: &FixContext<'_>) -> Result<u64> {
     let version = |node: &Value| {
-        node["Version"]["Index"].as_u64().ok_or_else(|| FixError::Failed("the node has no version".into()))
+        node["Version"]["Index"]
+            .as_u64()
+            .ok_or_else(|| FixError::Failed("the node has no version".into()))
     };
     let node = context.get(path).await?;
     context
-        .change(Method::POST, &format!("{path}/update?version={}", version(&node)?), &node["Spec"])
+        .change(
+            Method::POST,
+            &format!("{path}/update?version={}", version(&node)?),
+            &node["Spec"],
+        )
         .await?;
     version(&context.get(path).await?)
 }

@@ -38,20 +38,38 @@ async fn on_this_host(
     let interrupts = Interrupts::default();
     let system = RealSystem::new(options(source, ExtraFacts::default())?);
     if let Some(why) = super::System::foreign(&system) {
-        return Err(ExpectedError::usage(format!("it works only on the host of the engine, and {why}")));
+        return Err(ExpectedError::usage(format!(
+            "it works only on the host of the engine, and {why}"
+        )));
     }
-    let work = async { work(FixContext::new(&system, system.hostname(), interrupts.clone()).await).await };
-    interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+    let work =
+        async { work(FixContext::new(&system, system.hostname(), interrupts.clone()).await).await };
+    interrupts
+        .during(work)
+        .await
+        .map_err(|error| ExpectedError::usage(error.to_string()))?
 }
 
 /// What the engine says of itself. If it does not answer, only its data root: the named one, or the one in its settings.
-async fn info(source: &Source, data_root: Option<&Path>, context: &FixContext<'_>) -> Expected<Value> {
-    if let Ok(info) = context.interrupts.unless_caught(context.get("/info")).await? {
+async fn info(
+    source: &Source,
+    data_root: Option<&Path>,
+    context: &FixContext<'_>,
+) -> Expected<Value> {
+    if let Ok(info) = context
+        .interrupts
+        .unless_caught(context.get("/info"))
+        .await?
+    {
         return Ok(info);
     }
     let root = match data_root {
-        Some(named) => named.canonicalize().map_err(|error| ExpectedError::file("open", named, &error))?,
-        None => swarm_collect::data_root(&Session::new(options(source, ExtraFacts::default())?)).await,
+        Some(named) => named
+            .canonicalize()
+            .map_err(|error| ExpectedError::file("open", named, &error))?,
+        None => {
+            swarm_collect::data_root(&Session::new(options(source, ExtraFacts::default())?)).await
+        }
     };
     // The engine reports its data root with links resolved.
     Ok(json!({"DockerRootDir": root.canonicalize().unwrap_or(root).to_string_lossy()}))
@@ -59,38 +77,72 @@ async fn info(source: &Source, data_root: Option<&Path>, context: &FixContext<'_
 
 /// Whether an error of a copy is about the disk that is written, and not about what is read.
 fn is_unwritable(error: &io::Error) -> bool {
-    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::ReadOnlyFilesystem)
+    matches!(
+        error.kind(),
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::ReadOnlyFilesystem
+    )
 }
 
 fn show(title: &str, planned: &Planned, console: &Console) {
     console.say(MessageKind::Plain, &format!("{title}:"));
-    console.lines(&planned.operations.iter().map(Operation::describe).collect::<Vec<_>>());
-    planned.notes.iter().for_each(|note| console.say(MessageKind::Plain, note));
+    console.lines(
+        &planned
+            .operations
+            .iter()
+            .map(Operation::describe)
+            .collect::<Vec<_>>(),
+    );
+    planned
+        .notes
+        .iter()
+        .for_each(|note| console.say(MessageKind::Plain, note));
 }
 
 /// Fails unless the command line or the person at the terminal agrees.
-async fn agree(consent: Consent, hint: &str, context: &FixContext<'_>, console: &Console) -> Expected<()> {
+async fn agree(
+    consent: Consent,
+    hint: &str,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Expected<()> {
     let why = match consent {
         Consent::Given => return Ok(()),
         Consent::Withheld(why) => why,
         Consent::Asked { name } => {
             ensure_answerable(false, hint)?;
-            if confirmed(console, &context.interrupts, "Do this", &context.here, name.as_deref()).await? {
+            if confirmed(
+                console,
+                &context.interrupts,
+                "Do this",
+                &context.here,
+                name.as_deref(),
+            )
+            .await?
+            {
                 return Ok(());
             }
             "it was not confirmed".to_owned()
         }
     };
-    Err(ExpectedError::refused(format!("nothing was changed: {why}")))
+    Err(ExpectedError::refused(format!(
+        "nothing was changed: {why}"
+    )))
 }
 
 /// Brings each fix that was interrupted into its old or its new state.
 async fn recover(state: &State, context: &FixContext<'_>, console: &Console) -> Result<()> {
     for (id, record) in journal::records(&state.receipts, context.system)? {
-        let Some(record) = Some(record?).filter(|record| record.outcome.is_none()) else { continue };
-        console.say(MessageKind::Bad, &format!("An earlier change was interrupted: {id}"));
+        let Some(record) = Some(record?).filter(|record| record.outcome.is_none()) else {
+            continue;
+        };
+        console.say(
+            MessageKind::Bad,
+            &format!("An earlier change was interrupted: {id}"),
+        );
         run::ensure_same_host(&record, context).await?;
-        if run::recover(&state.receipts, &record, context, console).await? == run::Interrupted::ToVerify {
+        if run::recover(&state.receipts, &record, context, console).await?
+            == run::Interrupted::ToVerify
+        {
             run::close(&state.receipts, &record, Outcome::Unverified, context).await?;
             show_aftermath(&record, &state.receipts, context, console).await;
         }
@@ -107,7 +159,15 @@ async fn apply<'a>(
     console: &Console,
 ) -> Expected<Receipt<'a>> {
     let (count, identity) = (planned.operations.len(), context.system.identity().await);
-    let begun = ReceiptHeader::new(command, context.here.as_str(), title, count, false, identity, context);
+    let begun = ReceiptHeader::new(
+        command,
+        context.here.as_str(),
+        title,
+        count,
+        false,
+        identity,
+        context,
+    );
     let mut receipt = Receipt::begin(&state.receipts, begun, context.system)?;
     let applied = run::apply_all(&mut planned.operations, &mut receipt, context, console).await;
     if let Err(error) = applied.and(context.ensure_not_interrupted().await) {
@@ -115,9 +175,10 @@ async fn apply<'a>(
         let outcome = run::roll_back(&mut receipt, context, console).await?;
         let ending = format!("{} is {}", receipt.id, outcome.as_str());
         return Err(match context.interrupts.caught() {
-            Some(signal) => {
-                ExpectedError::interrupted(&format!("interrupted by {signal}; {ending}"), signal.exit_code())
-            }
+            Some(signal) => ExpectedError::interrupted(
+                &format!("interrupted by {signal}; {ending}"),
+                signal.exit_code(),
+            ),
             None => ExpectedError::refused(ending),
         });
     }

@@ -26,7 +26,10 @@ pub(crate) async fn relocate(
 ) -> Expected<()> {
     let refused = |why: &str| ExpectedError::refused(format!("the swarm was not moved: {why}"));
     let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
-    let file = fixing.receipts.state_dir.join(format!("before-move-{time}.tar.zst"));
+    let file = fixing
+        .receipts
+        .state_dir
+        .join(format!("before-move-{time}.tar.zst"));
     console.say(MessageKind::Plain, &format!("Move the swarm to {addr}:"));
     console.lines(&[
         format!("back it up to {}", file.display()),
@@ -48,19 +51,36 @@ pub(crate) async fn relocate(
             "it has autolock, so have the unlock key ready and type the commands that `run` prints",
         ));
     }
-    agree(consent, "--yes with --confirm confirms it", context, console).await?;
+    agree(
+        consent,
+        "--yes with --confirm confirms it",
+        context,
+        console,
+    )
+    .await?;
     if !pins.operations.is_empty() {
         let state = State::lock(&fixing.receipts.state_dir)?;
-        let worker = Worker { context, source, receipts: &state.receipts, console };
+        let worker = Worker {
+            context,
+            source,
+            receipts: &state.receipts,
+            console,
+        };
         let heading = Heading {
             check: check.to_owned(),
             title: "Pin services to their data".to_owned(),
             subject: context.here.to_string(),
             is_shared: false,
-            shown: Shown { changes: pins.changes(), ..Shown::default() },
+            shown: Shown {
+                changes: pins.changes(),
+                ..Shown::default()
+            },
         };
         let receipt = worker.apply(pins, heading).await?;
-        worker.sequence().close(&receipt, Ok(Outcome::Fixed)).await?;
+        worker
+            .sequence()
+            .close(&receipt, Ok(Outcome::Fixed))
+            .await?;
     }
 
     let (source, receipts) = (source.clone(), fixing.receipts.clone());
@@ -85,13 +105,16 @@ pub(crate) async fn relocate(
         dry_run: false,
         yes: true,
         confirm: vec![format!("restore={}", context.here)],
-        data_root: context.get("/info").await?["DockerRootDir"].as_str().map(Into::into),
+        data_root: context.get("/info").await?["DockerRootDir"]
+            .as_str()
+            .map(Into::into),
         source: backup.source,
         receipts: backup.receipts,
     };
-    context
-        .system
-        .ensure_room_for_copy(&swarm_state(&context.get("/info").await?), &fixing.receipts.state_dir)?;
+    context.system.ensure_room_for_copy(
+        &swarm_state(&context.get("/info").await?),
+        &fixing.receipts.state_dir,
+    )?;
     context.ensure_not_interrupted().await?;
     stop_engine(context)?;
     let restored = restore(&request, console).await;
@@ -100,7 +123,10 @@ pub(crate) async fn relocate(
         && context.system.engine_pid().is_none()
         && let Err(error) = start_engine(context).await
     {
-        console.say(MessageKind::Bad, &format!("dockerd did not start again: {error}"));
+        console.say(
+            MessageKind::Bad,
+            &format!("dockerd did not start again: {error}"),
+        );
     }
     restored.map(drop)
 }

@@ -27,7 +27,10 @@ const UNCONFIRMED: &str =
 ///
 /// # Errors
 /// If the file is damaged, a manager of the old swarm may run, or it is not confirmed.
-pub fn restore<'a>(restore: &'a Restore, console: &'a Console) -> LocalBoxFuture<'a, Expected<ExitCode>> {
+pub fn restore<'a>(
+    restore: &'a Restore,
+    console: &'a Console,
+) -> LocalBoxFuture<'a, Expected<ExitCode>> {
     Box::pin(async move {
         on_this_host(&restore.source, async |mut context| {
             (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
@@ -125,12 +128,17 @@ async fn unlock(
     }
     let refused = |why: &str| ExpectedError::refused(format!("nothing was changed: {why}"));
     if node_key::is_fips(&key_file) {
-        return Err(refused("a backup with autolock from a swarm in FIPS mode cannot be restored"));
+        return Err(refused(
+            "a backup with autolock from a swarm in FIPS mode cannot be restored",
+        ));
     }
     let key = if restore.key_stdin {
         io::stdin().lines().next().and_then(Result::ok)
     } else if io::stdin().is_terminal() {
-        context.interrupts.unless_caught(console.secret("Unlock key:")).await?
+        context
+            .interrupts
+            .unless_caught(console.secret("Unlock key:"))
+            .await?
     } else {
         None
     };

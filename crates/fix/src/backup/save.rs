@@ -32,7 +32,10 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(400);
 ///
 /// # Errors
 /// If this is no manager, its state is damaged, or the file exists and may not be replaced.
-pub fn save<'a>(backup: &'a Backup, console: &'a Console) -> LocalBoxFuture<'a, Expected<ExitCode>> {
+pub fn save<'a>(
+    backup: &'a Backup,
+    console: &'a Console,
+) -> LocalBoxFuture<'a, Expected<ExitCode>> {
     Box::pin(async move {
         on_this_host(&backup.source, async |context| {
             let path = target(backup, &context)?;
@@ -40,7 +43,10 @@ pub fn save<'a>(backup: &'a Backup, console: &'a Console) -> LocalBoxFuture<'a, 
             recover(&state, &context, console).await?;
             let saved = save_to(&path, backup, &state, &context, console).await;
             if let Err(error) = remove_copies(&state, &context) {
-                console.say(MessageKind::Bad, &format!("A copy of the swarm's keys is left behind: {error}"));
+                console.say(
+                    MessageKind::Bad,
+                    &format!("A copy of the swarm's keys is left behind: {error}"),
+                );
             }
             saved
         })
@@ -50,15 +56,19 @@ pub fn save<'a>(backup: &'a Backup, console: &'a Console) -> LocalBoxFuture<'a, 
 
 fn target(backup: &Backup, context: &FixContext<'_>) -> Expected<PathBuf> {
     let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
-    let path =
-        backup.file.clone().unwrap_or_else(|| format!("swarm-backup-{}-{time}.tar.zst", context.here).into());
+    let path = backup
+        .file
+        .clone()
+        .unwrap_or_else(|| format!("swarm-backup-{}-{time}.tar.zst", context.here).into());
     match fs::symlink_metadata(&path) {
-        Ok(old) if !old.is_file() => {
-            Err(ExpectedError::usage(format!("{} is not a regular file", path.display())))
-        }
-        Ok(_) if !backup.force => {
-            Err(ExpectedError::usage(format!("{} exists; --force overwrites it", path.display())))
-        }
+        Ok(old) if !old.is_file() => Err(ExpectedError::usage(format!(
+            "{} is not a regular file",
+            path.display()
+        ))),
+        Ok(_) if !backup.force => Err(ExpectedError::usage(format!(
+            "{} exists; --force overwrites it",
+            path.display()
+        ))),
         _ => Ok(path),
     }
 }
@@ -78,22 +88,38 @@ async fn save_to(
             live.display()
         )));
     }
-    let node_id = until_sound(&live, context, || Ok(Log::read(&live))).await?.owner.node_id;
-    let is_locked =
-        context.system.read(&live.join(node_key::PATH))?.is_some_and(|key| node_key::is_locked(&key));
+    let node_id = until_sound(&live, context, || Ok(Log::read(&live)))
+        .await?
+        .owner
+        .node_id;
+    let is_locked = context
+        .system
+        .read(&live.join(node_key::PATH))?
+        .is_some_and(|key| node_key::is_locked(&key));
     let mut stop = None;
     if backup.stop && context.system.engine_pid().is_some() {
-        let mut planned = context.interrupts.unless_caught(Planned::state_copy(&info, context)).await??;
-        planned
-            .notes
-            .extend(is_locked.then(|| "Afterwards this manager needs `docker swarm unlock`.".to_owned()));
+        let mut planned = context
+            .interrupts
+            .unless_caught(Planned::state_copy(&info, context))
+            .await??;
+        planned.notes.extend(
+            is_locked.then(|| "Afterwards this manager needs `docker swarm unlock`.".to_owned()),
+        );
         planned.ensure_room(&state.receipts, context)?;
         show(STOP_TITLE, &planned, console);
-        let consent = if backup.yes { Consent::Given } else { Consent::Asked { name: None } };
+        let consent = if backup.yes {
+            Consent::Given
+        } else {
+            Consent::Asked { name: None }
+        };
         agree(consent, "--yes confirms it", context, console).await?;
         stop = Some(planned);
     }
-    let doubt = context.interrupts.unless_caught(freshness::confirm(&live, &info, context)).await?.err();
+    let doubt = context
+        .interrupts
+        .unless_caught(freshness::confirm(&live, &info, context))
+        .await?
+        .err();
     if let Some(why) = doubt.as_ref()
         && path.exists()
     {
@@ -103,20 +129,35 @@ async fn save_to(
             live.display()
         )));
     }
-    let unlock_key = if is_locked && doubt.is_none() { unlock_key(&info, context).await } else { None };
+    let unlock_key = if is_locked && doubt.is_none() {
+        unlock_key(&info, context).await
+    } else {
+        None
+    };
     let from = match stop {
-        Some(planned) => {
-            apply((COMMAND, STOP_TITLE), planned, state, context, console).await?.directory.join(COPY)
-        }
+        Some(planned) => apply((COMMAND, STOP_TITLE), planned, state, context, console)
+            .await?
+            .directory
+            .join(COPY),
         None => live.clone(),
     };
     let origin = Origin {
         taken: context.system.now(),
         host: context.here.to_string(),
-        engine: info["ServerVersion"].as_str().unwrap_or_default().to_owned(),
+        engine: info["ServerVersion"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned(),
         unconfirmed: doubt.is_some(),
     };
-    let draft = Draft { from, path, scratch: &backup.receipts.state_dir, node_id, origin, unlock_key };
+    let draft = Draft {
+        from,
+        path,
+        scratch: &backup.receipts.state_dir,
+        node_id,
+        origin,
+        unlock_key,
+    };
     let (file, end) = until_sound(&live, context, || draft.write()).await?;
     publish(file, path, backup.force && doubt.is_none())
         .map_err(|error| ExpectedError::file("write", path, &error))?;
@@ -130,26 +171,40 @@ async fn save_to(
         Some(why) => (
             ExitCode::Unknown,
             MessageKind::Bad,
-            format!("The state in {} may be out of date, because {why}.", live.display()),
+            format!(
+                "The state in {} may be out of date, because {why}.",
+                live.display()
+            ),
         ),
     };
-    console.say(kind, &format!("Saved {} and read it back. {verdict}", path.display()));
+    console.say(
+        kind,
+        &format!("Saved {} and read it back. {verdict}", path.display()),
+    );
     let advice = if is_locked {
         "A restore needs today's unlock key, so store that key in another place."
     } else {
         "Anyone who has the file can read them, so keep it safe on another host."
     };
-    console.say(MessageKind::Plain, &format!("The backup holds the keys and secrets of the swarm. {advice}"));
+    console.say(
+        MessageKind::Plain,
+        &format!("The backup holds the keys and secrets of the swarm. {advice}"),
+    );
     Ok(exit)
 }
 
 /// The present unlock key, to prove that it opens the backup. In FIPS mode it would not, because of the cipher.
 async fn unlock_key(info: &serde_json::Value, context: &FixContext<'_>) -> Option<String> {
-    let key_file = context.system.read(&swarm_state(info).join(node_key::PATH)).ok()??;
+    let key_file = context
+        .system
+        .read(&swarm_state(info).join(node_key::PATH))
+        .ok()??;
     if node_key::is_fips(&key_file) {
         return None;
     }
-    context.get("/swarm/unlockkey").await.ok()?["UnlockKey"].as_str().map(str::to_owned)
+    context.get("/swarm/unlockkey").await.ok()?["UnlockKey"]
+        .as_str()
+        .map(str::to_owned)
 }
 
 /// Repeats `read` while its inner result is an error: files that the engine is writing look damaged for a moment.
@@ -172,7 +227,10 @@ async fn until_sound<T>(
                 )));
             }
         }
-        context.interrupts.unless_caught(context.system.sleep(RETRY_INTERVAL)).await?;
+        context
+            .interrupts
+            .unless_caught(context.system.sleep(RETRY_INTERVAL))
+            .await?;
     }
 }
 
@@ -194,23 +252,36 @@ impl Draft<'_> {
         match archive::pack(&self.from, &self.origin, BufWriter::new(file.as_file())) {
             Err(error) if is_unwritable(&error) => return Err(unwritable(error)),
             Err(error) => return Ok(Err(error)),
-            Ok(()) => file.as_file().sync_all().and_then(|()| file.rewind()).map_err(unwritable)?,
+            Ok(()) => file
+                .as_file()
+                .sync_all()
+                .and_then(|()| file.rewind())
+                .map_err(unwritable)?,
         }
         match self.read_back(file.as_file()) {
-            Err(error) if is_unwritable(&error) => {
-                Err(ExpectedError::file("verify the backup in", self.scratch, &error))
-            }
+            Err(error) if is_unwritable(&error) => Err(ExpectedError::file(
+                "verify the backup in",
+                self.scratch,
+                &error,
+            )),
             end => Ok(end.map(|end| (file, end))),
         }
     }
 
     /// The name belongs to the lock that this run holds. So no other run uses it, and the next one removes what a killed one left.
     fn create(&self) -> io::Result<NamedTempFile> {
-        let lock =
-            format!("{} {} {}", self.origin.host, self.node_id, self.scratch.canonicalize()?.display());
+        let lock = format!(
+            "{} {} {}",
+            self.origin.host,
+            self.node_id,
+            self.scratch.canonicalize()?.display()
+        );
         let name = format!(".swarm-backup-{:.16}.partial", sha256::of(lock.as_bytes()));
         drop(fs::remove_file(folder(self.path).join(&name)));
-        tempfile::Builder::new().prefix(&name).rand_bytes(0).tempfile_in(folder(self.path))
+        tempfile::Builder::new()
+            .prefix(&name)
+            .rand_bytes(0)
+            .tempfile_in(folder(self.path))
     }
 
     /// Opens the archive as a restore would.
@@ -219,7 +290,9 @@ impl Draft<'_> {
         let mut key_file = node_key::read(&unpacked.state())?;
         if node_key::is_locked(&key_file) {
             // Without the unlock key, the checksums are all that can be verified.
-            let Some(key) = &self.unlock_key else { return Ok(unpacked.manifest.raft) };
+            let Some(key) = &self.unlock_key else {
+                return Ok(unpacked.manifest.raft);
+            };
             let open = node_key::unlocked(&key_file, key);
             key_file = open
                 .ok_or_else(|| damaged("the unlock key of the swarm does not open swarm-node.key"))?
@@ -230,11 +303,17 @@ impl Draft<'_> {
 }
 
 fn folder(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    path.parent()
+        .filter(|parent| !parent.as_os_str().is_empty())
+        .unwrap_or(Path::new("."))
 }
 
 fn publish(file: NamedTempFile, path: &Path, may_replace: bool) -> io::Result<()> {
-    if may_replace { file.persist(path) } else { file.persist_noclobber(path) }?;
+    if may_replace {
+        file.persist(path)
+    } else {
+        file.persist_noclobber(path)
+    }?;
     File::open(folder(path))?.sync_all()
 }
 
@@ -245,7 +324,10 @@ fn remove_copies(state: &State, context: &FixContext<'_>) -> Result<()> {
             continue;
         }
         let copy = state.receipts.join(id).join(COPY);
-        for folder in [copy.with_extension("partial"), copy].iter().filter(|folder| folder.exists()) {
+        for folder in [copy.with_extension("partial"), copy]
+            .iter()
+            .filter(|folder| folder.exists())
+        {
             fs::remove_dir_all(folder).map_err(FixError::io("remove", folder))?;
         }
     }

@@ -24,7 +24,14 @@ pub(super) struct Job {
 
 impl Job {
     pub(super) fn new((node, reach): Place, work: Work) -> Self {
-        Self { node, reach, work, preview: Preview::default(), planned: Planned::default(), receipt: None }
+        Self {
+            node,
+            reach,
+            work,
+            preview: Preview::default(),
+            planned: Planned::default(),
+            receipt: None,
+        }
     }
 
     pub(super) fn is_at(&self, (node, reach): &Place) -> bool {
@@ -45,13 +52,20 @@ impl Job {
     pub(super) async fn apply(&mut self, heading: Heading, talk: &Conversation<'_>) -> Result<()> {
         self.receipt = Some(match &self.reach {
             Reach::Here => {
-                talk.session.worker(talk.context)?.apply(std::mem::take(&mut self.planned), heading).await?
+                talk.session
+                    .worker(talk.context)?
+                    .apply(std::mem::take(&mut self.planned), heading)
+                    .await?
             }
             Reach::Ssh(login) => {
                 talk.say(&format!("... applying it on {}", self.node));
-                Order::Apply { work: self.work.clone(), digest: self.preview.digest.clone(), heading }
-                    .send(login)
-                    .await?
+                Order::Apply {
+                    work: self.work.clone(),
+                    digest: self.preview.digest.clone(),
+                    heading,
+                }
+                .send(login)
+                .await?
             }
         });
         Ok(())
@@ -64,11 +78,21 @@ impl Job {
         talk: &Conversation<'_>,
     ) -> Result<Option<Outcome>> {
         match &self.reach {
-            Reach::Here => talk.session.worker(talk.context)?.sequence().close(id, verified).await,
-            Reach::Ssh(login) => {
-                Order::Close { receipt: id.to_owned(), is_fixed: verified.is_ok(), outcome: verified.ok() }
-                    .send(login)
+            Reach::Here => {
+                talk.session
+                    .worker(talk.context)?
+                    .sequence()
+                    .close(id, verified)
                     .await
+            }
+            Reach::Ssh(login) => {
+                Order::Close {
+                    receipt: id.to_owned(),
+                    is_fixed: verified.is_ok(),
+                    outcome: verified.ok(),
+                }
+                .send(login)
+                .await
             }
         }
     }
@@ -78,8 +102,12 @@ impl Job {
         Some(match (self.preview.undo, &self.reach) {
             (Undo::Unneeded, _) => format!("Nothing to undo (receipt {id})."),
             (Undo::Impossible, _) => format!("It cannot be undone (receipt {id})."),
-            (Undo::Possible, Reach::Here) => format!("Undo: {}", session.fixing.receipts.undo_command(id)),
-            (Undo::Possible, Reach::Ssh(_)) => format!("Undo on {}: swarm-doctor undo {id}", self.node),
+            (Undo::Possible, Reach::Here) => {
+                format!("Undo: {}", session.fixing.receipts.undo_command(id))
+            }
+            (Undo::Possible, Reach::Ssh(_)) => {
+                format!("Undo on {}: swarm-doctor undo {id}", self.node)
+            }
         })
     }
 }

@@ -83,12 +83,20 @@ impl Conversation<'_> {
             Err(Halt::Declined) => Turn::Left,
             Err(Halt::Quit | Halt::Error(FixError::Interrupted(_))) => Turn::Quit,
             Err(Halt::Error(why)) => {
-                self.session.console.say(MessageKind::Bad, &format!("Not applied: {why}"));
+                self.session
+                    .console
+                    .say(MessageKind::Bad, &format!("Not applied: {why}"));
                 Turn::Left
             }
         };
-        let Some(signal) = self.session.interrupts.caught() else { return Ok(turn) };
-        let last = tally.failures.get(failed_before).map(|why| format!(" ({why})")).unwrap_or_default();
+        let Some(signal) = self.session.interrupts.caught() else {
+            return Ok(turn);
+        };
+        let last = tally
+            .failures
+            .get(failed_before)
+            .map(|why| format!(" ({why})"))
+            .unwrap_or_default();
         let what = format!(
             "interrupted by {signal}{last}; finished fixes stay, and the same command continues with the rest"
         );
@@ -96,9 +104,11 @@ impl Conversation<'_> {
     }
 
     async fn talk(&self, mut plan: Plan, tally: &mut Tally) -> Reply<Turn> {
-        let (console, number, refusal) = (self.session.console, tally.tried.len(), self.refusal(&plan));
+        let (console, number, refusal) =
+            (self.session.console, tally.tried.len(), self.refusal(&plan));
         let remedy = plan.finding.remedy.clone();
-        let Some(remedy) = remedy.filter(|remedy| refusal.is_none() && self.is_worth_asking(&plan, remedy))
+        let Some(remedy) =
+            remedy.filter(|remedy| refusal.is_none() && self.is_worth_asking(&plan, remedy))
         else {
             show::plan(console, &plan, number, &[]);
             return refusal.map_or(Ok(Turn::Left), |why| Err(FixError::Refused(why).into()));
@@ -127,21 +137,31 @@ impl Conversation<'_> {
             _ if !plan.here.is_empty() => true,
             _ if self.session.permission.yes => false,
             Severity::Error => !remedy.steps.is_empty(),
-            Severity::Warning => remedy.steps.iter().any(|step| self.place_of(step).is_some()),
+            Severity::Warning => remedy
+                .steps
+                .iter()
+                .any(|step| self.place_of(step).is_some()),
             Severity::Info => false,
         }
     }
 
     /// Why a plan is not even prepared.
     fn refusal(&self, plan: &Plan) -> Option<String> {
-        let Some((node, reach)) = self.host_of(plan) else { return plan.too_weak.map(str::to_owned) };
+        let Some((node, reach)) = self.host_of(plan) else {
+            return plan.too_weak.map(str::to_owned);
+        };
         let is_of_fleet = matches!(reach, Reach::Ssh(_)) || self.session.run.fleet.all_nodes;
-        match self.session.consent(plan.level(), &plan.finding.check, self.context) {
-            _ if is_of_fleet && plan.level() == Level::Destructive => {
-                Some(format!("it is destructive, so run `swarm-doctor run --fix` on {node}"))
-            }
+        match self
+            .session
+            .consent(plan.level(), &plan.finding.check, self.context)
+        {
+            _ if is_of_fleet && plan.level() == Level::Destructive => Some(format!(
+                "it is destructive, so run `swarm-doctor run --fix` on {node}"
+            )),
             _ if plan.level() > Level::Safe && self.swarm.is_needed_for_quorum(node) => {
-                Some(format!("the quorum needs {node} while another manager is down or was not examined"))
+                Some(format!(
+                    "the quorum needs {node} while another manager is down or was not examined"
+                ))
             }
             Consent::Withheld(why) => Some(why),
             Consent::Given | Consent::Asked { .. } => None,
@@ -151,11 +171,17 @@ impl Conversation<'_> {
     async fn consent(&self, proposal: &Proposal, plan: &Plan) -> Reply {
         let refused = |why: &str| Err(FixError::Refused(why.to_owned()).into());
         let agreed = self.session.fixing.agreed.as_ref();
-        match self.session.consent(proposal.level, &plan.finding.check, self.context) {
+        match self
+            .session
+            .consent(proposal.level, &plan.finding.check, self.context)
+        {
             Consent::Withheld(why) => refused(&why),
             // The person has seen another plan, on a node with 1.0.0.
             Consent::Given
-                if agreed.is_some() && proposal.jobs().all(|job| Some(&job.preview.digest) != agreed) =>
+                if agreed.is_some()
+                    && proposal
+                        .jobs()
+                        .all(|job| Some(&job.preview.digest) != agreed) =>
             {
                 Err(Halt::Declined)
             }
@@ -165,14 +191,18 @@ impl Conversation<'_> {
             Consent::Given => Ok(()),
             Consent::Asked { name } => {
                 let nodes = BTreeSet::from_iter(proposal.jobs().map(|job| &job.node));
-                self.agree(plan, &join_names(&Vec::from_iter(nodes)), name.as_deref()).await
+                self.agree(plan, &join_names(&Vec::from_iter(nodes)), name.as_deref())
+                    .await
             }
         }
     }
 
     /// Applies the proposal, and keeps it unless it is seen to have failed.
     async fn try_out(&self, mut proposal: Proposal, plan: Plan, tally: &mut Tally) -> Reply {
-        let changed = proposal.jobs().flat_map(|job| &job.work.repairs).filter_map(Repair::service);
+        let changed = proposal
+            .jobs()
+            .flat_map(|job| &job.work.repairs)
+            .filter_map(Repair::service);
         let mut goal = Goal::new(self.cause, changed, &self.swarm.diagnosis);
         goal.resolved = tally.resolved();
         goal.cycles_engine = proposal.jobs().any(|job| job.preview.cycles_engine);
@@ -187,13 +217,22 @@ impl Conversation<'_> {
             )),
             Ok(()) => {
                 self.session
-                    .verify(&goal, self.session.policy, self.time_limit(&proposal), self.context)
+                    .verify(
+                        &goal,
+                        self.session.policy,
+                        self.time_limit(&proposal),
+                        self.context,
+                    )
                     .await
             }
             Err(Halt::Error(error)) => Err(error),
             Err(halt) => {
-                let remarks =
-                    self.close(&proposal, &Verification::Failed("a step by hand was left out".into())).await;
+                let remarks = self
+                    .close(
+                        &proposal,
+                        &Verification::Failed("a step by hand was left out".into()),
+                    )
+                    .await;
                 remarks.iter().for_each(|remark| self.say(remark));
                 return Err(halt);
             }
@@ -211,18 +250,37 @@ impl Conversation<'_> {
         show::to_make_it_last(self.session.console, &proposal.expiries);
         let mut plan = with_lost_role(&plan, self.context).await;
         for expiry in &proposal.expiries {
-            let owner =
-                proposal.jobs().find(|job| job.preview.expiries.contains(expiry)).or(proposal.jobs().next());
-            plan.rest.push(expiry.step(owner.map_or(Target::AnyManager, |job| (&job.node).into())));
+            let owner = proposal
+                .jobs()
+                .find(|job| job.preview.expiries.contains(expiry))
+                .or(proposal.jobs().next());
+            plan.rest
+                .push(expiry.step(owner.map_or(Target::AnyManager, |job| (&job.node).into())));
         }
-        let undo = proposal.jobs().rev().filter_map(|job| job.how_to_undo(self.session)).collect();
-        tally.note(Applied { plan, goal, verification, expiries: proposal.expiries, remarks: undo });
+        let undo = proposal
+            .jobs()
+            .rev()
+            .filter_map(|job| job.how_to_undo(self.session))
+            .collect();
+        tally.note(Applied {
+            plan,
+            goal,
+            verification,
+            expiries: proposal.expiries,
+            remarks: undo,
+        });
         Ok(())
     }
 
     fn time_limit(&self, proposal: &Proposal) -> Duration {
-        let of_service = matches!(self.cause.finding.subject, Subject::Service(_)).then_some(SERVICE_TIMEOUT);
-        proposal.jobs().map(|job| job.preview.settles_within).chain(of_service).max().unwrap_or_default()
+        let of_service =
+            matches!(self.cause.finding.subject, Subject::Service(_)).then_some(SERVICE_TIMEOUT);
+        proposal
+            .jobs()
+            .map(|job| job.preview.settles_within)
+            .chain(of_service)
+            .max()
+            .unwrap_or_default()
     }
 
     async fn apply(&self, proposal: &mut Proposal, plan: &Plan) -> Reply {
@@ -230,7 +288,9 @@ impl Conversation<'_> {
             self.context.ensure_not_interrupted().await?;
             match part {
                 Part::ByHand(steps) => {
-                    self.session.console.write(|writer| swarm_terminal::steps(writer, 0, steps));
+                    self.session
+                        .console
+                        .write(|writer| swarm_terminal::steps(writer, 0, steps));
                     self.confirm("Have you done that?", "when you have").await?;
                 }
                 Part::Job(job) => {
@@ -245,9 +305,23 @@ impl Conversation<'_> {
                         },
                         object: plan.finding.object.clone(),
                     };
-                    let title = plan.finding.remedy.iter().map(|remedy| remedy.title.to_string()).collect();
-                    job.apply(Heading { check, subject, title, is_shared: plan.is_shared(), shown }, self)
-                        .await?;
+                    let title = plan
+                        .finding
+                        .remedy
+                        .iter()
+                        .map(|remedy| remedy.title.to_string())
+                        .collect();
+                    job.apply(
+                        Heading {
+                            check,
+                            subject,
+                            title,
+                            is_shared: plan.is_shared(),
+                            shown,
+                        },
+                        self,
+                    )
+                    .await?;
                 }
             }
         }
@@ -257,9 +331,12 @@ impl Conversation<'_> {
     /// Closes the receipts, or rolls them back. Returns a sentence for each that does not stay in effect as it should.
     async fn close(&self, proposal: &Proposal, verification: &Verification) -> Vec<String> {
         let verified = || -> Result<_> {
-            verification
-                .outcome()
-                .map_err(|error| self.session.interrupts.caught().map_or(error, FixError::Interrupted))
+            verification.outcome().map_err(|error| {
+                self.session
+                    .interrupts
+                    .caught()
+                    .map_or(error, FixError::Interrupted)
+            })
         };
         let mut remarks = Vec::new();
         for job in proposal.jobs().rev() {
@@ -267,8 +344,10 @@ impl Conversation<'_> {
             match job.close(id, verified(), self).await {
                 Ok(Some(outcome)) if verified().is_ok_and(|wanted| wanted == outcome) => {}
                 Ok(outcome) => remarks.push(fate(id, outcome)),
-                Err(why) => remarks
-                    .push(format!("{id} is still open: {why}. Run `swarm-doctor run --fix` on {}", job.node)),
+                Err(why) => remarks.push(format!(
+                    "{id} is still open: {why}. Run `swarm-doctor run --fix` on {}",
+                    job.node
+                )),
             }
         }
         remarks
@@ -277,14 +356,25 @@ impl Conversation<'_> {
     /// Shows the steps, waits for the user, and checks until the problem is gone or the user moves on.
     async fn by_hand(&self, plan: Plan, remedy: &Remedy, tally: &mut Tally) -> Reply {
         self.indented(&risk_line(remedy));
-        self.session.console.write(|writer| swarm_terminal::steps(writer, 0, &remedy.steps));
+        self.session
+            .console
+            .write(|writer| swarm_terminal::steps(writer, 0, &remedy.steps));
         let goal = Goal::new(self.cause, [], &self.swarm.diagnosis);
         loop {
-            self.confirm("Do that in another terminal. Check again now?", "when you are done").await?;
-            match self.session.verify(&goal, self.session.policy, MANUAL_TIMEOUT, self.context).await? {
-                Verification::Failed(why) => {
-                    self.session.console.say(MessageKind::Bad, &format!("Not yet: {why}"))
-                }
+            self.confirm(
+                "Do that in another terminal. Check again now?",
+                "when you are done",
+            )
+            .await?;
+            match self
+                .session
+                .verify(&goal, self.session.policy, MANUAL_TIMEOUT, self.context)
+                .await?
+            {
+                Verification::Failed(why) => self
+                    .session
+                    .console
+                    .say(MessageKind::Bad, &format!("Not yet: {why}")),
                 verification => {
                     let caveat = "You made that change yourself, so check that it outlasts a reboot and the next deploy.";
                     tally.note(Applied {
@@ -305,14 +395,19 @@ impl Conversation<'_> {
     }
 
     fn indented(&self, text: &str) {
-        self.session.console.write(|writer| writer.flow(Indent(2, 4), &[Span::plain(text)]));
+        self.session
+            .console
+            .write(|writer| writer.flow(Indent(2, 4), &[Span::plain(text)]));
     }
 }
 
 /// The plan with a promotion left to do, if a manager was given the token of a worker.
 async fn with_lost_role(plan: &Plan, context: &FixContext<'_>) -> Plan {
     let mut plan = plan.clone();
-    if plan.here.iter().any(|step| matches!(step, Step::Join { manager: true, .. }))
+    if plan
+        .here
+        .iter()
+        .any(|step| matches!(step, Step::Join { manager: true, .. }))
         && let Ok(info) = context.get("/info").await
         && info["Swarm"]["ControlAvailable"] == false
         && let Some(id) = info["Swarm"]["NodeID"].as_str()

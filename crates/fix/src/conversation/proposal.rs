@@ -30,7 +30,13 @@ pub(super) enum Part {
 
 impl Proposal {
     pub(super) fn jobs(&self) -> impl DoubleEndedIterator<Item = &Job> {
-        self.parts.iter().filter_map(|part| if let Part::Job(job) = part { Some(&**job) } else { None })
+        self.parts.iter().filter_map(|part| {
+            if let Part::Job(job) = part {
+                Some(&**job)
+            } else {
+                None
+            }
+        })
     }
 
     /// Adds repairs and edits to the last job, if that is on the same node.
@@ -40,7 +46,9 @@ impl Proposal {
                 last.work.repairs.extend(work.repairs);
                 last.work.stack_edits.extend(work.stack_edits);
             }
-            _ => self.parts.push(Part::Job(Box::new(Job::new(place.clone(), work)))),
+            _ => self
+                .parts
+                .push(Part::Job(Box::new(Job::new(place.clone(), work)))),
         }
     }
 }
@@ -49,40 +57,71 @@ impl Conversation<'_> {
     /// The node that can make the repairs of a step, unless a person has to.
     pub(super) fn place_of(&self, step: &Step) -> Option<&Place> {
         let repairs = step.repairs();
-        if self.cause.finding.remedy.as_ref()?.risk().max(step.effect().risk()) == Risk::Destructive {
+        if self
+            .cause
+            .finding
+            .remedy
+            .as_ref()?
+            .risk()
+            .max(step.effect().risk())
+            == Risk::Destructive
+        {
             return None;
         }
-        let target = if repairs.first()?.service().is_some() { &Target::AnyManager } else { step.target() };
-        self.swarm.find(target).or_else(|| self.swarm.find(step.target()))
+        let target = if repairs.first()?.service().is_some() {
+            &Target::AnyManager
+        } else {
+            step.target()
+        };
+        self.swarm
+            .find(target)
+            .or_else(|| self.swarm.find(step.target()))
     }
 
     /// The node of a plan that changes a host, or the members of the swarm. Its steps are applied together or not at all.
     pub(super) fn host_of(&self, plan: &Plan) -> Option<&Place> {
         let node = plan.here.first()?.target();
         let is_whole = matches!(node, Target::Node(_))
-            && plan.here.iter().all(|step| !step.is_manual() && step.target() == node);
+            && plan
+                .here
+                .iter()
+                .all(|step| !step.is_manual() && step.target() == node);
         (is_whole && plan.here.iter().any(|step| self.place_of(step).is_none()))
             .then(|| self.swarm.find(node))?
     }
 
     pub(super) async fn propose(&self, plan: &Plan) -> Reply<Proposal> {
         let (parts, expiries, averted, notes) = Default::default();
-        let mut proposal = Proposal { parts, level: Level::Safe, expiries, averted, notes };
+        let mut proposal = Proposal {
+            parts,
+            level: Level::Safe,
+            expiries,
+            averted,
+            notes,
+        };
         match self.host_of(plan) {
             Some(place) => self.add_host_steps(&mut proposal, plan, place),
             None => self.add_repairs(&mut proposal, &plan.here).await?,
         }
         self.prepare(&mut proposal, |_| true).await?;
         self.make_lasting(&mut proposal).await?;
-        self.prepare(&mut proposal, |work| !work.stack_edits.is_empty()).await?;
-        if proposal.jobs().any(|job| job.work.host.is_none() && job.preview.is_disruptive) {
+        self.prepare(&mut proposal, |work| !work.stack_edits.is_empty())
+            .await?;
+        if proposal
+            .jobs()
+            .any(|job| job.work.host.is_none() && job.preview.is_disruptive)
+        {
             proposal.level = proposal.level.max(Level::Disruptive);
         }
         Ok(proposal)
     }
 
     fn add_host_steps(&self, proposal: &mut Proposal, plan: &Plan, place: &Place) {
-        if plan.here.iter().any(|step| step.effect() == Effect::RestartsEngine) {
+        if plan
+            .here
+            .iter()
+            .any(|step| step.effect() == Effect::RestartsEngine)
+        {
             self.add_pins(proposal, &place.0);
         }
         proposal.level = plan.level();
@@ -92,15 +131,22 @@ impl Conversation<'_> {
             may_disrupt: plan.level() > Level::Safe,
             steps: plan.here.clone(),
         };
-        proposal.add(place, Work { host: Some(host), ..Work::default() });
+        proposal.add(
+            place,
+            Work {
+                host: Some(host),
+                ..Work::default()
+            },
+        );
     }
 
     /// Pins the services that have their data on a node whose tasks will all restart.
     fn add_pins(&self, proposal: &mut Proposal, node: &NodeName) {
         let ctx = CheckContext::new(&self.swarm.snapshot);
-        let (Some(services), Some(manager)) =
-            (ctx.snapshot.services.peek(), self.swarm.find(&Target::AnyManager))
-        else {
+        let (Some(services), Some(manager)) = (
+            ctx.snapshot.services.peek(),
+            self.swarm.find(&Target::AnyManager),
+        ) else {
             let warning = "A task that is not pinned may restart on another node, without its local data. With --all-nodes, the fix pins it.";
             return proposal.notes.push(warning.to_owned());
         };
@@ -112,7 +158,13 @@ impl Conversation<'_> {
         });
         let pins = Vec::from_iter(at_risk.map(|service| service.name.clone()));
         if !pins.is_empty() {
-            proposal.add(manager, Work { pins, ..Work::default() });
+            proposal.add(
+                manager,
+                Work {
+                    pins,
+                    ..Work::default()
+                },
+            );
         }
     }
 
@@ -130,8 +182,18 @@ impl Conversation<'_> {
                     if step.effect() == Effect::RestartsEngine {
                         self.add_pins(proposal, &place.0);
                     }
-                    proposal.notes.extend(repairs.iter().filter_map(|repair| self.data_left_behind(repair)));
-                    proposal.add(place, Work { repairs, ..Work::default() });
+                    proposal.notes.extend(
+                        repairs
+                            .iter()
+                            .filter_map(|repair| self.data_left_behind(repair)),
+                    );
+                    proposal.add(
+                        place,
+                        Work {
+                            repairs,
+                            ..Work::default()
+                        },
+                    );
                     proposal.level = proposal.level.max(Level::of(step));
                 }
                 (None, Some(Part::ByHand(earlier))) => earlier.push(step.clone()),
@@ -145,7 +207,8 @@ impl Conversation<'_> {
 
     /// A warning where a label leads the service to a node without its data.
     fn data_left_behind(&self, repair: &Repair) -> Option<String> {
-        let (Repair::LabelNode { node, .. }, Subject::Service(name)) = (repair, &self.cause.finding.subject)
+        let (Repair::LabelNode { node, .. }, Subject::Service(name)) =
+            (repair, &self.cause.finding.subject)
         else {
             return None;
         };
@@ -176,24 +239,44 @@ impl Conversation<'_> {
         let console = self.session.console;
         for part in &proposal.parts {
             match part {
-                Part::ByHand(steps) => {
-                    steps.iter().for_each(|step| self.indented(&format!("By hand: {}", step.text())))
+                Part::ByHand(steps) => steps
+                    .iter()
+                    .for_each(|step| self.indented(&format!("By hand: {}", step.text()))),
+                Part::Job(job) => {
+                    show::changes(console, &job.node, &job.preview.changes, &job.preview.diff)
                 }
-                Part::Job(job) => show::changes(console, &job.node, &job.preview.changes, &job.preview.diff),
             }
         }
         let services = proposal.jobs().flat_map(|job| &job.preview.services);
-        let restarting: Vec<&str> =
-            services.filter(|diff| diff.restarts).map(|diff| diff.service.as_str()).collect();
+        let restarting: Vec<&str> = services
+            .filter(|diff| diff.restarts)
+            .map(|diff| diff.service.as_str())
+            .collect();
         if !restarting.is_empty() {
-            self.indented(&format!("Restarts: the tasks of {}.", restarting.join(", ")));
+            self.indented(&format!(
+                "Restarts: the tasks of {}.",
+                restarting.join(", ")
+            ));
         }
-        let undo = if plan.is_final() { " It cannot be undone." } else { "" };
+        let undo = if plan.is_final() {
+            " It cannot be undone."
+        } else {
+            ""
+        };
         self.indented(
-            format!("Risk: {}. {}{undo}", proposal.level.as_str(), self.impact(remedy, plan)).trim_end(),
+            format!(
+                "Risk: {}. {}{undo}",
+                proposal.level.as_str(),
+                self.impact(remedy, plan)
+            )
+            .trim_end(),
         );
-        let of_nodes = proposal.jobs().flat_map(|job| job.preview.decisions.iter().chain(&job.preview.notes));
-        of_nodes.chain(&proposal.notes).for_each(|note| self.indented(note));
+        let of_nodes = proposal
+            .jobs()
+            .flat_map(|job| job.preview.decisions.iter().chain(&job.preview.notes));
+        of_nodes
+            .chain(&proposal.notes)
+            .for_each(|note| self.indented(note));
 
         let open = plan.open_steps();
         if !open.is_empty() {
@@ -211,8 +294,18 @@ impl Conversation<'_> {
             return sentence(&remedy.impact);
         }
         let ctx = CheckContext::new(&self.swarm.snapshot);
-        let warning = plan.here.iter().map(Step::effect).max().and_then(Effect::warning).map(str::to_owned);
-        Vec::from_iter(warning.into_iter().chain(plan.here.iter().flat_map(|step| trade_offs(step, &ctx))))
-            .join(" ")
+        let warning = plan
+            .here
+            .iter()
+            .map(Step::effect)
+            .max()
+            .and_then(Effect::warning)
+            .map(str::to_owned);
+        Vec::from_iter(
+            warning
+                .into_iter()
+                .chain(plan.here.iter().flat_map(|step| trade_offs(step, &ctx))),
+        )
+        .join(" ")
     }
 }

@@ -10,7 +10,12 @@ use swarm_terminal::MessageKind;
 
 impl Conversation<'_> {
     /// Asks until `read` accepts the answer. `n` leaves the cause, and `q` quits.
-    async fn choose<T>(&self, question: &str, help: &str, read: impl Fn(&str) -> Option<T>) -> Reply<T> {
+    async fn choose<T>(
+        &self,
+        question: &str,
+        help: &str,
+        read: impl Fn(&str) -> Option<T>,
+    ) -> Reply<T> {
         loop {
             let answer = self
                 .session
@@ -23,15 +28,19 @@ impl Conversation<'_> {
                 (_, "n" | "no") => return Err(Halt::Declined),
                 (_, "q" | "quit") => return Err(Halt::Quit),
                 (_, "s" | "show") => show::evidence(self.session.console, &self.cause.finding),
-                _ => self.say(&format!("{help}; n leaves this problem, s shows its evidence, and q quits.")),
+                _ => self.say(&format!(
+                    "{help}; n leaves this problem, s shows its evidence, and q quits."
+                )),
             }
         }
     }
 
     pub(super) async fn confirm(&self, question: &str, meaning: &str) -> Reply {
-        self.choose(&format!("{question} [y/n/s/q/?]"), &format!("Type y {meaning}"), |answer| {
-            matches!(answer, "y" | "yes").then_some(())
-        })
+        self.choose(
+            &format!("{question} [y/n/s/q/?]"),
+            &format!("Type y {meaning}"),
+            |answer| matches!(answer, "y" | "yes").then_some(()),
+        )
         .await
     }
 
@@ -56,15 +65,20 @@ impl Conversation<'_> {
                     [one] => format!("Is {one}"),
                     several => format!("Are {}", join_names(several)),
                 };
-                format!("{who} gone for good? This makes {nodes} the only manager and restarts its tasks.")
+                format!(
+                    "{who} gone for good? This makes {nodes} the only manager and restarts its tasks."
+                )
             }
         };
-        let Some(name) = name else { return self.confirm(&question, "to apply it").await };
+        let Some(name) = name else {
+            return self.confirm(&question, "to apply it").await;
+        };
         let (question, help) = (
             format!("{question} Type {name} to confirm [n/s/q/?]"),
             format!("It is destructive, so type {name} to apply it"),
         );
-        self.choose(&question, &help, |answer| (answer == name).then_some(())).await
+        self.choose(&question, &help, |answer| (answer == name).then_some(()))
+            .await
     }
 
     /// Offers to go on with all nodes, where the remedy begins on another one.
@@ -96,12 +110,24 @@ impl Conversation<'_> {
             return Ok(ways.concat());
         }
         for (number, way) in (1..).zip(&ways) {
-            let who = if self.place_of(&way[0]).is_some() { "" } else { "by hand: " };
+            let who = if self.place_of(&way[0]).is_some() {
+                ""
+            } else {
+                "by hand: "
+            };
             self.indented(&format!("{number}) {who}{}", way[0].text()));
         }
         let numbers: Vec<String> = (1..=ways.len()).map(|number| number.to_string()).collect();
-        let read = |answer: &str| ways.get(numbers.iter().position(|number| number == answer)?).cloned();
-        self.choose(&format!("Which way? [{}/n/q]", numbers.join("/")), "Type its number", read).await
+        let read = |answer: &str| {
+            ways.get(numbers.iter().position(|number| number == answer)?)
+                .cloned()
+        };
+        self.choose(
+            &format!("Which way? [{}/n/q]", numbers.join("/")),
+            "Type its number",
+            read,
+        )
+        .await
     }
 
     /// The repair with the values that the user gives.
@@ -109,7 +135,10 @@ impl Conversation<'_> {
         Ok(match repair {
             Repair::SetVariable { service, name } => {
                 let value = self.value_of(&name).await?;
-                Repair::Update { service, changes: vec![ServiceChange::Environment { name, value }] }
+                Repair::Update {
+                    service,
+                    changes: vec![ServiceChange::Environment { name, value }],
+                }
             }
             Repair::SetImage { service } => {
                 let read = |answer: &str| is_image(answer).then(|| answer.to_owned());
@@ -120,7 +149,10 @@ impl Conversation<'_> {
                         read,
                     )
                     .await?;
-                Repair::Update { service, changes: vec![ServiceChange::Image(image)] }
+                Repair::Update {
+                    service,
+                    changes: vec![ServiceChange::Image(image)],
+                }
             }
             Repair::LabelNode { node, label, value } => {
                 let open = self.swarm.snapshot.nodes.items().iter().filter(|other| {
@@ -135,7 +167,13 @@ impl Conversation<'_> {
                     }
                 };
                 let question = format!("Which node gets the label {label}={value}? [{node}]");
-                let node = self.choose(&question, &format!("Type one of {}", names.join(", ")), read).await?;
+                let node = self
+                    .choose(
+                        &question,
+                        &format!("Type one of {}", names.join(", ")),
+                        read,
+                    )
+                    .await?;
                 Repair::LabelNode { node, label, value }
             }
             complete => complete,
@@ -148,10 +186,14 @@ impl Conversation<'_> {
         loop {
             let answer = if swarm_redaction::is_secret(name) {
                 interrupts
-                    .unless_caught(console.secret(&format!("Value of {name} (hidden; Enter skips):")))
+                    .unless_caught(
+                        console.secret(&format!("Value of {name} (hidden; Enter skips):")),
+                    )
                     .await?
             } else {
-                interrupts.unless_caught(console.ask(&format!("Value of {name} (Enter skips):"))).await?
+                interrupts
+                    .unless_caught(console.ask(&format!("Value of {name} (Enter skips):")))
+                    .await?
             };
             match answer.ok_or(Halt::Quit)? {
                 value if value.is_empty() => return Err(Halt::Declined),
@@ -160,7 +202,9 @@ impl Conversation<'_> {
                     "That has a control character, as an arrow key makes it. Type it again.",
                 ),
                 // Swarm reads two braces as a template, which no password is.
-                value if swarm_redaction::is_secret(name) => return Ok(value.replace("{{", "{{`{{`}}")),
+                value if swarm_redaction::is_secret(name) => {
+                    return Ok(value.replace("{{", "{{`{{`}}"));
+                }
                 value => return Ok(value),
             }
         }
@@ -171,5 +215,8 @@ fn is_image(text: &str) -> bool {
     let has_tag = text
         .rsplit_once(':')
         .is_some_and(|(name, tag)| !name.is_empty() && !tag.is_empty() && !tag.contains('/'));
-    has_tag && text.chars().all(|char| char.is_ascii_alphanumeric() || "._-/:@".contains(char))
+    has_tag
+        && text
+            .chars()
+            .all(|char| char.is_ascii_alphanumeric() || "._-/:@".contains(char))
 }

@@ -13,15 +13,27 @@ use swarm_examine::fleet::Reach;
 impl Conversation<'_> {
     /// Adds the edits of the stack file, and notes what stays temporary.
     pub(super) async fn make_lasting(&self, proposal: &mut Proposal) -> Reply {
-        proposal.expiries = proposal.jobs().flat_map(|job| job.preview.expiries.clone()).collect();
+        proposal.expiries = proposal
+            .jobs()
+            .flat_map(|job| job.preview.expiries.clone())
+            .collect();
         for diff in Vec::from_iter(proposal.jobs().flat_map(|job| job.preview.services.clone())) {
-            let Some(mut expiry) = Expiry::of_service(&diff) else { continue };
+            let Some(mut expiry) = Expiry::of_service(&diff) else {
+                continue;
+            };
             self.withhold(expiry.lines.iter_mut());
             if let Some(file) = &self.session.stack_file {
                 let Some(obstacle) = self.obstacle(file, &diff).await? else {
-                    let work = Work { stack_edits: vec![(file.path.clone(), diff)], ..Work::default() };
+                    let work = Work {
+                        stack_edits: vec![(file.path.clone(), diff)],
+                        ..Work::default()
+                    };
                     proposal.add(&(self.context.here.clone(), Reach::Here), work);
-                    if file.path.metadata().is_ok_and(|about| about.permissions().readonly()) {
+                    if file
+                        .path
+                        .metadata()
+                        .is_ok_and(|about| about.permissions().readonly())
+                    {
                         proposal.notes.push(format!(
                             "{} is read-only. The fix writes it all the same, and keeps its mode.",
                             file.path.display()
@@ -39,21 +51,31 @@ impl Conversation<'_> {
 
     /// Why the file is left alone, as a sentence.
     async fn obstacle(&self, file: &StackFile, diff: &ServiceDiff) -> Reply<Option<String>> {
-        let origin = file
-            .origin
-            .get_or_init(|| Origin::find(&file.path, &file.text, self.swarm.snapshot.services.items()));
+        let origin = file.origin.get_or_init(|| {
+            Origin::find(&file.path, &file.text, self.swarm.snapshot.services.items())
+        });
         if let Err(why) = Planned::default().write_stack_file(&file.path, diff, self.context) {
             return Ok(Some(format!("{why}.")));
         }
-        let (Owner::Stack { name, .. }, path) = (&diff.owner, file.path.display()) else { return Ok(None) };
+        let (Owner::Stack { name, .. }, path) = (&diff.owner, file.path.display()) else {
+            return Ok(None);
+        };
         if let (Origin::Known(stack), _) | (_, Some(stack)) = (origin, file.confirmed.get()) {
             return Ok((stack != name)
                 .then(|| format!("{path} is not changed: it is the file of the stack {stack}.")));
         }
-        if self.says_yes(&format!("Is {path} the file of the stack {name}?"), "if it is").await? {
+        if self
+            .says_yes(
+                &format!("Is {path} the file of the stack {name}?"),
+                "if it is",
+            )
+            .await?
+        {
             file.confirmed.get_or_init(|| name.clone());
             return Ok(None);
         }
-        Ok(Some(format!("{path} is not changed: it may not be the file of the stack {name}.")))
+        Ok(Some(format!(
+            "{path} is not changed: it may not be the file of the stack {name}."
+        )))
     }
 }

@@ -167,22 +167,35 @@ pub(super) struct Receipt<'a> {
 }
 
 impl<'a> Receipt<'a> {
-    pub(super) fn begin(receipts: &Path, begun: ReceiptHeader, system: &'a dyn System) -> Result<Self> {
+    pub(super) fn begin(
+        receipts: &Path,
+        begun: ReceiptHeader,
+        system: &'a dyn System,
+    ) -> Result<Self> {
         let check = begun.check.rsplit('/').next().unwrap_or_default();
         let stem = format!("{}-{check}", begun.at.strftime("%Y%m%dT%H%M%SZ"));
-        let ids = std::iter::once(stem.clone()).chain((2..100).map(|number| format!("{stem}-{number}")));
+        let ids =
+            std::iter::once(stem.clone()).chain((2..100).map(|number| format!("{stem}-{number}")));
         for id in ids {
             let directory = receipts.join(&id);
             if !system.create_directory(&directory)? {
                 continue;
             }
-            let mut receipt = Self { id, directory, text: Vec::new(), system };
+            let mut receipt = Self {
+                id,
+                directory,
+                text: Vec::new(),
+                system,
+            };
             let line = receipt.line(&Event::Begun(Box::new(begun)))?;
             system.create(&receipt.directory.join(JOURNAL), &line)?;
             receipt.text = line;
             return Ok(receipt);
         }
-        Err(FixError::Failed(format!("{} has too many receipts of this second", receipts.display())))
+        Err(FixError::Failed(format!(
+            "{} has too many receipts of this second",
+            receipts.display()
+        )))
     }
 
     /// The receipt of an earlier fix. A last line that an interruption cut off is removed: its event never happened.
@@ -190,19 +203,28 @@ impl<'a> Receipt<'a> {
         let directory = receipts.join(id);
         let path = directory.join(JOURNAL);
         let mut text = system.read(&path)?.unwrap_or_default();
-        let whole = text.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+        let whole = text
+            .iter()
+            .rposition(|byte| *byte == b'\n')
+            .map_or(0, |at| at + 1);
         if whole < text.len() {
             text.truncate(whole);
             system.truncate(&path, whole as u64)?;
         }
-        Ok(Self { id: id.to_owned(), directory, text, system })
+        Ok(Self {
+            id: id.to_owned(),
+            directory,
+            text,
+            system,
+        })
     }
 
     fn line(&self, event: &Event) -> Result<Vec<u8>> {
         if unversioned::is_format_of(&self.text) {
             return unversioned::line(event);
         }
-        let json = serde_json::to_string(event).map_err(|error| FixError::Failed(error.to_string()))?;
+        let json =
+            serde_json::to_string(event).map_err(|error| FixError::Failed(error.to_string()))?;
         Ok(format!("{} {json}\n", checksum(&self.text, &json)).into_bytes())
     }
 
@@ -234,9 +256,14 @@ impl<'a> Receipt<'a> {
 
     /// What was recorded so far.
     pub(super) fn record(&self) -> Result<Record> {
-        parse(&self.id, &self.text).map_err(|damage| damaged(&self.directory, damage))?.ok_or_else(|| {
-            FixError::Failed(format!("the journal in {} has no record", self.directory.display()))
-        })
+        parse(&self.id, &self.text)
+            .map_err(|damage| damaged(&self.directory, damage))?
+            .ok_or_else(|| {
+                FixError::Failed(format!(
+                    "the journal in {} has no record",
+                    self.directory.display()
+                ))
+            })
     }
 }
 
@@ -254,7 +281,10 @@ fn damaged(directory: &Path, damage: String) -> FixError {
 }
 
 /// The receipts with their ids, oldest first; an error for each that is damaged.
-pub(super) fn records(receipts: &Path, system: &dyn System) -> Result<Vec<(String, Result<Record>)>> {
+pub(super) fn records(
+    receipts: &Path,
+    system: &dyn System,
+) -> Result<Vec<(String, Result<Record>)>> {
     let mut all = Vec::new();
     for id in system.list(receipts)? {
         let directory = receipts.join(&id);
@@ -282,12 +312,15 @@ fn parse(id: &str, text: &[u8]) -> std::result::Result<Option<Record>, String> {
         let line = &text[begin..begin + length];
         let at = |what: &str| format!("line {number}: {what}");
         let line = std::str::from_utf8(line).map_err(|_| at("it is not UTF-8"))?;
-        let (sum, json) = line.split_once(' ').ok_or_else(|| at("there is no checksum"))?;
+        let (sum, json) = line
+            .split_once(' ')
+            .ok_or_else(|| at("there is no checksum"))?;
         if sum != checksum(&text[..begin], json) {
             return Err(at("the checksum does not match"));
         }
         let event = serde_json::from_str(json);
-        let event = event.map_err(|error| at(&format!("the record is unknown or newer: {error}")))?;
+        let event =
+            event.map_err(|error| at(&format!("the record is unknown or newer: {error}")))?;
         apply(event, id, &mut record).map_err(|why| at(&why))?;
         begin += length + 1;
     }
@@ -302,7 +335,10 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
     match (event, record) {
         (Event::Begun(begun), record @ None) => {
             if begun.format != FORMAT {
-                return Err(format!("format {} is not supported, only {FORMAT}", begun.format));
+                return Err(format!(
+                    "format {} is not supported, only {FORMAT}",
+                    begun.format
+                ));
             }
             let identity = begun.identity.clone();
             *record = Some(Record {
@@ -314,15 +350,28 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
                 identity,
             });
         }
-        (Event::Begun(_), Some(_)) | (_, None) => return Err("the order of the records is wrong".into()),
+        (Event::Begun(_), Some(_)) | (_, None) => {
+            return Err("the order of the records is wrong".into());
+        }
         (Event::Applying { operation }, Some(record)) => {
-            record.steps.push(RecordedStep { operation: *operation, state: StepState::Begun });
+            record.steps.push(RecordedStep {
+                operation: *operation,
+                state: StepState::Begun,
+            });
         }
         (Event::Applied, Some(record)) => {
-            record.steps.last_mut().ok_or("no operation was begun")?.state = StepState::Applied;
+            record
+                .steps
+                .last_mut()
+                .ok_or("no operation was begun")?
+                .state = StepState::Applied;
         }
         (Event::Failed { .. }, Some(record)) => {
-            record.steps.last_mut().ok_or("no operation was begun")?.state = StepState::Failed;
+            record
+                .steps
+                .last_mut()
+                .ok_or("no operation was begun")?
+                .state = StepState::Failed;
         }
         (Event::CutOff, Some(record)) => {
             let shown = &mut record.begun.shown;
@@ -330,7 +379,11 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
         }
         (Event::Undoing, Some(record)) => (record.outcome, record.is_undo) = (None, true),
         (Event::Reverted { index }, Some(record)) => {
-            record.steps.get_mut(index).ok_or("no such operation")?.state = StepState::Reverted;
+            record
+                .steps
+                .get_mut(index)
+                .ok_or("no such operation")?
+                .state = StepState::Reverted;
         }
         (Event::Closed { outcome, identity }, Some(record)) => {
             (record.outcome, record.identity) = (Some(outcome), identity);
@@ -382,10 +435,16 @@ mod tests {
 
     #[test]
     fn one_changed_letter_is_an_error_and_not_an_empty_receipt() {
-        let closed = Event::Closed { outcome: Outcome::Fixed, identity: Some(Identity::default()) };
+        let closed = Event::Closed {
+            outcome: Outcome::Fixed,
+            identity: Some(Identity::default()),
+        };
         let closed = serde_json::to_string(&closed).unwrap();
         let good = journal(&[BEGUN, &closed]);
-        assert_eq!(parse("x", &good).unwrap().unwrap().outcome, Some(Outcome::Fixed));
+        assert_eq!(
+            parse("x", &good).unwrap().unwrap().outcome,
+            Some(Outcome::Fixed)
+        );
         for at in 0..good.len() {
             let mut bad = good.clone();
             bad[at] ^= 1;
@@ -402,14 +461,33 @@ mod tests {
     fn a_fix_that_was_cut_off_from_its_stack_file_lasts_only_until_the_next_deploy() {
         let shown = r#""shown":{"changes":[],"expiries":[],"expiries_if_cut_off":[{"until":"deploy","advice":"add it","lines":[]}]}"#;
         let begun = BEGUN.replacen('{', &format!("{{{shown},"), 1);
-        let expiries =
-            |events: &[&str]| parse("x", &journal(events)).unwrap().unwrap().begun.shown.expiries.len();
-        assert_eq!((expiries(&[&begun]), expiries(&[&begun, r#"{"event":"cut-off"}"#])), (0, 1));
+        let expiries = |events: &[&str]| {
+            parse("x", &journal(events))
+                .unwrap()
+                .unwrap()
+                .begun
+                .shown
+                .expiries
+                .len()
+        };
+        assert_eq!(
+            (
+                expiries(&[&begun]),
+                expiries(&[&begun, r#"{"event":"cut-off"}"#])
+            ),
+            (0, 1)
+        );
     }
 
     #[test]
     fn a_newer_or_unknown_record_is_an_error() {
-        assert!(parse("x", &journal(&[&BEGUN.replace("\"format\":1", "\"format\":2")])).is_err());
+        assert!(
+            parse(
+                "x",
+                &journal(&[&BEGUN.replace("\"format\":1", "\"format\":2")])
+            )
+            .is_err()
+        );
         assert!(parse("x", &journal(&[BEGUN, r#"{"event":"teleported"}"#])).is_err());
     }
 

@@ -10,12 +10,24 @@ use swarm_facts::Timestamp;
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 enum Line {
-    Begun { at: Timestamp, check: String, subject: String, title: String, tool: String },
+    Begun {
+        at: Timestamp,
+        check: String,
+        subject: String,
+        title: String,
+        tool: String,
+    },
     Acting(Unversioned),
     Acted,
-    Failed { why: String },
-    Undone { act: usize },
-    Closed { outcome: Ending },
+    Failed {
+        why: String,
+    },
+    Undone {
+        act: usize,
+    },
+    Closed {
+        outcome: Ending,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -35,7 +47,9 @@ pub(super) fn is_format_of(text: &[u8]) -> bool {
 /// What a journal records; none where nothing was begun before an interruption.
 pub(super) fn parse(id: &str, text: &[u8]) -> std::result::Result<Option<Record>, String> {
     let mut record = None;
-    let lines = text.split_inclusive(|byte| *byte == b'\n').map_while(|line| line.strip_suffix(b"\n"));
+    let lines = text
+        .split_inclusive(|byte| *byte == b'\n')
+        .map_while(|line| line.strip_suffix(b"\n"));
     for (line, number) in lines.zip(1..) {
         // A power failure leaves zeros in place of what was not written.
         let written = line.split(|byte| *byte == 0).next().unwrap_or_default();
@@ -54,8 +68,14 @@ pub(super) fn parse(id: &str, text: &[u8]) -> std::result::Result<Option<Record>
 pub(super) fn line(event: &Event) -> Result<Vec<u8>> {
     let line = match event {
         Event::Reverted { index } => Line::Undone { act: *index },
-        Event::Closed { outcome, .. } => Line::Closed { outcome: (*outcome).into() },
-        _ => return Err(FixError::Failed("a receipt of an older format takes no further operation".into())),
+        Event::Closed { outcome, .. } => Line::Closed {
+            outcome: (*outcome).into(),
+        },
+        _ => {
+            return Err(FixError::Failed(
+                "a receipt of an older format takes no further operation".into(),
+            ));
+        }
     };
     let json = serde_json::to_string(&line).map_err(|error| FixError::Failed(error.to_string()))?;
     Ok(format!("{json}\n").into_bytes())
@@ -64,7 +84,13 @@ pub(super) fn line(event: &Event) -> Result<Vec<u8>> {
 impl From<Line> for Event {
     fn from(line: Line) -> Self {
         match line {
-            Line::Begun { at, check, subject, title, tool } => Self::Begun(Box::new(ReceiptHeader {
+            Line::Begun {
+                at,
+                check,
+                subject,
+                title,
+                tool,
+            } => Self::Begun(Box::new(ReceiptHeader {
                 format: super::FORMAT,
                 at,
                 check: swarm_checks::renamed(&check).map_or(check, str::to_owned),
@@ -76,13 +102,16 @@ impl From<Line> for Event {
                 identity: None,
                 shown: super::Shown::default(),
             })),
-            Line::Acting(operation) => {
-                Self::Applying { operation: Box::new(Operation::Unversioned(operation)) }
-            }
+            Line::Acting(operation) => Self::Applying {
+                operation: Box::new(Operation::Unversioned(operation)),
+            },
             Line::Acted => Self::Applied,
             Line::Failed { why } => Self::Failed { why },
             Line::Undone { act } => Self::Reverted { index: act },
-            Line::Closed { outcome } => Self::Closed { outcome: outcome.into(), identity: None },
+            Line::Closed { outcome } => Self::Closed {
+                outcome: outcome.into(),
+                identity: None,
+            },
         }
     }
 }
@@ -116,18 +145,26 @@ mod tests {
     use super::line;
 
     const BEGUN: &str = r#"{"event":"begun","at":"2026-01-01T00:00:00Z","check":"swarm/locked","subject":"n","title":"t","tool":"0.1.0"}"#;
-    const ACTING: &str =
-        r#"{"event":"acting","text":"set a.b to 1","undo":{"kind":"sysctl","key":"a.b","before":"0"}}"#;
+    const ACTING: &str = r#"{"event":"acting","text":"set a.b to 1","undo":{"kind":"sysctl","key":"a.b","before":"0"}}"#;
 
     #[test]
     fn a_line_that_was_cut_off_never_happened_wherever_it_stands() {
         for torn in ["", "{\"event\":\"act", "{\"event\":\"act\0\0\0"] {
             let mut text = format!("{BEGUN}\n{ACTING}\n{torn}\n").into_bytes();
             let record = parse("x", &text).unwrap().unwrap();
-            assert_eq!((record.outcome, record.steps[0].state), (None, StepState::Begun));
+            assert_eq!(
+                (record.outcome, record.steps[0].state),
+                (None, StepState::Begun)
+            );
             assert_eq!(record.begun.check, "swarm/autolock-locked");
             text.extend(line(&Event::Reverted { index: 0 }).unwrap());
-            text.extend(line(&Event::Closed { outcome: Outcome::RolledBack, identity: None }).unwrap());
+            text.extend(
+                line(&Event::Closed {
+                    outcome: Outcome::RolledBack,
+                    identity: None,
+                })
+                .unwrap(),
+            );
             let record = parse("x", &text).unwrap().unwrap();
             assert_eq!(
                 (record.outcome, record.steps[0].state),

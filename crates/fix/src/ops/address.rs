@@ -29,14 +29,22 @@ pub(crate) struct AddressAdd {
     pub(super) as_source: bool,
 }
 
-pub(super) async fn plan(planned: &mut Planned, add: AddressAdd, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn plan(
+    planned: &mut Planned,
+    add: AddressAdd,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let addr = add.addr;
     let unusable = match addr {
         IpAddr::V4(addr) => addr.is_link_local() || addr.is_loopback() || addr.is_unspecified(),
-        IpAddr::V6(addr) => addr.is_unicast_link_local() || addr.is_loopback() || addr.is_unspecified(),
+        IpAddr::V6(addr) => {
+            addr.is_unicast_link_local() || addr.is_loopback() || addr.is_unspecified()
+        }
     };
     if unusable {
-        return Err(FixError::Refused(format!("{addr} is not an address that other nodes can use")));
+        return Err(FixError::Refused(format!(
+            "{addr} is not an address that other nodes can use"
+        )));
     }
     if context.system.holds(addr) {
         return Ok(());
@@ -52,22 +60,35 @@ pub(super) async fn plan(planned: &mut Planned, add: AddressAdd, context: &FixCo
 }
 
 async fn is_taken(addr: IpAddr, context: &FixContext<'_>) -> bool {
-    match context.system.connect(SocketAddr::from((addr, PORT)), PROBE_TIMEOUT).await {
+    match context
+        .system
+        .connect(SocketAddr::from((addr, PORT)), PROBE_TIMEOUT)
+        .await
+    {
         Ok(()) => return true,
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => return true,
         Err(_) => {}
     }
     // A host whose firewall drops everything still answers ARP.
     let neighbour = context.system.neighbour(addr);
-    neighbour
-        .is_ok_and(|entry| entry.is_some_and(|entry| !entry.failed && entry.confirmed < PROBE_TIMEOUT * 2))
+    neighbour.is_ok_and(|entry| {
+        entry.is_some_and(|entry| !entry.failed && entry.confirmed < PROBE_TIMEOUT * 2)
+    })
 }
 
 impl AddressAdd {
     fn expiry(&self) -> Expiry {
-        let Self { device, addr, prefix, as_source } = self;
-        let order =
-            if *as_source { ", before its other addresses, so that packets leave from it" } else { "" };
+        let Self {
+            device,
+            addr,
+            prefix,
+            as_source,
+        } = self;
+        let order = if *as_source {
+            ", before its other addresses, so that packets leave from it"
+        } else {
+            ""
+        };
         let lines = vec![
             format!("netplan, under addresses of {device}:  - {addr}/{prefix}"),
             format!("systemd-networkd, under [Network]:  Address={addr}/{prefix}"),
@@ -79,18 +100,31 @@ impl AddressAdd {
     }
 
     fn commands(&self) -> Vec<Vec<String>> {
-        add_address(&self.device, Address { addr: self.addr, prefix: self.prefix }, self.as_source)
+        add_address(
+            &self.device,
+            Address {
+                addr: self.addr,
+                prefix: self.prefix,
+            },
+            self.as_source,
+        )
     }
 
     fn removal(&self) -> Vec<String> {
         let addr = format!("{}/{}", self.addr, self.prefix);
-        ["ip", "addr", "del", &addr, "dev", &self.device].map(str::to_owned).to_vec()
+        ["ip", "addr", "del", &addr, "dev", &self.device]
+            .map(str::to_owned)
+            .to_vec()
     }
 }
 
 impl Change for AddressAdd {
     fn describe(&self) -> String {
-        self.commands().iter().map(|argv| argv.join(" ")).collect::<Vec<_>>().join(" && ")
+        self.commands()
+            .iter()
+            .map(|argv| argv.join(" "))
+            .collect::<Vec<_>>()
+            .join(" && ")
     }
 
     fn describe_revert(&self) -> String {
@@ -106,7 +140,9 @@ impl Change for AddressAdd {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        self.commands().iter().try_for_each(|argv| context.system.run(argv, COMMAND_TIMEOUT).map(drop))
+        self.commands()
+            .iter()
+            .try_for_each(|argv| context.system.run(argv, COMMAND_TIMEOUT).map(drop))
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {

@@ -28,7 +28,10 @@ struct Advice {
 
 impl From<String> for Advice {
     fn from(text: String) -> Self {
-        Self { text, commands: Vec::new() }
+        Self {
+            text,
+            commands: Vec::new(),
+        }
     }
 }
 
@@ -46,18 +49,27 @@ pub(crate) async fn show_aftermath(
                 console.lines(&advice.commands);
             }
         }
-        Err(error) => console.say(MessageKind::Bad, &format!("The next steps are not known: {error}")),
+        Err(error) => console.say(
+            MessageKind::Bad,
+            &format!("The next steps are not known: {error}"),
+        ),
     }
 }
 
 async fn aftermath(record: &Record, saved: &Path, context: &FixContext<'_>) -> Result<Vec<Advice>> {
-    let last = record.steps.last().filter(|step| step.state != StepState::Reverted);
+    let last = record
+        .steps
+        .last()
+        .filter(|step| step.state != StepState::Reverted);
     match last.map(|step| &step.operation) {
         Some(Operation::Revive(revive)) => other_nodes(revive.moved, context).await,
         Some(Operation::NewCluster(_)) => {
             let mut all = other_nodes(false, context).await?;
             let way_back = write_way_back(saved, context).await;
-            all.push(way_back.unwrap_or_else(|error| format!("{WAY_BACK} was not written: {error}").into()));
+            all.push(
+                way_back
+                    .unwrap_or_else(|error| format!("{WAY_BACK} was not written: {error}").into()),
+            );
             Ok(all)
         }
         _ => Ok(Vec::new()),
@@ -66,14 +78,24 @@ async fn aftermath(record: &Record, saved: &Path, context: &FixContext<'_>) -> R
 
 /// `moved` is whether the manager has an address that the other nodes do not know.
 async fn other_nodes(moved: bool, context: &FixContext<'_>) -> Result<Vec<Advice>> {
-    let (info, nodes, here) = (context.get("/info").await?, context.get("/nodes").await?, &context.here);
+    let (info, nodes, here) = (
+        context.get("/info").await?,
+        context.get("/nodes").await?,
+        &context.here,
+    );
     let services = count(items(&context.get("/services").await?).count(), "service");
     let own = items(&nodes).find(|node| node["ID"] == info["Swarm"]["NodeID"]);
-    let raft = own.map(|node| text(&node["ManagerStatus"]["Addr"])).unwrap_or_default();
+    let raft = own
+        .map(|node| text(&node["ManagerStatus"]["Addr"]))
+        .unwrap_or_default();
     let advertised = text(&info["Swarm"]["NodeAddr"]);
-    let mut all =
-        vec![format!("The new cluster is led by {here} at {advertised} and has {services}.").into()];
-    if !raft.parse::<SocketAddr>().is_ok_and(|addr| context.system.holds(addr.ip())) {
+    let mut all = vec![
+        format!("The new cluster is led by {here} at {advertised} and has {services}.").into(),
+    ];
+    if !raft
+        .parse::<SocketAddr>()
+        .is_ok_and(|addr| context.system.holds(addr.ip()))
+    {
         all.push(Advice::from(format!(
             "The other nodes connect to this manager at {raft}. Unless that address leads to this host, add it before you \
              start another node: without it, workers have no overlay network and a second manager breaks the quorum."
@@ -85,7 +107,9 @@ async fn other_nodes(moved: bool, context: &FixContext<'_>) -> Result<Vec<Advice
     if moved {
         all.extend(after_move(&managers, &workers, raft, here));
     } else {
-        all.extend((!workers.is_empty()).then(|| "Workers reconnect by themselves.".to_owned().into()));
+        all.extend(
+            (!workers.is_empty()).then(|| "Workers reconnect by themselves.".to_owned().into()),
+        );
         all.extend(returning(&managers, here));
     }
     Ok(all)
@@ -96,7 +120,10 @@ fn hostname(node: &Value) -> &str {
 }
 
 fn remove_entry(node: &Value, here: &NodeName) -> String {
-    format!("on {here}: docker node rm --force {}", shell_quote(text(&node["ID"])))
+    format!(
+        "on {here}: docker node rm --force {}",
+        shell_quote(text(&node["ID"]))
+    )
 }
 
 /// For former managers that know the address of the new leader.
@@ -145,13 +172,22 @@ fn after_move(managers: &[&Value], workers: &[&Value], addr: &str, here: &NodeNa
         ];
         let labels = node["Spec"]["Labels"].as_object().into_iter().flatten();
         let flags: Vec<String> = labels
-            .map(|(key, value)| format!("--label-add {}", shell_quote(&format!("{key}={}", text(value)))))
+            .map(|(key, value)| {
+                format!(
+                    "--label-add {}",
+                    shell_quote(&format!("{key}={}", text(value)))
+                )
+            })
             .collect();
         if !flags.is_empty() {
-            commands.push(format!("on {here}: docker node update {} {name}", flags.join(" ")));
+            commands.push(format!(
+                "on {here}: docker node update {} {name}",
+                flags.join(" ")
+            ));
         }
-        let text =
-            format!("The {role} {name} does not know the new address, so it has to leave and join again:");
+        let text = format!(
+            "The {role} {name} does not know the new address, so it has to leave and join again:"
+        );
         all.push(Advice { text, commands });
     }
     all
@@ -160,9 +196,15 @@ fn after_move(managers: &[&Value], workers: &[&Value], addr: &str, here: &NodeNa
 /// Writes the script that replaces the swarm state with its copy, and says where it is.
 async fn write_way_back(saved: &Path, context: &FixContext<'_>) -> Result<Advice> {
     let quoted = |path: &Path| shell_quote(&path.to_string_lossy());
-    let (place, copy) = (quoted(&swarm_state(&context.get("/info").await?)), quoted(&saved.join(COPY)));
+    let (place, copy) = (
+        quoted(&swarm_state(&context.get("/info").await?)),
+        quoted(&saved.join(COPY)),
+    );
     let command = |action| engine::argv(action, context).map(|argv| argv.join(" "));
-    let (stop, start) = (command(engine::Action::Stop)?, command(engine::Action::Start)?);
+    let (stop, start) = (
+        command(engine::Action::Stop)?,
+        command(engine::Action::Start)?,
+    );
     // The folder itself stays, because it may be a mount point.
     let script = format!(
         "#!/bin/sh\n# Puts back the swarm state from before --force-new-cluster. Do not run it once another manager has joined.\n\
@@ -174,7 +216,10 @@ async fn write_way_back(saved: &Path, context: &FixContext<'_>) -> Result<Advice
         context.system.create(&path, script.as_bytes())?;
     }
     let text = "Until another manager joins, this script can put the old state back:".to_owned();
-    Ok(Advice { text, commands: vec![quoted(&path)] })
+    Ok(Advice {
+        text,
+        commands: vec![quoted(&path)],
+    })
 }
 
 #[cfg(test)]
@@ -191,7 +236,10 @@ mod tests {
         let spec = json!({"Role": "manager", "Availability": "drain", "Labels": {"disk": "ssd"}});
         let node = json!({"ID": "id2", "Description": {"Hostname": "node2"}, "Spec": spec});
         let here = "node1".into();
-        assert_eq!(commands(returning(&[&node], &here)), ["on node1: docker node rm --force id2"]);
+        assert_eq!(
+            commands(returning(&[&node], &here)),
+            ["on node1: docker node rm --force id2"]
+        );
         assert_eq!(
             commands(after_move(&[&node], &[], "192.0.2.9:2377", &here)),
             [

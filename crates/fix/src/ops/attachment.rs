@@ -26,13 +26,24 @@ pub(super) async fn plan(
     context: &FixContext<'_>,
 ) -> Result<()> {
     let id = text(&inspect(name, context).await?["Id"]).to_owned();
-    let attachment = Attachment { id, name: name.to_owned(), network: network.to_owned() };
+    let attachment = Attachment {
+        id,
+        name: name.to_owned(),
+        network: network.to_owned(),
+    };
     if attachment.is_applied(context).await? {
-        return Err(FixError::Refused(format!("the container {name} is already on {network}")));
+        return Err(FixError::Refused(format!(
+            "the container {name} is already on {network}"
+        )));
     }
-    let advice =
-        format!("add the network {network} to the file or command that creates the container {name}");
-    planned.expiries.push(Expiry { until: Until::Deploy, advice, lines: Vec::new() });
+    let advice = format!(
+        "add the network {network} to the file or command that creates the container {name}"
+    );
+    planned.expiries.push(Expiry {
+        until: Until::Deploy,
+        advice,
+        lines: Vec::new(),
+    });
     planned.push(Operation::Attachment(attachment));
     Ok(())
 }
@@ -40,7 +51,9 @@ pub(super) async fn plan(
 impl Attachment {
     async fn request(&self, verb: &str, context: &FixContext<'_>) -> Result<()> {
         let path = format!("/networks/{}/{verb}", path_segment(&self.network)?);
-        context.change(Method::POST, &path, &json!({"Container": self.id})).await
+        context
+            .change(Method::POST, &path, &json!({"Container": self.id}))
+            .await
     }
 }
 
@@ -50,7 +63,10 @@ impl Change for Attachment {
     }
 
     fn describe_revert(&self) -> String {
-        format!("disconnect the container {} from {}", self.name, self.network)
+        format!(
+            "disconnect the container {} from {}",
+            self.name, self.network
+        )
     }
 
     fn level(&self) -> Level {
@@ -70,10 +86,17 @@ impl Change for Attachment {
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(inspect(&self.id, context).await?["NetworkSettings"]["Networks"][&self.network].is_object())
+        Ok(
+            inspect(&self.id, context).await?["NetworkSettings"]["Networks"][&self.network]
+                .is_object(),
+        )
     }
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if self.is_applied(context).await? { self.request("disconnect", context).await } else { Ok(()) }
+        if self.is_applied(context).await? {
+            self.request("disconnect", context).await
+        } else {
+            Ok(())
+        }
     }
 }

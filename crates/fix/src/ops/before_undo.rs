@@ -36,7 +36,9 @@ pub(crate) fn undo_notes(operations: &[&Operation]) -> Vec<String> {
     let mut notes = Vec::new();
     for operation in operations {
         let note = match operation {
-            Operation::Service(edit) => service::side_effects(&edit.name, edit.job, "revert this undo"),
+            Operation::Service(edit) => {
+                service::side_effects(&edit.name, edit.job, "revert this undo")
+            }
             Operation::MeshPorts(ports) => ports.side_effects(),
             _ => continue,
         };

@@ -22,8 +22,15 @@ pub(crate) struct ProfileAddress {
 }
 
 /// Returns false if the owner of the interface is not clear.
-pub(super) fn plan(planned: &mut Planned, address: &AddressAdd, context: &FixContext<'_>) -> Result<bool> {
-    match (network_file(&address.device, context), profile(&address.device, context)) {
+pub(super) fn plan(
+    planned: &mut Planned,
+    address: &AddressAdd,
+    context: &FixContext<'_>,
+) -> Result<bool> {
+    match (
+        network_file(&address.device, context),
+        profile(&address.device, context),
+    ) {
         (Some(name), None) => {
             let folder = Path::new("/etc/systemd/network").join(format!("{name}.d"));
             folder::create(planned, &folder, context);
@@ -31,7 +38,10 @@ pub(super) fn plan(planned: &mut Planned, address: &AddressAdd, context: &FixCon
             file::edit(planned, &path, context, |_| Ok(drop_in(address)))?;
         }
         (None, Some(uuid)) => {
-            let change = ProfileAddress { uuid, address: address.clone() };
+            let change = ProfileAddress {
+                uuid,
+                address: address.clone(),
+            };
             if !change.is_saved(context)? {
                 planned.push(Operation::ProfileAddress(change));
             }
@@ -42,13 +52,28 @@ pub(super) fn plan(planned: &mut Planned, address: &AddressAdd, context: &FixCon
 }
 
 fn run(words: &[&str], context: &FixContext<'_>) -> Result<String> {
-    context.system.run(&Vec::from_iter(words.iter().map(|word| (*word).to_owned())), COMMAND_TIMEOUT)
+    context.system.run(
+        &Vec::from_iter(words.iter().map(|word| (*word).to_owned())),
+        COMMAND_TIMEOUT,
+    )
 }
 
 /// The name of the file by which networkd configures this interface, and no other. netplan generates such files too.
 fn network_file(device: &str, context: &FixContext<'_>) -> Option<String> {
-    let status =
-        |what| run(&["networkctl", "status", "--no-pager", "--full", "--lines=0", what], context).ok();
+    let status = |what| {
+        run(
+            &[
+                "networkctl",
+                "status",
+                "--no-pager",
+                "--full",
+                "--lines=0",
+                what,
+            ],
+            context,
+        )
+        .ok()
+    };
     let files = |text: String| -> Vec<String> {
         text.lines()
             .filter_map(|line| line.trim().strip_prefix("Network File: /"))
@@ -56,22 +81,42 @@ fn network_file(device: &str, context: &FixContext<'_>) -> Option<String> {
             .collect()
     };
     let own = files(status(device)?).pop()?;
-    let users = files(status("--all")?).iter().filter(|other| **other == own).count();
+    let users = files(status("--all")?)
+        .iter()
+        .filter(|other| **other == own)
+        .count();
     (users == 1).then(|| own.rsplit('/').next().map(str::to_owned))?
 }
 
 /// The UUID of the active profile, if that is saved and starts at boot.
 fn profile(device: &str, context: &FixContext<'_>) -> Option<String> {
     let fields = "DEVICE,AUTOCONNECT,UUID,FILENAME";
-    let active = run(&["nmcli", "--get-values", fields, "connection", "show", "--active"], context).ok()?;
-    let (uuid, file) =
-        active.lines().find_map(|line| line.strip_prefix(&format!("{device}:yes:")))?.split_once(':')?;
+    let active = run(
+        &[
+            "nmcli",
+            "--get-values",
+            fields,
+            "connection",
+            "show",
+            "--active",
+        ],
+        context,
+    )
+    .ok()?;
+    let (uuid, file) = active
+        .lines()
+        .find_map(|line| line.strip_prefix(&format!("{device}:yes:")))?
+        .split_once(':')?;
     file.starts_with("/etc/").then(|| uuid.to_owned())
 }
 
 /// The routes that make it the source of packets: both halves of its subnet, which win over the whole one in any order.
 fn source_routes(address: &AddressAdd) -> Vec<String> {
-    let network = Address { addr: address.addr, prefix: address.prefix }.network();
+    let network = Address {
+        addr: address.addr,
+        prefix: address.prefix,
+    }
+    .network();
     if !address.as_source {
         return Vec::new();
     }
@@ -79,42 +124,72 @@ fn source_routes(address: &AddressAdd) -> Vec<String> {
         return Vec::new();
     };
     let (network, half) = (network.to_bits(), 1 << (31 - prefix));
-    [network, network + half].map(|start| format!("{}/{}", Ipv4Addr::from_bits(start), prefix + 1)).to_vec()
+    [network, network + half]
+        .map(|start| format!("{}/{}", Ipv4Addr::from_bits(start), prefix + 1))
+        .to_vec()
 }
 
 fn drop_in(address: &AddressAdd) -> String {
     let AddressAdd { addr, prefix, .. } = address;
     let route = |half| format!("[Route]\nDestination={half}\nPreferredSource={addr}\n");
     let routes: String = source_routes(address).into_iter().map(route).collect();
-    format!("# The swarm knows this node by this address.\n[Address]\nAddress={addr}/{prefix}\n{routes}")
+    format!(
+        "# The swarm knows this node by this address.\n[Address]\nAddress={addr}/{prefix}\n{routes}"
+    )
 }
 
 impl ProfileAddress {
     /// The name of the property, and the item in it.
     fn setting(&self) -> (&'static str, String) {
         let AddressAdd { addr, prefix, .. } = self.address;
-        (if addr.is_ipv4() { "ipv4.addresses" } else { "ipv6.addresses" }, format!("{addr}/{prefix}"))
+        (
+            if addr.is_ipv4() {
+                "ipv4.addresses"
+            } else {
+                "ipv6.addresses"
+            },
+            format!("{addr}/{prefix}"),
+        )
     }
 
     /// `sign` is `+` to add the address, and `-` to remove it.
     fn command(&self, sign: char) -> Vec<String> {
         let (property, item) = self.setting();
-        let mut argv = ["nmcli", "connection", "modify", &self.uuid].map(str::to_owned).to_vec();
+        let mut argv = ["nmcli", "connection", "modify", &self.uuid]
+            .map(str::to_owned)
+            .to_vec();
         argv.extend([format!("{sign}{property}"), item]);
         for half in source_routes(&self.address) {
-            argv.extend([format!("{sign}ipv4.routes"), format!("{half} src={}", self.address.addr)]);
+            argv.extend([
+                format!("{sign}ipv4.routes"),
+                format!("{half} src={}", self.address.addr),
+            ]);
         }
         argv
     }
 
     fn shown(&self, sign: char) -> String {
-        Vec::from_iter(self.command(sign).iter().map(|word| swarm_model::shell_quote(word))).join(" ")
+        Vec::from_iter(
+            self.command(sign)
+                .iter()
+                .map(|word| swarm_model::shell_quote(word)),
+        )
+        .join(" ")
     }
 
     fn is_saved(&self, context: &FixContext<'_>) -> Result<bool> {
         let (property, item) = self.setting();
         let saved = run(
-            &["nmcli", "--escape", "no", "--get-values", property, "connection", "show", &self.uuid],
+            &[
+                "nmcli",
+                "--escape",
+                "no",
+                "--get-values",
+                property,
+                "connection",
+                "show",
+                &self.uuid,
+            ],
             context,
         )?;
         Ok(saved.split(',').any(|one| one.trim() == item))
@@ -139,7 +214,10 @@ impl Change for ProfileAddress {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        context.system.run(&self.command('+'), COMMAND_TIMEOUT).map(drop)
+        context
+            .system
+            .run(&self.command('+'), COMMAND_TIMEOUT)
+            .map(drop)
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {

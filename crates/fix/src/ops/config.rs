@@ -35,22 +35,35 @@ pub(super) async fn plan(
     context: &FixContext<'_>,
 ) -> Result<()> {
     if find(new, context).await?.is_some() {
-        return Err(FixError::Refused(format!("a config named {new} exists already")));
+        return Err(FixError::Refused(format!(
+            "a config named {new} exists already"
+        )));
     }
-    let changed = || FixError::Changed { what: format!("the config {old}") };
+    let changed = || FixError::Changed {
+        what: format!("the config {old}"),
+    };
     let mut spec = find(old, context).await?.ok_or_else(changed)?["Spec"].take();
-    let content =
-        BASE64_STANDARD.decode(text(&spec["Data"])).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-    let before = content.ok_or_else(|| FixError::Refused(format!("the config {old} is not UTF-8")))?;
+    let content = BASE64_STANDARD
+        .decode(text(&spec["Data"]))
+        .ok()
+        .and_then(|bytes| String::from_utf8(bytes).ok());
+    let before =
+        content.ok_or_else(|| FixError::Refused(format!("the config {old} is not UTF-8")))?;
     let after = edit.apply(&before).ok_or_else(changed)?;
     (spec["Name"], spec["Data"]) = (new.into(), BASE64_STANDARD.encode(&after).into());
 
-    planned.other_diffs.extend(file::diff([old, new], [&before, &after], 0));
+    planned
+        .other_diffs
+        .extend(file::diff([old, new], [&before, &after], 0));
     let advice = format!(
         "change line {} in the source of the config {old}, and deploy it under a new name",
         edit.line
     );
-    planned.expiries.push(Expiry { until: Until::Deploy, advice, lines: Vec::new() });
+    planned.expiries.push(Expiry {
+        until: Until::Deploy,
+        advice,
+        lines: Vec::new(),
+    });
     let spec = Saved::new(Some(spec.to_string().into_bytes()));
     planned.push(Operation::Config(ConfigSwap {
         service: service.to_owned(),
@@ -62,7 +75,9 @@ pub(super) async fn plan(
 }
 
 async fn find(name: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
-    context.find(&format!("/configs/{}", path_segment(name)?)).await
+    context
+        .find(&format!("/configs/{}", path_segment(name)?))
+        .await
 }
 
 impl ConfigSwap {
@@ -80,10 +95,15 @@ impl ConfigSwap {
 }
 
 async fn swap(service: &Value, from: &str, to: &str, context: &FixContext<'_>) -> Result<()> {
-    let config =
-        find(to, context).await?.ok_or_else(|| FixError::Failed(format!("the config {to} is gone")))?;
+    let config = find(to, context)
+        .await?
+        .ok_or_else(|| FixError::Failed(format!("the config {to} is gone")))?;
     let mut spec = service["Spec"].clone();
-    let references = spec.pointer_mut(REFERENCES).and_then(Value::as_array_mut).into_iter().flatten();
+    let references = spec
+        .pointer_mut(REFERENCES)
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten();
     for reference in references.filter(|reference| reference["ConfigName"] == from) {
         (reference["ConfigName"], reference["ConfigID"]) = (to.into(), config["ID"].clone());
     }
@@ -96,7 +116,10 @@ impl Change for ConfigSwap {
     }
 
     fn describe_revert(&self) -> String {
-        format!("give {} the config {} again, and remove {}", self.service, self.old, self.new)
+        format!(
+            "give {} the config {} again, and remove {}",
+            self.service, self.old, self.new
+        )
     }
 
     fn level(&self) -> Level {
@@ -112,10 +135,18 @@ impl Change for ConfigSwap {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        let changed = || FixError::Changed { what: format!("service {}", self.service) };
-        let service = self.user_of(&self.old, context).await?.ok_or_else(changed)?;
-        let spec = serde_json::from_slice(self.spec.planned().unwrap_or_default()).unwrap_or_default();
-        context.change(Method::POST, "/configs/create", &spec).await?;
+        let changed = || FixError::Changed {
+            what: format!("service {}", self.service),
+        };
+        let service = self
+            .user_of(&self.old, context)
+            .await?
+            .ok_or_else(changed)?;
+        let spec =
+            serde_json::from_slice(self.spec.planned().unwrap_or_default()).unwrap_or_default();
+        context
+            .change(Method::POST, "/configs/create", &spec)
+            .await?;
         swap(&service, &self.old, &self.new, context).await?;
         rolled_out(&self.service, context).await
     }
@@ -134,7 +165,11 @@ impl Change for ConfigSwap {
         let is_own = |config: &Value| self.spec.is(Some(config["Spec"].to_string().as_bytes()));
         if find(&self.new, context).await?.as_ref().is_some_and(is_own) {
             context
-                .change(Method::DELETE, &format!("/configs/{}", path_segment(&self.new)?), &Value::Null)
+                .change(
+                    Method::DELETE,
+                    &format!("/configs/{}", path_segment(&self.new)?),
+                    &Value::Null,
+                )
                 .await?;
         }
         Ok(())

@@ -17,16 +17,25 @@ pub(crate) struct ContainerStart {
     name: String,
 }
 
-pub(super) async fn plan(planned: &mut Planned, name: &str, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn plan(
+    planned: &mut Planned,
+    name: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let container = inspect(name, context).await?;
     if container["State"]["Running"] == true {
-        return Err(FixError::Refused(format!("the container {name} runs already")));
+        return Err(FixError::Refused(format!(
+            "the container {name} runs already"
+        )));
     }
-    if !["always", "unless-stopped"].contains(&text(&container["HostConfig"]["RestartPolicy"]["Name"])) {
+    if !["always", "unless-stopped"]
+        .contains(&text(&container["HostConfig"]["RestartPolicy"]["Name"]))
+    {
         let command = format!("docker update --restart unless-stopped {name}");
-        planned
-            .expiries
-            .push(Expiry::at_reboot(format!("give the container {name} a restart policy"), vec![command]));
+        planned.expiries.push(Expiry::at_reboot(
+            format!("give the container {name} a restart policy"),
+            vec![command],
+        ));
     }
     planned.push(Operation::Container(ContainerStart {
         id: text(&container["Id"]).to_owned(),
@@ -36,13 +45,19 @@ pub(super) async fn plan(planned: &mut Planned, name: &str, context: &FixContext
 }
 
 pub(super) async fn inspect(name: &str, context: &FixContext<'_>) -> Result<Value> {
-    context.get(&format!("/containers/{}/json", path_segment(name)?)).await
+    context
+        .get(&format!("/containers/{}/json", path_segment(name)?))
+        .await
 }
 
 impl ContainerStart {
     async fn request(&self, verb: &str, context: &FixContext<'_>) -> Result<()> {
         context
-            .change(Method::POST, &format!("/containers/{}/{verb}", path_segment(&self.id)?), &Value::Null)
+            .change(
+                Method::POST,
+                &format!("/containers/{}/{verb}", path_segment(&self.id)?),
+                &Value::Null,
+            )
             .await
     }
 }
@@ -77,6 +92,10 @@ impl Change for ContainerStart {
     }
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if self.is_applied(context).await? { self.request("stop", context).await } else { Ok(()) }
+        if self.is_applied(context).await? {
+            self.request("stop", context).await
+        } else {
+            Ok(())
+        }
     }
 }

@@ -44,13 +44,21 @@ impl Validation {
     ) -> Result<()> {
         let old = context.system.read(path)?;
         // dockerd rejects a missing file that is named by a flag, and starts without one.
-        let before = if old.is_some() { validate(path, context)? } else { Verdict::Accepted };
+        let before = if old.is_some() {
+            validate(path, context)?
+        } else {
+            Verdict::Accepted
+        };
         if before == Verdict::Unavailable {
             return write();
         }
         let old: Value = serde_json::from_slice(&old.unwrap_or_default()).unwrap_or_default();
         // Each key alone: dockerd names only the first kind of error in a file.
-        for (key, value) in self.rejected_keys.iter().filter_map(|key| Some((key, old.get(key)?))) {
+        for (key, value) in self
+            .rejected_keys
+            .iter()
+            .filter_map(|key| Some((key, old.get(key)?)))
+        {
             if validate_alone(key, value, saved, context)? == Verdict::Accepted {
                 return Err(FixError::Refused(format!(
                     "dockerd --validate accepts \"{key}\", so the finding is wrong about it; {} is not changed",
@@ -60,8 +68,12 @@ impl Validation {
         }
         write()?;
         match validate(path, context)? {
-            Verdict::Rejected(message) if before == Verdict::Accepted || !self.rejected_keys.is_empty() => {
-                Err(FixError::Failed(format!("dockerd --validate rejects the changed file: {message}")))
+            Verdict::Rejected(message)
+                if before == Verdict::Accepted || !self.rejected_keys.is_empty() =>
+            {
+                Err(FixError::Failed(format!(
+                    "dockerd --validate rejects the changed file: {message}"
+                )))
             }
             // Another error of a file that was rejected before has a separate finding.
             _ => Ok(()),
@@ -69,22 +81,49 @@ impl Validation {
     }
 }
 
-fn validate_alone(key: &str, value: &Value, saved: &Path, context: &FixContext<'_>) -> Result<Verdict> {
+fn validate_alone(
+    key: &str,
+    value: &Value,
+    saved: &Path,
+    context: &FixContext<'_>,
+) -> Result<Verdict> {
     let path = saved.join(ONE_KEY);
-    context.system.create(&path, json!({ key: value }).to_string().as_bytes())?;
+    context
+        .system
+        .create(&path, json!({ key: value }).to_string().as_bytes())?;
     let verdict = validate(&path, context);
     context.system.remove_file(&path)?;
     verdict
 }
 
 fn validate(path: &Path, context: &FixContext<'_>) -> Result<Verdict> {
-    let argv = ["dockerd", "--validate", "--config-file", &path.to_string_lossy()].map(str::to_owned);
+    let argv = [
+        "dockerd",
+        "--validate",
+        "--config-file",
+        &path.to_string_lossy(),
+    ]
+    .map(str::to_owned);
     match context.system.run(&argv, VALIDATION_TIMEOUT) {
         Ok(_) => Ok(Verdict::Accepted),
-        Err(FixError::Command { failure: CommandFailure::Start(_), .. }) => Ok(Verdict::Unavailable),
-        Err(FixError::Command { failure: CommandFailure::Exit { status: Some(_), output }, .. }) => {
+        Err(FixError::Command {
+            failure: CommandFailure::Start(_),
+            ..
+        }) => Ok(Verdict::Unavailable),
+        Err(FixError::Command {
+            failure:
+                CommandFailure::Exit {
+                    status: Some(_),
+                    output,
+                },
+            ..
+        }) => {
             let is_too_old = output.contains("unknown flag: --validate");
-            Ok(if is_too_old { Verdict::Unavailable } else { Verdict::Rejected(output) })
+            Ok(if is_too_old {
+                Verdict::Unavailable
+            } else {
+                Verdict::Rejected(output)
+            })
         }
         Err(error) => Err(error),
     }

@@ -56,11 +56,12 @@ impl Action {
 pub(super) fn plan(planned: &mut Planned, action: Action, context: &FixContext<'_>) -> Result<()> {
     let runs = context.system.engine_pid().is_some();
     // A running engine needs no program to be reloaded, and none to stay started.
-    let argv = if runs && matches!(action, Action::Reload | Action::Start) || action == Action::Reload {
-        Vec::new()
-    } else {
-        argv(action, context)?
-    };
+    let argv =
+        if runs && matches!(action, Action::Reload | Action::Start) || action == Action::Reload {
+            Vec::new()
+        } else {
+            argv(action, context)?
+        };
     planned.push(Operation::Engine(EngineAction { action, argv }));
     Ok(())
 }
@@ -68,7 +69,10 @@ pub(super) fn plan(planned: &mut Planned, action: Action, context: &FixContext<'
 /// Plans to start dockerd after a planned stop.
 pub(super) fn plan_start_after_stop(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
     let argv = argv(Action::Start, context)?;
-    planned.push(Operation::Engine(EngineAction { action: Action::Start, argv }));
+    planned.push(Operation::Engine(EngineAction {
+        action: Action::Start,
+        argv,
+    }));
     Ok(())
 }
 
@@ -87,7 +91,9 @@ pub(super) fn argv(action: Action, context: &FixContext<'_>) -> Result<Vec<Strin
 pub(crate) async fn start(context: &FixContext<'_>) -> Result<()> {
     if context.system.engine_pid().is_none() {
         context.system.reset_start_limit();
-        context.system.run(&argv(Action::Start, context)?, COMMAND_TIMEOUT)?;
+        context
+            .system
+            .run(&argv(Action::Start, context)?, COMMAND_TIMEOUT)?;
     }
     answers(context).await
 }
@@ -95,14 +101,22 @@ pub(crate) async fn start(context: &FixContext<'_>) -> Result<()> {
 /// Restarts dockerd, and waits until it answers.
 pub(super) async fn restart(context: &FixContext<'_>) -> Result<()> {
     context.system.reset_start_limit();
-    context.system.run(&argv(Action::Restart, context)?, COMMAND_TIMEOUT)?;
+    context
+        .system
+        .run(&argv(Action::Restart, context)?, COMMAND_TIMEOUT)?;
     answers(context).await
 }
 
 /// Whether dockerd runs, or systemd may start it at any moment: at a connection to its socket, or after it has exited.
 fn may_run(context: &FixContext<'_>) -> bool {
     context.system.engine_pid().is_some()
-        || matches!(context.system.service_manager(), Some(ServiceManager::Systemd { has_socket: true, .. }))
+        || matches!(
+            context.system.service_manager(),
+            Some(ServiceManager::Systemd {
+                has_socket: true,
+                ..
+            })
+        )
 }
 
 /// Stops dockerd, so that it stays stopped.
@@ -110,18 +124,25 @@ pub(crate) fn stop(context: &FixContext<'_>) -> Result<()> {
     if !may_run(context) {
         return Ok(());
     }
-    context.system.run(&argv(Action::Stop, context)?, COMMAND_TIMEOUT).map(drop)
+    context
+        .system
+        .run(&argv(Action::Stop, context)?, COMMAND_TIMEOUT)
+        .map(drop)
 }
 
 async fn answers(context: &FixContext<'_>) -> Result<()> {
     let deadline = context.system.uptime() + START_TIMEOUT;
     let mut seen = false;
     loop {
-        let Err(error) = context.system.ping().await else { return Ok(()) };
+        let Err(error) = context.system.ping().await else {
+            return Ok(());
+        };
         let runs = context.system.engine_pid().is_some();
         // An engine that ran and is gone exited by itself.
         if context.system.uptime() >= deadline || (seen && !runs) {
-            return Err(FixError::Failed(format!("dockerd was started, but {error}")));
+            return Err(FixError::Failed(format!(
+                "dockerd was started, but {error}"
+            )));
         }
         seen |= runs;
         context.system.sleep(Duration::from_millis(200)).await;
@@ -142,7 +163,11 @@ impl Change for EngineAction {
     }
 
     fn level(&self) -> Level {
-        if self.action == Action::Reload { Level::Safe } else { Level::Disruptive }
+        if self.action == Action::Reload {
+            Level::Safe
+        } else {
+            Level::Disruptive
+        }
     }
 
     /// An engine that ran before runs afterwards. What it has read it keeps: the old configuration may be the one that
@@ -155,7 +180,11 @@ impl Change for EngineAction {
     }
 
     fn settles_within(&self) -> Duration {
-        Duration::from_secs(if self.action == Action::Reload { 15 } else { 90 })
+        Duration::from_secs(if self.action == Action::Reload {
+            15
+        } else {
+            90
+        })
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
@@ -169,11 +198,19 @@ impl Change for EngineAction {
                 if self.action != Action::Stop {
                     context.system.reset_start_limit();
                 }
-                let argv = if self.argv.is_empty() { &argv(self.action, context)? } else { &self.argv };
+                let argv = if self.argv.is_empty() {
+                    &argv(self.action, context)?
+                } else {
+                    &self.argv
+                };
                 context.system.run(argv, COMMAND_TIMEOUT)?;
             }
         }
-        if self.action == Action::Stop { Ok(()) } else { answers(context).await }
+        if self.action == Action::Stop {
+            Ok(())
+        } else {
+            answers(context).await
+        }
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {

@@ -32,12 +32,21 @@ pub(super) fn plan_edit(
     context: &FixContext<'_>,
 ) -> Result<()> {
     edit(planned, path, context, |text| {
-        json::edited(text, pointer, to)
-            .map_err(|reason| FixError::Protected { path: path.to_owned(), reason })
+        json::edited(text, pointer, to).map_err(|reason| FixError::Protected {
+            path: path.to_owned(),
+            reason,
+        })
     })?;
     if let Some(edit) = begun(planned, path) {
-        let key = if rejected { json::names(pointer).next() } else { None };
-        edit.validation.get_or_insert_default().rejected_keys.extend(key);
+        let key = if rejected {
+            json::names(pointer).next()
+        } else {
+            None
+        };
+        edit.validation
+            .get_or_insert_default()
+            .rejected_keys
+            .extend(key);
     }
     Ok(())
 }
@@ -49,10 +58,17 @@ pub(super) fn plan_repair(
     repairs: &[JsonRepair],
     context: &FixContext<'_>,
 ) -> Result<()> {
-    edit(planned, path, context, |text| match swarm_facts::repair_json(text) {
-        Some((repaired, found)) if found == *repairs => Ok(repaired),
-        _ => Err(FixError::Changed { what: path.display().to_string() }),
-    })?;
+    edit(
+        planned,
+        path,
+        context,
+        |text| match swarm_facts::repair_json(text) {
+            Some((repaired, found)) if found == *repairs => Ok(repaired),
+            _ => Err(FixError::Changed {
+                what: path.display().to_string(),
+            }),
+        },
+    )?;
     if let Some(edit) = begun(planned, path) {
         edit.validation.get_or_insert_default();
     }
@@ -61,10 +77,13 @@ pub(super) fn plan_repair(
 
 /// The change of a file that is planned already.
 fn begun<'a>(planned: &'a mut Planned, path: &Path) -> Option<&'a mut FileEdit> {
-    planned.operations.iter_mut().find_map(|operation| match operation {
-        Operation::File(edit) if edit.path == path => Some(edit),
-        _ => None,
-    })
+    planned
+        .operations
+        .iter_mut()
+        .find_map(|operation| match operation {
+            Operation::File(edit) if edit.path == path => Some(edit),
+            _ => None,
+        })
 }
 
 /// Plans a change of the text of a file, or adds to the one that is planned already.
@@ -88,7 +107,12 @@ pub(super) fn edit(
     let after = change(&text(before.as_deref())?)?.into_bytes();
     if before.as_ref() != Some(&after) {
         let (before, after) = (Saved::new(before), Saved::new(Some(after)));
-        let edit = FileEdit { path: path.to_owned(), before, after, validation: None };
+        let edit = FileEdit {
+            path: path.to_owned(),
+            before,
+            after,
+            validation: None,
+        };
         planned.push(Operation::File(edit));
     }
     Ok(())
@@ -103,7 +127,9 @@ pub(super) fn replace(
 ) -> Result<()> {
     let now = context.system.config(path)?;
     if !expected.is(now.as_deref()) {
-        return Err(FixError::Changed { what: path.display().to_string() });
+        return Err(FixError::Changed {
+            what: path.display().to_string(),
+        });
     }
     context.system.replace(path, now.as_deref(), content)
 }
@@ -130,8 +156,14 @@ impl Change for FileEdit {
     }
 
     async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        let write =
-            || replace(&self.path, &self.before, self.after.load(saved, context)?.as_deref(), context);
+        let write = || {
+            replace(
+                &self.path,
+                &self.before,
+                self.after.load(saved, context)?.as_deref(),
+                context,
+            )
+        };
         match &self.validation {
             Some(validation) => validation.around(write, &self.path, saved, context),
             None => write(),
@@ -143,10 +175,18 @@ impl Change for FileEdit {
     }
 
     async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if self.before.is(context.system.config(&self.path)?.as_deref()) {
+        if self
+            .before
+            .is(context.system.config(&self.path)?.as_deref())
+        {
             return Ok(());
         }
-        replace(&self.path, &self.after, self.before.load(saved, context)?.as_deref(), context)
+        replace(
+            &self.path,
+            &self.after,
+            self.before.load(saved, context)?.as_deref(),
+            context,
+        )
     }
 }
 
@@ -157,7 +197,9 @@ impl FileEdit {
         if self.after.is(content.as_deref()) || self.before.is(content.as_deref()) {
             return Ok(());
         }
-        Err(FixError::Changed { what: self.path.display().to_string() })
+        Err(FixError::Changed {
+            what: self.path.display().to_string(),
+        })
     }
 
     /// The changed lines, with so many unchanged ones around them.
@@ -173,13 +215,19 @@ impl FileEdit {
 pub(super) fn diff(names: [&str; 2], texts: [&str; 2], around: usize) -> Vec<String> {
     let [old, new] = texts.map(|text| text.lines().collect::<Vec<_>>());
     let mut diff = vec![format!("--- {}", names[0]), format!("+++ {}", names[1])];
-    let hunks =
-        similar::group_diff_ops(similar::capture_diff_slices(similar::Algorithm::Myers, &old, &new), around);
+    let hunks = similar::group_diff_ops(
+        similar::capture_diff_slices(similar::Algorithm::Myers, &old, &new),
+        around,
+    );
     for (at, hunk) in hunks.iter().enumerate() {
         diff.extend((at > 0).then(|| "@@".to_owned()));
         let changes = hunk.iter().flat_map(|op| op.iter_changes(&old, &new));
         diff.extend(changes.map(|change| {
-            format!("{}{}", change.tag(), swarm_redaction::redact(change.value()).replace('\t', "    "))
+            format!(
+                "{}{}",
+                change.tag(),
+                swarm_redaction::redact(change.value()).replace('\t', "    ")
+            )
         }));
     }
     diff

@@ -94,7 +94,10 @@ pub(super) fn plan(
             None => false,
         };
         if in_effect
-            && matches!(change, FirewallChange::IptablesDelete { .. } | FirewallChange::NftDelete { .. })
+            && matches!(
+                change,
+                FirewallChange::IptablesDelete { .. } | FirewallChange::NftDelete { .. }
+            )
         {
             let command = change.command();
             return Err(FixError::Refused(format!(
@@ -125,71 +128,148 @@ impl FirewallEdit {
         };
         let back = Inverse::Run(change.inverse().unwrap_or_default());
         let (applied, inverse, store) = match change {
-            FirewallChange::IptablesDelete { program, table, chain, rule, .. } => {
-                (Some(Query::EndsWithNo(exists(program, table, chain, rule))), back, None)
-            }
-            FirewallChange::IptablesInsert { program, table, chain, rule } => {
-                (Some(Query::Succeeds(exists(program, table, chain, rule))), back, None)
-            }
+            FirewallChange::IptablesDelete {
+                program,
+                table,
+                chain,
+                rule,
+                ..
+            } => (
+                Some(Query::EndsWithNo(exists(program, table, chain, rule))),
+                back,
+                None,
+            ),
+            FirewallChange::IptablesInsert {
+                program,
+                table,
+                chain,
+                rule,
+            } => (
+                Some(Query::Succeeds(exists(program, table, chain, rule))),
+                back,
+                None,
+            ),
             FirewallChange::NftDelete { chain, handle } => {
                 let rule = NftRule::with_handle(*handle, chain, context)?.ok_or_else(|| {
                     let command = change.command();
-                    FixError::Refused(format!("the rule no longer exists: `{command}` would have no effect"))
+                    FixError::Refused(format!(
+                        "the rule no longer exists: `{command}` would have no effect"
+                    ))
                 })?;
-                (Some(Query::Nft { rule: rule.clone(), listed: false }), Inverse::NftInsert(rule), None)
+                (
+                    Some(Query::Nft {
+                        rule: rule.clone(),
+                        listed: false,
+                    }),
+                    Inverse::NftInsert(rule),
+                    None,
+                )
             }
             FirewallChange::NftInsert { chain, rule, .. } => {
-                let rule = NftRule { chain: chain.clone(), rule: rule.join(" "), next: None };
-                (Some(Query::Nft { rule: rule.clone(), listed: true }), Inverse::NftDelete(rule), None)
+                let rule = NftRule {
+                    chain: chain.clone(),
+                    rule: rule.join(" "),
+                    next: None,
+                };
+                (
+                    Some(Query::Nft {
+                        rule: rule.clone(),
+                        listed: true,
+                    }),
+                    Inverse::NftDelete(rule),
+                    None,
+                )
             }
-            FirewallChange::FirewalldPort { zone, permanent, .. } => {
+            FirewallChange::FirewalldPort {
+                zone, permanent, ..
+            } => {
                 let query = Query::Succeeds(replaced("--add-port=", "--query-port="));
-                (Some(query), back, RuleStore::of_zone(*permanent, zone.as_deref(), context)?)
+                (
+                    Some(query),
+                    back,
+                    RuleStore::of_zone(*permanent, zone.as_deref(), context)?,
+                )
             }
-            FirewallChange::FirewalldRichRule { zone, permanent, .. } => {
-                let query = Query::EndsWithNo(replaced("--remove-rich-rule=", "--query-rich-rule="));
-                (Some(query), back, RuleStore::of_zone(*permanent, zone.as_deref(), context)?)
+            FirewallChange::FirewalldRichRule {
+                zone, permanent, ..
+            } => {
+                let query =
+                    Query::EndsWithNo(replaced("--remove-rich-rule=", "--query-rich-rule="));
+                (
+                    Some(query),
+                    back,
+                    RuleStore::of_zone(*permanent, zone.as_deref(), context)?,
+                )
             }
-            FirewallChange::FirewalldAccept { zone, permanent, .. } => {
+            FirewallChange::FirewalldAccept {
+                zone, permanent, ..
+            } => {
                 let query = Query::Succeeds(replaced("--add-rich-rule=", "--query-rich-rule="));
-                (Some(query), back, RuleStore::of_zone(*permanent, zone.as_deref(), context)?)
+                (
+                    Some(query),
+                    back,
+                    RuleStore::of_zone(*permanent, zone.as_deref(), context)?,
+                )
             }
-            FirewallChange::FirewalldInterface { zone, interface, permanent } => {
+            FirewallChange::FirewalldInterface {
+                zone,
+                interface,
+                permanent,
+            } => {
                 let query = Query::Succeeds(replaced("--change-interface=", "--query-interface="));
                 let back = zone_of(interface, *permanent, context).map_or(back, |before| {
                     let mut argv = words(&["firewall-cmd"]);
                     argv.extend(permanent.then(|| "--permanent".to_owned()));
-                    argv.extend([format!("--zone={before}"), format!("--change-interface={interface}")]);
+                    argv.extend([
+                        format!("--zone={before}"),
+                        format!("--change-interface={interface}"),
+                    ]);
                     Inverse::Run(argv)
                 });
-                (Some(query), back, RuleStore::of_zone(*permanent, Some(zone), context)?)
+                (
+                    Some(query),
+                    back,
+                    RuleStore::of_zone(*permanent, Some(zone), context)?,
+                )
             }
             FirewallChange::UfwAllow { first: true, .. }
             | FirewallChange::UfwAllowFrom { first: true, .. }
                 if ufw_lists(&ufw_rule(&argv), context)? =>
             {
-                let why =
-                    "ufw already has this rule after the rule that denies it; see `ufw status numbered`";
+                let why = "ufw already has this rule after the rule that denies it; see `ufw status numbered`";
                 return Err(FixError::Refused(why.into()));
             }
             FirewallChange::UfwRoute { .. }
             | FirewallChange::UfwRoutePort { .. }
             | FirewallChange::UfwAllow { .. }
             | FirewallChange::UfwAllowFrom { .. } => {
-                let query = Query::Ufw { rule: ufw_rule(&argv), listed: true };
+                let query = Query::Ufw {
+                    rule: ufw_rule(&argv),
+                    listed: true,
+                };
                 (Some(query), back, Some(RuleStore::of_ufw(context)?))
             }
             FirewallChange::UfwDelete { .. } => {
-                let query = Query::Ufw { rule: ufw_rule(&argv), listed: false };
+                let query = Query::Ufw {
+                    rule: ufw_rule(&argv),
+                    listed: false,
+                };
                 (Some(query), back, Some(RuleStore::of_ufw(context)?))
             }
         };
-        Ok(Self { argv, applied, inverse, store })
+        Ok(Self {
+            argv,
+            applied,
+            inverse,
+            store,
+        })
     }
 
     /// Whether it is in effect; true if no program shows it.
     fn in_effect(&self, context: &FixContext<'_>) -> Result<bool> {
-        self.applied.as_ref().map_or(Ok(true), |query| query.answer(context))
+        self.applied
+            .as_ref()
+            .map_or(Ok(true), |query| query.answer(context))
     }
 }
 
@@ -214,14 +294,20 @@ impl Query {
 
 impl Change for FirewallEdit {
     fn describe(&self) -> String {
-        self.argv.iter().map(|word| swarm_model::shell_quote(word)).collect::<Vec<_>>().join(" ")
+        self.argv
+            .iter()
+            .map(|word| swarm_model::shell_quote(word))
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     fn describe_revert(&self) -> String {
         match &self.inverse {
-            Inverse::Run(argv) => {
-                argv.iter().map(|word| swarm_model::shell_quote(word)).collect::<Vec<_>>().join(" ")
-            }
+            Inverse::Run(argv) => argv
+                .iter()
+                .map(|word| swarm_model::shell_quote(word))
+                .collect::<Vec<_>>()
+                .join(" "),
             Inverse::NftInsert(rule) => format!("nft: insert again: {}", rule.rule),
             Inverse::NftDelete(rule) => format!("nft: delete: {}", rule.rule),
         }
@@ -237,7 +323,9 @@ impl Change for FirewallEdit {
 
     fn save(&mut self, receipt: &Receipt<'_>, _context: &FixContext<'_>) -> Result<()> {
         let files = self.store.iter_mut().flat_map(|store| &mut store.files);
-        files.map(|(_, file)| file).try_for_each(|file| file.store(receipt))
+        files
+            .map(|(_, file)| file)
+            .try_for_each(|file| file.store(receipt))
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
@@ -256,7 +344,9 @@ impl Change for FirewallEdit {
                 Inverse::NftDelete(rule) => rule.delete(context)?,
             }
         }
-        self.store.as_ref().map_or(Ok(()), |store| store.restore(saved, context))
+        self.store
+            .as_ref()
+            .map_or(Ok(()), |store| store.restore(saved, context))
     }
 }
 
@@ -267,15 +357,26 @@ impl RuleStore {
     }
 
     /// The files of a zone of firewalld, which only a permanent change writes.
-    fn of_zone(permanent: bool, zone: Option<&str>, context: &FixContext<'_>) -> Result<Option<Self>> {
+    fn of_zone(
+        permanent: bool,
+        zone: Option<&str>,
+        context: &FixContext<'_>,
+    ) -> Result<Option<Self>> {
         if !permanent {
             return Ok(None);
         }
         let zone = match zone {
             Some(zone) => zone.to_owned(),
-            None => run(&words(&["firewall-cmd", "--get-default-zone"]), context)?.trim().to_owned(),
+            None => run(&words(&["firewall-cmd", "--get-default-zone"]), context)?
+                .trim()
+                .to_owned(),
         };
-        let list = words(&["firewall-cmd", "--permanent", &format!("--zone={zone}"), "--list-all"]);
+        let list = words(&[
+            "firewall-cmd",
+            "--permanent",
+            &format!("--zone={zone}"),
+            "--list-all",
+        ]);
         let file = |end| Path::new("/etc/firewalld/zones").join(format!("{zone}.{end}"));
         Self::new(["xml", "xml.old"].map(file), list, context).map(Some)
     }
@@ -298,7 +399,11 @@ impl RuleStore {
         for (path, content) in &self.files {
             let now = context.system.config(path)?;
             if !content.is(now.as_deref()) {
-                context.system.replace(path, now.as_deref(), content.load(saved, context)?.as_deref())?;
+                context.system.replace(
+                    path,
+                    now.as_deref(),
+                    content.load(saved, context)?.as_deref(),
+                )?;
             }
         }
         Ok(())
@@ -307,14 +412,25 @@ impl RuleStore {
 
 /// The change with its iptables rule in the form that iptables lists, which holds comments and an order.
 fn verbatim(change: &FirewallChange, context: &FixContext<'_>) -> FirewallChange {
-    let FirewallChange::IptablesDelete { program, table, chain, rule, number } = change else {
+    let FirewallChange::IptablesDelete {
+        program,
+        table,
+        chain,
+        rule,
+        number,
+    } = change
+    else {
         return change.clone();
     };
     let argv = words(&[program, "-t", table, "-S", chain, &number.to_string()]);
     let listed = run(&argv, context).map(|text| shlex::split(text.trim()).unwrap_or_default());
     let listed = listed.unwrap_or_default();
     let words = listed.get(2..).unwrap_or_default();
-    let rule = if essence(words) == essence(rule) { words.to_vec() } else { rule.clone() };
+    let rule = if essence(words) == essence(rule) {
+        words.to_vec()
+    } else {
+        rule.clone()
+    };
     FirewallChange::IptablesDelete {
         program,
         table: table.clone(),
@@ -331,7 +447,10 @@ pub(super) fn essence(rule: &[String]) -> Vec<&str> {
     while let Some(word) = rest.next() {
         match word {
             "-m" | "--comment" => drop(rest.next()),
-            "--reject-with" => words.extend(rest.next().filter(|kind| !kind.ends_with("port-unreachable"))),
+            "--reject-with" => words.extend(
+                rest.next()
+                    .filter(|kind| !kind.ends_with("port-unreachable")),
+            ),
             _ => words.push(word.strip_suffix("/32").unwrap_or(word)),
         }
     }
@@ -362,7 +481,11 @@ fn ufw_list() -> Vec<String> {
 /// The rule that a command of ufw adds or deletes, as ufw lists it.
 fn ufw_rule(argv: &[String]) -> String {
     let of_rule = |word: &&String| !["delete", "insert", "1", "prepend"].contains(&word.as_str());
-    argv.iter().filter(of_rule).cloned().collect::<Vec<_>>().join(" ")
+    argv.iter()
+        .filter(of_rule)
+        .cloned()
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 fn ufw_lists(rule: &str, context: &FixContext<'_>) -> Result<bool> {
@@ -371,11 +494,21 @@ fn ufw_lists(rule: &str, context: &FixContext<'_>) -> Result<bool> {
 
 impl NftRule {
     /// The rule with this handle, if the chain has it.
-    fn with_handle(handle: u64, chain: &[String; 3], context: &FixContext<'_>) -> Result<Option<Self>> {
+    fn with_handle(
+        handle: u64,
+        chain: &[String; 3],
+        context: &FixContext<'_>,
+    ) -> Result<Option<Self>> {
         let rules = nft_rules(chain, context)?;
-        let Some(at) = rules.iter().position(|(_, number)| *number == handle) else { return Ok(None) };
+        let Some(at) = rules.iter().position(|(_, number)| *number == handle) else {
+            return Ok(None);
+        };
         let next = rules.get(at + 1).map(|(_, number)| *number);
-        Ok(Some(Self { chain: chain.clone(), rule: rules[at].0.clone(), next }))
+        Ok(Some(Self {
+            chain: chain.clone(),
+            rule: rules[at].0.clone(),
+            next,
+        }))
     }
 
     /// Inserts it where it stood, unless it is there.
@@ -384,9 +517,16 @@ impl NftRule {
         let [family, table, chain] = self.chain.clone();
         let listed = |next: &u64| rules.iter().any(|(_, number)| number == next);
         let mut argv = match self.next.filter(listed) {
-            Some(next) => {
-                words(&["nft", "insert", "rule", &family, &table, &chain, "handle", &next.to_string()])
-            }
+            Some(next) => words(&[
+                "nft",
+                "insert",
+                "rule",
+                &family,
+                &table,
+                &chain,
+                "handle",
+                &next.to_string(),
+            ]),
             None => words(&["nft", "add", "rule", &family, &table, &chain]),
         };
         argv.push(self.rule.clone());
@@ -394,9 +534,20 @@ impl NftRule {
     }
 
     fn delete(&self, context: &FixContext<'_>) -> Result<()> {
-        let Some(handle) = self.handle(context)? else { return Ok(()) };
+        let Some(handle) = self.handle(context)? else {
+            return Ok(());
+        };
         let [family, table, chain] = &self.chain;
-        let argv = ["nft", "delete", "rule", family, table, chain, "handle", &handle.to_string()];
+        let argv = [
+            "nft",
+            "delete",
+            "rule",
+            family,
+            table,
+            chain,
+            "handle",
+            &handle.to_string(),
+        ];
         run(&words(&argv), context).map(drop)
     }
 
@@ -404,12 +555,18 @@ impl NftRule {
         // nft lists names in quotes, however they were given.
         let plain = |rule: &str| rule.replace('"', "");
         let rules = nft_rules(&self.chain, context)?;
-        Ok(rules.iter().find(|(rule, _)| plain(rule) == plain(&self.rule)).map(|(_, handle)| *handle))
+        Ok(rules
+            .iter()
+            .find(|(rule, _)| plain(rule) == plain(&self.rule))
+            .map(|(_, handle)| *handle))
     }
 }
 
 /// The rules of a chain as nft lists them, with their handles.
-pub(super) fn nft_rules(chain: &[String; 3], context: &FixContext<'_>) -> Result<Vec<(String, u64)>> {
+pub(super) fn nft_rules(
+    chain: &[String; 3],
+    context: &FixContext<'_>,
+) -> Result<Vec<(String, u64)>> {
     let mut argv = words(&["nft", "--handle", "--stateless", "list", "chain"]);
     argv.extend(chain.iter().cloned());
     let text = run(&argv, context)?;
@@ -432,8 +589,17 @@ mod tests {
             r#"-p tcp -m comment --comment "see \"7\", then" -m tcp --dport 2377 -s 192.0.2.1/32 -j REJECT --reject-with icmp-port-unreachable"#,
         );
         assert_eq!(listed[5], "see \"7\", then");
-        assert_eq!(essence(&listed), essence(&split("-s 192.0.2.1 -p tcp --dport 2377 -j REJECT")));
-        assert_ne!(essence(&listed), essence(&split("-s 192.0.2.2 -p tcp --dport 2377 -j REJECT")));
-        assert_ne!(essence(&listed), essence(&split("-p tcp --dport 2377 -j REJECT")));
+        assert_eq!(
+            essence(&listed),
+            essence(&split("-s 192.0.2.1 -p tcp --dport 2377 -j REJECT"))
+        );
+        assert_ne!(
+            essence(&listed),
+            essence(&split("-s 192.0.2.2 -p tcp --dport 2377 -j REJECT"))
+        );
+        assert_ne!(
+            essence(&listed),
+            essence(&split("-p tcp --dport 2377 -j REJECT"))
+        );
     }
 }

@@ -18,10 +18,14 @@ pub(crate) struct FolderCreate {
 
 /// Plans the folder and its parents, as far as they are missing.
 pub(super) fn create(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
-    let missing: Vec<&Path> =
-        path.ancestors().take_while(|folder| !context.system.is_directory(folder)).collect();
+    let missing: Vec<&Path> = path
+        .ancestors()
+        .take_while(|folder| !context.system.is_directory(folder))
+        .collect();
     for folder in missing.into_iter().rev() {
-        let operation = Operation::Folder(FolderCreate { path: folder.to_owned() });
+        let operation = Operation::Folder(FolderCreate {
+            path: folder.to_owned(),
+        });
         if !planned.operations.contains(&operation) {
             planned.push(operation);
         }
@@ -35,7 +39,10 @@ pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>)
         "{} will be empty. If it should have data, mount or copy that instead.",
         path.display()
     ));
-    if ["/tmp", "/run", "/var/run", "/dev"].iter().any(|volatile| path.starts_with(volatile)) {
+    if ["/tmp", "/run", "/var/run", "/dev"]
+        .iter()
+        .any(|volatile| path.starts_with(volatile))
+    {
         planned.expiries.push(Expiry::at_reboot(
             "let a file in /etc/tmpfiles.d create the folder",
             vec![format!("d {path:?} 0755")],
@@ -46,7 +53,11 @@ pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>)
 impl FolderCreate {
     fn run(&self, command: &[&str], context: &FixContext<'_>) -> Result<()> {
         let path = self.path.to_string_lossy();
-        let argv: Vec<String> = [command, &["--", &path]].concat().into_iter().map(str::to_owned).collect();
+        let argv: Vec<String> = [command, &["--", &path]]
+            .concat()
+            .into_iter()
+            .map(str::to_owned)
+            .collect();
         context.system.run(&argv, COMMAND_TIMEOUT).map(drop)
     }
 }
@@ -57,7 +68,10 @@ impl Change for FolderCreate {
     }
 
     fn describe_revert(&self) -> String {
-        format!("remove the folder {}, unless it has files", self.path.display())
+        format!(
+            "remove the folder {}, unless it has files",
+            self.path.display()
+        )
     }
 
     fn level(&self) -> Level {
@@ -77,6 +91,10 @@ impl Change for FolderCreate {
     }
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if context.system.is_directory(&self.path) { self.run(&["rmdir"], context) } else { Ok(()) }
+        if context.system.is_directory(&self.path) {
+            self.run(&["rmdir"], context)
+        } else {
+            Ok(())
+        }
     }
 }

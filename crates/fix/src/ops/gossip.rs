@@ -40,14 +40,23 @@ async fn ensure_alive(context: &FixContext<'_>) -> Result<()> {
         sockets.extend(context.system.read(Path::new(table))?.unwrap_or_default());
     }
     if !listens(&String::from_utf8_lossy(&sockets), PORT) {
-        return Err(FixError::Failed(format!("nothing listens on {PORT}/tcp (gossip)")));
+        return Err(FixError::Failed(format!(
+            "nothing listens on {PORT}/tcp (gossip)"
+        )));
     }
     // Each node has the ingress network, and is its own peer once the overlay driver has joined it.
     let networks = context.get("/networks").await?;
     for ingress in items(&networks).filter(|network| network["Ingress"] == true) {
-        let local = context.get(&format!("/networks/{}", path_segment(text(&ingress["Id"]))?)).await?;
+        let local = context
+            .get(&format!(
+                "/networks/{}",
+                path_segment(text(&ingress["Id"]))?
+            ))
+            .await?;
         if items(&local["Peers"]).next().is_none() {
-            return Err(FixError::Failed("this node has not joined the ingress network".into()));
+            return Err(FixError::Failed(
+                "this node has not joined the ingress network".into(),
+            ));
         }
     }
     Ok(())
@@ -73,7 +82,10 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = listener.local_addr().unwrap();
         assert!(listens(&table(), addr.port()));
-        let _connection = (TcpStream::connect(addr).unwrap(), listener.accept().unwrap());
+        let _connection = (
+            TcpStream::connect(addr).unwrap(),
+            listener.accept().unwrap(),
+        );
         drop(listener);
         assert!(!listens(&table(), addr.port()));
     }

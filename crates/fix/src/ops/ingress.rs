@@ -15,18 +15,34 @@ use std::time::Duration;
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Plans to give the network another subnet.
-pub(super) async fn plan(planned: &mut Planned, subnet: &str, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn plan(
+    planned: &mut Planned,
+    subnet: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let old = present(context).await?;
-    let old = old.ok_or_else(|| FixError::Refused("the ingress network no longer exists".into()))?;
+    let old =
+        old.ok_or_else(|| FixError::Refused("the ingress network no longer exists".into()))?;
     let mut new = request(&old);
     new["IPAM"]["Config"] = json!([{"Subnet": subnet}]);
     let services = context.get("/services").await?;
     let unpublish: Vec<_> = items(&services).filter_map(MeshPorts::removal).collect();
-    planned.notes.extend(unpublish.iter().map(MeshPorts::side_effects));
-    planned.operations.extend(unpublish.iter().cloned().map(Operation::MeshPorts));
-    planned.push(Operation::IngressRemove(IngressRemove { network: request(&old) }));
+    planned
+        .notes
+        .extend(unpublish.iter().map(MeshPorts::side_effects));
+    planned
+        .operations
+        .extend(unpublish.iter().cloned().map(Operation::MeshPorts));
+    planned.push(Operation::IngressRemove(IngressRemove {
+        network: request(&old),
+    }));
     planned.push(Operation::IngressCreate(IngressCreate { network: new }));
-    planned.operations.extend(unpublish.iter().map(MeshPorts::inverse).map(Operation::MeshPorts));
+    planned.operations.extend(
+        unpublish
+            .iter()
+            .map(MeshPorts::inverse)
+            .map(Operation::MeshPorts),
+    );
     Ok(())
 }
 
@@ -44,8 +60,7 @@ pub(crate) struct IngressCreate {
 
 impl Default for IngressCreate {
     fn default() -> Self {
-        let network =
-            json!({"Name": "ingress", "Driver": "overlay", "Ingress": true, "CheckDuplicate": true});
+        let network = json!({"Name": "ingress", "Driver": "overlay", "Ingress": true, "CheckDuplicate": true});
         Self { network }
     }
 }
@@ -76,13 +91,20 @@ impl Change for IngressRemove {
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(present(context).await?.is_none_or(|network| !same(&network, &self.network)))
+        Ok(present(context)
+            .await?
+            .is_none_or(|network| !same(&network, &self.network)))
     }
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
         // This stays open for a later undo, which would otherwise remove the other network and create none.
-        if present(context).await?.is_some_and(|network| !same(&network, &self.network)) {
-            return Err(FixError::Failed("another ingress network is in its place".into()));
+        if present(context)
+            .await?
+            .is_some_and(|network| !same(&network, &self.network))
+        {
+            return Err(FixError::Failed(
+                "another ingress network is in its place".into(),
+            ));
         }
         create(&self.network, context).await
     }
@@ -91,8 +113,15 @@ impl Change for IngressRemove {
 impl Change for IngressCreate {
     fn describe(&self) -> String {
         let subnet = text(&self.network["IPAM"]["Config"][0]["Subnet"]);
-        let subnet = if subnet.is_empty() { String::new() } else { format!(" with the subnet {subnet}") };
-        format!("create the ingress network {}{subnet}", text(&self.network["Name"]))
+        let subnet = if subnet.is_empty() {
+            String::new()
+        } else {
+            format!(" with the subnet {subnet}")
+        };
+        format!(
+            "create the ingress network {}{subnet}",
+            text(&self.network["Name"])
+        )
     }
 
     fn describe_revert(&self) -> String {
@@ -116,7 +145,9 @@ impl Change for IngressCreate {
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(present(context).await?.is_some_and(|network| same(&network, &self.network)))
+        Ok(present(context)
+            .await?
+            .is_some_and(|network| same(&network, &self.network)))
     }
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
@@ -137,7 +168,9 @@ fn same(network: &Value, request: &Value) -> bool {
 }
 
 pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
-    let Some(ingress) = present(context).await? else { return Ok(()) };
+    let Some(ingress) = present(context).await? else {
+        return Ok(());
+    };
     let path = format!("/networks/{}", path_segment(text(&ingress["Id"]))?);
     let deadline = context.system.uptime() + REMOVAL_TIMEOUT;
     loop {
@@ -152,7 +185,9 @@ pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
     }
     while present(context).await?.is_some() {
         if context.system.uptime() >= deadline {
-            return Err(FixError::Failed("the ingress network was removed and is still listed".into()));
+            return Err(FixError::Failed(
+                "the ingress network was removed and is still listed".into(),
+            ));
         }
         context.system.sleep(Duration::from_millis(300)).await;
     }
@@ -165,7 +200,10 @@ pub(super) async fn create(network: &Value, context: &FixContext<'_>) -> Result<
     }
     let deadline = context.system.uptime() + REMOVAL_TIMEOUT;
     loop {
-        match context.change(Method::POST, "/networks/create", network).await {
+        match context
+            .change(Method::POST, "/networks/create", network)
+            .await
+        {
             // The engine releases the previous network a moment later.
             Err(error) if error.refused_by_engine() && context.system.uptime() < deadline => {
                 context.system.sleep(Duration::from_millis(500)).await;
@@ -201,8 +239,9 @@ fn request(network: &Value) -> Value {
 /// Refuses while a service publishes a port through the network, other than those with these ids.
 pub(super) async fn ensure_unused(except: &BTreeSet<&str>, context: &FixContext<'_>) -> Result<()> {
     let services = context.get("/services").await?;
-    let user =
-        items(&services).filter_map(MeshPorts::removal).find(|user| !except.contains(user.id.as_str()));
+    let user = items(&services)
+        .filter_map(MeshPorts::removal)
+        .find(|user| !except.contains(user.id.as_str()));
     match user {
         None => Ok(()),
         Some(user) => Err(FixError::Refused(format!(

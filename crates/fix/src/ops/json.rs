@@ -13,18 +13,35 @@ struct Member {
 /// The text with the value at the pointer set, or its key removed. The text has to be JSON.
 pub(super) fn edited(text: &str, pointer: &str, to: Option<&str>) -> Result<String, String> {
     let names: Vec<String> = names(pointer).collect();
-    let Some((last, path)) = names.split_last() else { return Err("the JSON pointer names no key".into()) };
+    let Some((last, path)) = names.split_last() else {
+        return Err("the JSON pointer names no key".into());
+    };
     let body = text.strip_prefix('\u{feff}').unwrap_or(text);
     let start = text.len() - body.len();
     let expected = expected(body, &names, to)?;
     if body.trim().is_empty() || body.trim() == "null" {
-        let Some(to) = to else { return Ok(text.to_owned()) };
-        let (head, tail) = (&text[..start], if body.ends_with('\n') || body.is_empty() { "\n" } else { "" });
-        return Ok(format!("{head}{{\n  {}: {to}\n}}{tail}", Value::from(last.as_str())));
+        let Some(to) = to else {
+            return Ok(text.to_owned());
+        };
+        let (head, tail) = (
+            &text[..start],
+            if body.ends_with('\n') || body.is_empty() {
+                "\n"
+            } else {
+                ""
+            },
+        );
+        return Ok(format!(
+            "{head}{{\n  {}: {to}\n}}{tail}",
+            Value::from(last.as_str())
+        ));
     }
     let mut at = start + body.len() - body.trim_start().len();
     for name in path {
-        at = member(text, at, name)?.ok_or_else(|| format!("it has no object {name:?}"))?.value.start;
+        at = member(text, at, name)?
+            .ok_or_else(|| format!("it has no object {name:?}"))?
+            .value
+            .start;
     }
     let changed = match (member(text, at, last)?, to) {
         (Some(member), Some(to)) => spliced(text, member.value, to),
@@ -33,8 +50,13 @@ pub(super) fn edited(text: &str, pointer: &str, to: Option<&str>) -> Result<Stri
         (None, None) => return Ok(text.to_owned()),
     };
     // The result is checked by an independent parser.
-    let parsed: Value = serde_json::from_str(&changed[start..]).map_err(|error| error.to_string())?;
-    if parsed == expected { Ok(changed) } else { Err("the change would affect other values as well".into()) }
+    let parsed: Value =
+        serde_json::from_str(&changed[start..]).map_err(|error| error.to_string())?;
+    if parsed == expected {
+        Ok(changed)
+    } else {
+        Err("the change would affect other values as well".into())
+    }
 }
 
 /// The value of the changed text.
@@ -43,16 +65,22 @@ fn expected(body: &str, names: &[String], to: Option<&str>) -> Result<Value, Str
     let text = if empty { "{}" } else { body };
     let mut root: Value =
         serde_json::from_str(text).map_err(|error| format!("it is not valid JSON: {error}"))?;
-    let Some((last, path)) = names.split_last() else { return Err("the JSON pointer names no key".into()) };
+    let Some((last, path)) = names.split_last() else {
+        return Err("the JSON pointer names no key".into());
+    };
     let mut object = &mut root;
     for name in path {
-        object = object.get_mut(name).ok_or_else(|| format!("it has no object {name:?}"))?;
+        object = object
+            .get_mut(name)
+            .ok_or_else(|| format!("it has no object {name:?}"))?;
     }
-    let Some(object) = object.as_object_mut() else { return Err("it is not a JSON object".into()) };
+    let Some(object) = object.as_object_mut() else {
+        return Err("it is not a JSON object".into());
+    };
     match to {
         Some(to) => {
-            let to =
-                serde_json::from_str(to).map_err(|error| format!("{to:?} is not valid JSON: {error}"))?;
+            let to = serde_json::from_str(to)
+                .map_err(|error| format!("{to:?} is not valid JSON: {error}"))?;
             object.insert(last.clone(), to);
         }
         None => drop(object.remove(last)),
@@ -62,7 +90,10 @@ fn expected(body: &str, names: &[String], to: Option<&str>) -> Result<Value, Str
 
 /// The keys in a JSON pointer, the outermost first.
 pub(super) fn names(pointer: &str) -> impl Iterator<Item = String> {
-    pointer.split('/').skip(1).map(|name| name.replace("~1", "/").replace("~0", "~"))
+    pointer
+        .split('/')
+        .skip(1)
+        .map(|name| name.replace("~1", "/").replace("~0", "~"))
 }
 
 fn spliced(text: &str, span: Range<usize>, with: &str) -> String {
@@ -71,7 +102,9 @@ fn spliced(text: &str, span: Range<usize>, with: &str) -> String {
 
 /// The member of this name of the object that begins at `at`.
 fn member(text: &str, at: usize, name: &str) -> Result<Option<Member>, String> {
-    let mut named = members(text, at)?.into_iter().filter(|member| member.name == name);
+    let mut named = members(text, at)?
+        .into_iter()
+        .filter(|member| member.name == name);
     match (named.next(), named.next()) {
         (_, Some(_)) => Err(format!("the key {name:?} occurs more than once")),
         (found, None) => Ok(found),
@@ -83,19 +116,35 @@ fn with(text: &str, at: usize, name: &str, to: &str) -> Result<String, String> {
     let key = Value::from(name).to_string();
     let all = members(text, at)?;
     let Some(last) = all.last() else {
-        return Ok(spliced(text, at + 1..end(text, at)? - 1, &format!("\n  {key}: {to}\n")));
+        return Ok(spliced(
+            text,
+            at + 1..end(text, at)? - 1,
+            &format!("\n  {key}: {to}\n"),
+        ));
     };
     let before = text[..last.key.start].trim_end().len();
-    let (lead, colon) = (&text[before..last.key.start], &text[last.key.end..last.value.start]);
+    let (lead, colon) = (
+        &text[before..last.key.start],
+        &text[last.key.end..last.value.start],
+    );
     // Blanks before a comma are no part of the layout of a first member.
-    Ok(spliced(text, last.value.end..last.value.end, &format!(",{lead}{key}{colon}{to}")))
+    Ok(spliced(
+        text,
+        last.value.end..last.value.end,
+        &format!(",{lead}{key}{colon}{to}"),
+    ))
 }
 
 /// Removes a member together with one comma.
 fn without(text: &str, at: usize, name: &str) -> Result<String, String> {
     let all = members(text, at)?;
-    let Some(number) = all.iter().position(|member| member.name == name) else { return Ok(text.to_owned()) };
-    let span = match (number.checked_sub(1).and_then(|before| all.get(before)), all.get(number + 1)) {
+    let Some(number) = all.iter().position(|member| member.name == name) else {
+        return Ok(text.to_owned());
+    };
+    let span = match (
+        number.checked_sub(1).and_then(|before| all.get(before)),
+        all.get(number + 1),
+    ) {
         (_, Some(next)) => all[number].key.start..next.key.start,
         (Some(before), None) => before.value.end..all[number].value.end,
         (None, None) => at + 1..end(text, at)? - 1,
@@ -179,9 +228,18 @@ mod tests {
             edited(TEXT, "/live-restore", Some("false")).unwrap(),
             TEXT.replace("\"live-restore\": true", "\"live-restore\": false")
         );
-        assert_eq!(edited(TEXT, "/log-opts/a", Some("3")).unwrap(), TEXT.replace("[1, 2]", "3"));
-        assert_eq!(edited("\u{feff}{\"a\":1}", "/a", Some("2")).unwrap(), "\u{feff}{\"a\":2}");
-        assert_eq!(edited(r#"{"a~b/c": 1}"#, "/a~0b~1c", Some("2")).unwrap(), r#"{"a~b/c": 2}"#);
+        assert_eq!(
+            edited(TEXT, "/log-opts/a", Some("3")).unwrap(),
+            TEXT.replace("[1, 2]", "3")
+        );
+        assert_eq!(
+            edited("\u{feff}{\"a\":1}", "/a", Some("2")).unwrap(),
+            "\u{feff}{\"a\":2}"
+        );
+        assert_eq!(
+            edited(r#"{"a~b/c": 1}"#, "/a~0b~1c", Some("2")).unwrap(),
+            r#"{"a~b/c": 2}"#
+        );
     }
 
     #[test]
@@ -190,16 +248,28 @@ mod tests {
             edited("{\n    \"a\": 1,\n    \"b\": 2\n}\n", "/c", Some("3")).unwrap(),
             "{\n    \"a\": 1,\n    \"b\": 2,\n    \"c\": 3\n}\n"
         );
-        assert_eq!(edited("{\"a\":1}", "/b", Some("[2]")).unwrap(), "{\"a\":1,\"b\":[2]}");
+        assert_eq!(
+            edited("{\"a\":1}", "/b", Some("[2]")).unwrap(),
+            "{\"a\":1,\"b\":[2]}"
+        );
         assert_eq!(edited("{}", "/a", Some("1")).unwrap(), "{\n  \"a\": 1\n}");
         assert_eq!(edited("", "/a", Some("1")).unwrap(), "{\n  \"a\": 1\n}\n");
-        assert_eq!(edited("{\"o\": { }}", "/o/a", Some("1")).unwrap(), "{\"o\": {\n  \"a\": 1\n}}");
+        assert_eq!(
+            edited("{\"o\": { }}", "/o/a", Some("1")).unwrap(),
+            "{\"o\": {\n  \"a\": 1\n}}"
+        );
     }
 
     #[test]
     fn removes_a_member_with_its_comma() {
-        assert_eq!(edited("{\n \"a\": 1,\n \"b\": 2\n}", "/a", None).unwrap(), "{\n \"b\": 2\n}");
-        assert_eq!(edited("{\n \"a\": 1,\n \"b\": 2\n}", "/b", None).unwrap(), "{\n \"a\": 1\n}");
+        assert_eq!(
+            edited("{\n \"a\": 1,\n \"b\": 2\n}", "/a", None).unwrap(),
+            "{\n \"b\": 2\n}"
+        );
+        assert_eq!(
+            edited("{\n \"a\": 1,\n \"b\": 2\n}", "/b", None).unwrap(),
+            "{\n \"a\": 1\n}"
+        );
         assert_eq!(edited("{ \"a\": 1 }", "/a", None).unwrap(), "{}");
         assert_eq!(edited("{\"a\":1}", "/b", None).unwrap(), "{\"a\":1}");
     }

@@ -54,9 +54,15 @@ impl fmt::Display for SignOfLife {
             Self::NeighbourReachable => {
                 f.write_str("its host answers on the local network, behind a firewall")
             }
-            Self::NeighbourNotYetFailed => f.write_str("the kernel still lists its host as reachable"),
-            Self::NoRoute => f.write_str("this host has no working route to it, so it could not be tried"),
-            Self::Undetermined(error) => write!(f, "the kernel's neighbour table cannot be read: {error}"),
+            Self::NeighbourNotYetFailed => {
+                f.write_str("the kernel still lists its host as reachable")
+            }
+            Self::NoRoute => {
+                f.write_str("this host has no working route to it, so it could not be tried")
+            }
+            Self::Undetermined(error) => {
+                write!(f, "the kernel's neighbour table cannot be read: {error}")
+            }
         }
     }
 }
@@ -85,7 +91,9 @@ pub(super) async fn ensure_all_lost(
                  {name} once it is switched off or wiped"
             )));
         }
-        notes.push(format!("The manager at {name} counts as lost only because of --lost: {sign}."));
+        notes.push(format!(
+            "The manager at {name} counts as lost only because of --lost: {sign}."
+        ));
     }
     Ok(notes)
 }
@@ -146,12 +154,19 @@ pub(super) async fn ensure_none_promoted(
     cluster_id: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let greet = async |addr: &SocketAddr| (addr.ip(), context.system.greet(*addr, CONNECT_TIMEOUT).await);
+    let greet = async |addr: &SocketAddr| {
+        (
+            addr.ip(),
+            context.system.greet(*addr, CONNECT_TIMEOUT).await,
+        )
+    };
     let mut greetings = stream::iter(workers).map(greet).buffered(AT_ONCE);
     while let Some((ip, greeting)) = greetings.next().await {
         // The address may belong to another swarm by now, which its certificate shows.
         if let TlsHandshake::Tls(answer) = greeting
-            && answer.certificate.is_none_or(|certificate| certificate.organisation == cluster_id)
+            && answer
+                .certificate
+                .is_none_or(|certificate| certificate.organisation == cluster_id)
         {
             return Err(FixError::Refused(format!(
                 "the node at {ip} has become a manager and is running; a new cluster would be a second swarm beside it"

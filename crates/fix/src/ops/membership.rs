@@ -85,7 +85,9 @@ pub(super) fn known_managers(info: &Value, context: &FixContext<'_>) -> Vec<Stri
     let file = json_file(&swarm_state(info).join("state.json"), context);
     let others = |list: &Value, id: &str, addr: &str| -> Vec<String> {
         let others = items(list).filter(|manager| manager[id] != info["Swarm"]["NodeID"]);
-        others.filter_map(|manager| manager[addr].as_str().map(str::to_owned)).collect()
+        others
+            .filter_map(|manager| manager[addr].as_str().map(str::to_owned))
+            .collect()
     };
     let mut all = others(&info["Swarm"]["RemoteManagers"], "NodeID", "Addr");
     for addr in others(&file, "node_id", "addr") {
@@ -98,12 +100,10 @@ pub(super) fn known_managers(info: &Value, context: &FixContext<'_>) -> Vec<Stri
 
 pub(super) fn plan_unlock(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
     if context.key.is_none() {
-        let why =
-            "there is no unlock key; it is read from the terminal, or from standard input with --key-stdin";
+        let why = "there is no unlock key; it is read from the terminal, or from standard input with --key-stdin";
         return Err(FixError::Refused(why.into()));
     }
-    let advice =
-        "turn autolock off if you can do without its protection; otherwise unlock after each restart";
+    let advice = "turn autolock off if you can do without its protection; otherwise unlock after each restart";
     planned.expiries.push(Expiry::at_reboot(advice, Vec::new()));
     planned.push(Operation::Unlock(Unlock {}));
     Ok(())
@@ -123,19 +123,31 @@ pub(super) fn plan_backup(
 }
 
 pub(super) fn state_copy(info: &Value) -> Operation {
-    Operation::StateCopy(StateCopy { from: swarm_state(info), except: None })
+    Operation::StateCopy(StateCopy {
+        from: swarm_state(info),
+        except: None,
+    })
 }
 
 /// A copy that is made while dockerd runs.
 pub(super) fn live_state_copy(info: &Value) -> Operation {
-    Operation::StateCopy(StateCopy { from: swarm_state(info), except: Some(TASKS.into()) })
+    Operation::StateCopy(StateCopy {
+        from: swarm_state(info),
+        except: Some(TASKS.into()),
+    })
 }
 
 pub(super) fn forget(info: &Value) -> Operation {
-    Operation::Forget(Forget { state: swarm_state(info) })
+    Operation::Forget(Forget {
+        state: swarm_state(info),
+    })
 }
 
-pub(super) async fn plan_leave(planned: &mut Planned, force: bool, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn plan_leave(
+    planned: &mut Planned,
+    force: bool,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let info = context.get("/info").await?;
     ensure_may_leave(&info, context).await?;
     let state = swarm_state(&info);
@@ -160,12 +172,17 @@ async fn ensure_may_leave(info: &Value, context: &FixContext<'_>) -> Result<()> 
         return Ok(());
     }
     // Without a leader no manager lists the others, and what the check found stands.
-    let Ok(nodes) = context.get("/nodes").await else { return Ok(()) };
-    let managers = items(&nodes).filter(|node| node["ManagerStatus"].is_object()).count();
+    let Ok(nodes) = context.get("/nodes").await else {
+        return Ok(());
+    };
+    let managers = items(&nodes)
+        .filter(|node| node["ManagerStatus"].is_object())
+        .count();
     if managers <= 1 {
         return Ok(());
     }
-    let why = format!("this node is one of {managers} managers: demote it on another manager first");
+    let why =
+        format!("this node is one of {managers} managers: demote it on another manager first");
     Err(FixError::Refused(why))
 }
 
@@ -193,7 +210,9 @@ pub(super) async fn plan_join(
     let manager = manager_of_token(&root_ca, &info, context).await?;
     let old = recorded(&info, context);
     let held = |key: &str| {
-        old[key].as_str().filter(|text| address_of(text).is_some_and(|addr| context.system.holds(addr)))
+        old[key]
+            .as_str()
+            .filter(|text| address_of(text).is_some_and(|addr| context.system.holds(addr)))
     };
     let advertise = advertise.or_else(|| held("AdvertiseAddr"));
     let request = json!({
@@ -217,11 +236,17 @@ impl Planned {
     ) -> Result<()> {
         let info = context.get("/info").await?;
         // An engine that has not reached a manager since its start reports no ID.
-        let certificate = context.system.read(&swarm_state(&info).join(CERTIFICATE))?.unwrap_or_default();
+        let certificate = context
+            .system
+            .read(&swarm_state(&info).join(CERTIFICATE))?
+            .unwrap_or_default();
         let is_that_worker = swarm_facts::parse::certificate_of_pem(&certificate)
             .is_ok_and(|own| own.common_name == id && own.unit == "swarm-worker");
         if !is_that_worker {
-            return Err(FixError::Refused(format!("{} is not the worker {id}", context.here)));
+            return Err(FixError::Refused(format!(
+                "{} is not the worker {id}",
+                context.here
+            )));
         }
         plan_leave(self, false, context).await?;
         plan_join(self, None, false, availability, context).await
@@ -247,23 +272,35 @@ pub(super) async fn plan_init(
 
 /// Refuses an advertise address that no other node can reach.
 pub(super) fn ensure_advertisable(advertise: &str, context: &FixContext<'_>) -> Result<()> {
-    let Some(addr) = address_of(advertise) else { return Ok(()) };
+    let Some(addr) = address_of(advertise) else {
+        return Ok(());
+    };
     let local_only = match addr {
         IpAddr::V4(addr) => addr.is_link_local() || addr.is_loopback() || addr.is_unspecified(),
-        IpAddr::V6(addr) => addr.is_unicast_link_local() || addr.is_loopback() || addr.is_unspecified(),
+        IpAddr::V6(addr) => {
+            addr.is_unicast_link_local() || addr.is_loopback() || addr.is_unspecified()
+        }
     };
     if local_only {
-        return Err(FixError::Refused(format!("other nodes cannot reach the address {addr}")));
+        return Err(FixError::Refused(format!(
+            "other nodes cannot reach the address {addr}"
+        )));
     }
     if context.system.holds(addr) {
         Ok(())
     } else {
-        Err(FixError::Refused(format!("this host does not have the address {addr}")))
+        Err(FixError::Refused(format!(
+            "this host does not have the address {addr}"
+        )))
     }
 }
 
 /// The first manager that answers and belongs to the swarm of the token.
-async fn manager_of_token(digest: &str, info: &Value, context: &FixContext<'_>) -> Result<SocketAddr> {
+async fn manager_of_token(
+    digest: &str,
+    info: &Value,
+    context: &FixContext<'_>,
+) -> Result<SocketAddr> {
     let mut why = "this node knows no other manager; name one with --manager ADDRESS".to_owned();
     let known = match &context.manager {
         Some(named) => vec![named.clone()],
@@ -284,7 +321,9 @@ async fn manager_of_token(digest: &str, info: &Value, context: &FixContext<'_>) 
                     format!("the manager at {addr} does not send its root CA: {what}")
                 }
             },
-            TlsHandshake::NoTls { what } => format!("the manager at {addr} does not answer: {what}"),
+            TlsHandshake::NoTls { what } => {
+                format!("the manager at {addr} does not answer: {what}")
+            }
         };
     }
     Err(FixError::Refused(why))
@@ -292,7 +331,10 @@ async fn manager_of_token(digest: &str, info: &Value, context: &FixContext<'_>) 
 
 /// The address of `10.0.0.1`, `10.0.0.1:2377` or `[::1]:2377`; the name of an interface has none.
 pub(super) fn address_of(text: &str) -> Option<IpAddr> {
-    text.parse::<SocketAddr>().map(|addr| addr.ip()).or_else(|_| text.parse()).ok()
+    text.parse::<SocketAddr>()
+        .map(|addr| addr.ip())
+        .or_else(|_| text.parse())
+        .ok()
 }
 
 /// Waits until the engine that left has released the gossip port: one that joins before has no networks in its swarm.
@@ -366,8 +408,14 @@ impl Change for Unlock {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        let key = context.key.as_ref().map(|key| key.0.trim()).unwrap_or_default();
-        context.change(Method::POST, "/swarm/unlock", &json!({"UnlockKey": key})).await
+        let key = context
+            .key
+            .as_ref()
+            .map(|key| key.0.trim())
+            .unwrap_or_default();
+        context
+            .change(Method::POST, "/swarm/unlock", &json!({"UnlockKey": key}))
+            .await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -401,7 +449,9 @@ impl Change for StateCopy {
     }
 
     async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        context.system.copy_tree(&self.from, &saved.join(COPY), self.except.as_deref())
+        context
+            .system
+            .copy_tree(&self.from, &saved.join(COPY), self.except.as_deref())
     }
 
     async fn is_applied(&self, _context: &FixContext<'_>) -> Result<bool> {
@@ -446,7 +496,11 @@ impl Change for Forget {
 
 impl Change for Leave {
     fn describe(&self) -> String {
-        if self.force { "docker swarm leave --force".into() } else { "docker swarm leave".into() }
+        if self.force {
+            "docker swarm leave --force".into()
+        } else {
+            "docker swarm leave".into()
+        }
     }
 
     fn describe_revert(&self) -> String {
@@ -483,9 +537,15 @@ impl Change for Leave {
 impl Change for Join {
     fn describe(&self) -> String {
         let advertise = text(&self.request["AdvertiseAddr"]);
-        let flag =
-            if advertise.is_empty() { String::new() } else { format!(" --advertise-addr {advertise}") };
-        format!("docker swarm join{flag} {} (with the given token)", text(&self.request["RemoteAddrs"][0]))
+        let flag = if advertise.is_empty() {
+            String::new()
+        } else {
+            format!(" --advertise-addr {advertise}")
+        };
+        format!(
+            "docker swarm join{flag} {} (with the given token)",
+            text(&self.request["RemoteAddrs"][0])
+        )
     }
 
     fn describe_revert(&self) -> String {
@@ -510,7 +570,11 @@ impl Change for Join {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        let token = context.token.as_ref().map(|token| token.0.trim()).unwrap_or_default();
+        let token = context
+            .token
+            .as_ref()
+            .map(|token| token.0.trim())
+            .unwrap_or_default();
         let mut request = self.request.clone();
         request["JoinToken"] = token.into();
         context.change(Method::POST, "/swarm/join", &request).await
@@ -530,7 +594,10 @@ impl Change for Init {
         if self.request["ForceNewCluster"] == true {
             "docker swarm init --force-new-cluster (accepts the expired certificate)".into()
         } else {
-            format!("docker swarm init --advertise-addr {}", text(&self.request["AdvertiseAddr"]))
+            format!(
+                "docker swarm init --advertise-addr {}",
+                text(&self.request["AdvertiseAddr"])
+            )
         }
     }
 
@@ -556,7 +623,9 @@ impl Change for Init {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        context.change(Method::POST, "/swarm/init", &self.request).await
+        context
+            .change(Method::POST, "/swarm/init", &self.request)
+            .await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {

@@ -42,7 +42,10 @@ impl MeshPorts {
 
     /// The same the other way.
     pub(super) fn inverse(&self) -> Self {
-        Self { publish: !self.publish, ..self.clone() }
+        Self {
+            publish: !self.publish,
+            ..self.clone()
+        }
     }
 
     /// What taking the ports and giving them back does to the service besides.
@@ -69,26 +72,38 @@ impl MeshPorts {
     /// The order does not count: `docker service update` sorts the list.
     fn are_same(&self, present: &[Value]) -> bool {
         self.in_mesh().all(|port| present.contains(port))
-            && present.iter().filter(|port| is_in_mesh(port)).all(|port| self.ports.contains(port))
+            && present
+                .iter()
+                .filter(|port| is_in_mesh(port))
+                .all(|port| self.ports.contains(port))
     }
 
     fn changed(&self) -> FixError {
-        FixError::Changed { what: format!("the list of published ports of {}", self.name) }
+        FixError::Changed {
+            what: format!("the list of published ports of {}", self.name),
+        }
     }
 
     /// What becomes of the present ports of the service.
     fn wanted(&self, publish: bool, present: &[Value]) -> Result<Vec<Value>> {
-        let in_host_mode =
-            |ports: &[Value]| Vec::from_iter(ports.iter().filter(|port| !is_in_mesh(port)).cloned());
+        let in_host_mode = |ports: &[Value]| {
+            Vec::from_iter(ports.iter().filter(|port| !is_in_mesh(port)).cloned())
+        };
         if !publish {
             // Ports that are not recorded could not be given back.
             let is_recorded = self.are_same(present) || !present.iter().any(is_in_mesh);
-            return if is_recorded { Ok(in_host_mode(present)) } else { Err(self.changed()) };
+            return if is_recorded {
+                Ok(in_host_mode(present))
+            } else {
+                Err(self.changed())
+            };
         }
         if present == in_host_mode(&self.ports) {
             return Ok(self.ports.clone());
         }
-        let missing = self.in_mesh().filter(|port| !present.iter().any(|newer| replaces(newer, port)));
+        let missing = self
+            .in_mesh()
+            .filter(|port| !present.iter().any(|newer| replaces(newer, port)));
         Ok(present.iter().chain(missing).cloned().collect())
     }
 
@@ -120,8 +135,11 @@ impl MeshPorts {
     }
 
     fn lost(&self, error: &FixError) -> FixError {
-        let options: Vec<_> =
-            self.shown().iter().map(|port| format!("--publish-add {}", shell_quote(port))).collect();
+        let options: Vec<_> = self
+            .shown()
+            .iter()
+            .map(|port| format!("--publish-add {}", shell_quote(port)))
+            .collect();
         FixError::Failed(format!(
             "{} no longer publishes {} ({error}). Once that is resolved, run: docker service update {} {}",
             self.name,
@@ -166,9 +184,13 @@ impl Change for MeshPorts {
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        let Some(service) = find(&self.id, context).await? else { return Ok(true) };
+        let Some(service) = find(&self.id, context).await? else {
+            return Ok(true);
+        };
         let present = ports(&service);
-        Ok(self.wanted(self.publish, &present).is_ok_and(|wanted| wanted == present))
+        Ok(self
+            .wanted(self.publish, &present)
+            .is_ok_and(|wanted| wanted == present))
     }
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
@@ -185,7 +207,9 @@ impl Change for MeshPorts {
 }
 
 fn ports(service: &Value) -> Vec<Value> {
-    items(&service["Spec"]["EndpointSpec"]["Ports"]).cloned().collect()
+    items(&service["Spec"]["EndpointSpec"]["Ports"])
+        .cloned()
+        .collect()
 }
 
 fn is_in_mesh(port: &Value) -> bool {
@@ -195,7 +219,8 @@ fn is_in_mesh(port: &Value) -> bool {
 /// Whether a port of the present specification has taken the place of a recorded one.
 fn replaces(newer: &Value, recorded: &Value) -> bool {
     let same = |key: &str| newer[key] == recorded[key];
-    newer == recorded || recorded["PublishedPort"].is_number() && same("PublishedPort") && same("Protocol")
+    newer == recorded
+        || recorded["PublishedPort"].is_number() && same("PublishedPort") && same("Protocol")
 }
 
 /// The specification of a service with these ports. The engine leaves an empty list out.
@@ -210,7 +235,10 @@ fn with_ports(service: &Value, ports: Vec<Value>) -> Value {
 
 /// `8001:80`, or `53/udp` where swarm chooses the published port.
 fn short_syntax(port: &Value) -> String {
-    let published = port["PublishedPort"].as_u64().map(|number| format!("{number}:")).unwrap_or_default();
+    let published = port["PublishedPort"]
+        .as_u64()
+        .map(|number| format!("{number}:"))
+        .unwrap_or_default();
     match text(&port["Protocol"]) {
         "" | "tcp" => format!("{published}{}", port["TargetPort"]),
         protocol => format!("{published}{}/{protocol}", port["TargetPort"]),

@@ -253,7 +253,10 @@ impl Planned {
 
     /// The changed lines of files and configs, with so many unchanged ones around them.
     pub(super) fn diff(&self, around: usize) -> Vec<String> {
-        self.files().flat_map(|edit| edit.diff(around)).chain(self.other_diffs.clone()).collect()
+        self.files()
+            .flat_map(|edit| edit.diff(around))
+            .chain(self.other_diffs.clone())
+            .collect()
     }
 
     /// One line for each changed setting of a service, and for each other operation.
@@ -265,9 +268,11 @@ impl Planned {
                 Some(diff) if diff.settings.is_empty() => {
                     lines.push(format!("replace the tasks of {}", diff.service))
                 }
-                Some(diff) => {
-                    lines.extend(diff.settings.iter().map(|setting| format!("{} {setting}", diff.service)))
-                }
+                Some(diff) => lines.extend(
+                    diff.settings
+                        .iter()
+                        .map(|setting| format!("{} {setting}", diff.service)),
+                ),
                 None => lines.push(operation.describe()),
             }
         }
@@ -276,17 +281,30 @@ impl Planned {
 
     /// The changes of files among them.
     pub(super) fn files(&self) -> impl Iterator<Item = &file::FileEdit> {
-        self.operations.iter().filter_map(|operation| match operation {
-            Operation::File(edit) => Some(edit),
-            _ => None,
-        })
+        self.operations
+            .iter()
+            .filter_map(|operation| match operation {
+                Operation::File(edit) => Some(edit),
+                _ => None,
+            })
     }
 
     pub(super) async fn step(&mut self, step: &Step, context: &FixContext<'_>) -> Result<()> {
         match step {
-            Step::EditJson { file, pointer, to, rejected, .. } => {
-                file::plan_edit(self, Path::new(file), pointer, to.as_deref(), *rejected, context)
-            }
+            Step::EditJson {
+                file,
+                pointer,
+                to,
+                rejected,
+                ..
+            } => file::plan_edit(
+                self,
+                Path::new(file),
+                pointer,
+                to.as_deref(),
+                *rejected,
+                context,
+            ),
             Step::RepairJson { file, repairs, .. } => {
                 file::plan_repair(self, Path::new(file), repairs, context)
             }
@@ -298,7 +316,13 @@ impl Planned {
             Step::RestartEngine { .. } => engine::plan(self, engine::Action::Restart, context),
             Step::StartUnit { unit, .. } => unit::plan(self, unit::Action::Start, unit, context),
             Step::EnableUnit { unit, .. } => unit::plan(self, unit::Action::Enable, unit, context),
-            Step::AddAddress { device, addr, prefix, as_source, .. } => {
+            Step::AddAddress {
+                device,
+                addr,
+                prefix,
+                as_source,
+                ..
+            } => {
                 let add = address::AddressAdd {
                     device: device.clone(),
                     addr: *addr,
@@ -307,11 +331,12 @@ impl Planned {
                 };
                 address::plan(self, add, context).await
             }
-            Step::UpdateService { service, changes, .. } => {
-                service::plan(self, service, changes, context).await
-            }
+            Step::UpdateService {
+                service, changes, ..
+            } => service::plan(self, service, changes, context).await,
             Step::CreateIngress { .. } => {
-                self.operations.push(Operation::IngressCreate(ingress::IngressCreate::default()));
+                self.operations
+                    .push(Operation::IngressCreate(ingress::IngressCreate::default()));
                 Ok(())
             }
             Step::RecreateIngress { subnet, .. } => ingress::plan(self, subnet, context).await,
@@ -320,7 +345,9 @@ impl Planned {
             Step::DemoteManager { id: Some(id), .. } => nodes::plan_demote(self, id, context).await,
             Step::Unlock { .. } => membership::plan_unlock(self, context),
             Step::Leave { force, .. } => membership::plan_leave(self, *force, context).await,
-            Step::Join { advertise, manager, .. } => {
+            Step::Join {
+                advertise, manager, ..
+            } => {
                 membership::plan_join(self, advertise.as_deref(), *manager, "active", context).await
             }
             Step::Init { advertise, .. } => membership::plan_init(self, advertise, context).await,
@@ -332,9 +359,12 @@ impl Planned {
                 }
                 Ok(())
             }
-            Step::DemoteManager { id: None, .. } | Step::Manual { .. } | Step::Alternative { .. } => {
-                Err(FixError::Refused(format!("only a person can do this: {}", step.text())))
-            }
+            Step::DemoteManager { id: None, .. }
+            | Step::Manual { .. }
+            | Step::Alternative { .. } => Err(FixError::Refused(format!(
+                "only a person can do this: {}",
+                step.text()
+            ))),
         }
     }
 
@@ -354,7 +384,9 @@ pub(super) fn path_segment(id: &str) -> Result<&str> {
     if !id.is_empty() && !id.starts_with('.') && id.bytes().all(fits) {
         Ok(id)
     } else {
-        Err(FixError::Refused(format!("{id:?} is not a valid id or name")))
+        Err(FixError::Refused(format!(
+            "{id:?} is not a valid id or name"
+        )))
     }
 }
 

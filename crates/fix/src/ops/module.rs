@@ -18,10 +18,14 @@ pub(crate) struct ModuleLoad {
 
 pub(super) fn plan(planned: &mut Planned, module: &str, context: &FixContext<'_>) -> Result<()> {
     if context.system.module_users(module).is_none() {
-        planned.push(Operation::Module(ModuleLoad { name: module.into() }));
+        planned.push(Operation::Module(ModuleLoad {
+            name: module.into(),
+        }));
     }
     let path = format!("/etc/modules-load.d/{module}.conf");
-    file::edit(planned, Path::new(&path), context, |_| Ok(format!("{module}\n")))
+    file::edit(planned, Path::new(&path), context, |_| {
+        Ok(format!("{module}\n"))
+    })
 }
 
 impl Change for ModuleLoad {
@@ -42,7 +46,10 @@ impl Change for ModuleLoad {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        context.system.run(&["modprobe".into(), self.name.clone()], MODPROBE_TIMEOUT).map(drop)
+        context
+            .system
+            .run(&["modprobe".into(), self.name.clone()], MODPROBE_TIMEOUT)
+            .map(drop)
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -54,6 +61,12 @@ impl Change for ModuleLoad {
         if context.system.module_users(&self.name) != Some(0) {
             return Ok(());
         }
-        context.system.run(&["modprobe".into(), "-r".into(), self.name.clone()], MODPROBE_TIMEOUT).map(drop)
+        context
+            .system
+            .run(
+                &["modprobe".into(), "-r".into(), self.name.clone()],
+                MODPROBE_TIMEOUT,
+            )
+            .map(drop)
     }
 }

@@ -2,7 +2,8 @@
 
 use super::lost_managers::ensure_all_lost;
 use super::membership::{
-    self, Init, Unlock, ensure_advertisable, forget, known_managers, live_state_copy, plan_backup, recorded,
+    self, Init, Unlock, ensure_advertisable, forget, known_managers, live_state_copy, plan_backup,
+    recorded,
 };
 use super::{Change, Operation, Planned, Reversal, engine, gossip, raft_compare, swarm_state};
 use crate::error::{FixError, Result};
@@ -30,16 +31,24 @@ pub(crate) struct NewCluster {}
 pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
     let info = context.get("/info").await?;
     if info["Swarm"]["ControlAvailable"] != true {
-        return Err(FixError::Refused("this node is not a running manager".into()));
+        return Err(FixError::Refused(
+            "this node is not a running manager".into(),
+        ));
     }
     if context.get("/nodes").await.is_ok() {
-        return Err(FixError::Refused("the swarm has a leader: --force-new-cluster is refused".into()));
+        return Err(FixError::Refused(
+            "the swarm has a leader: --force-new-cluster is refused".into(),
+        ));
     }
-    planned.notes.extend(ensure_no_live_manager(&info, context).await?);
+    planned
+        .notes
+        .extend(ensure_no_live_manager(&info, context).await?);
     if is_autolocked(&info, context) {
         return Err(FixError::Refused(LOCKED.into()));
     }
-    planned.notes.push(raft_compare::ensure_newest(&info, context).await?);
+    planned
+        .notes
+        .push(raft_compare::ensure_newest(&info, context).await?);
     planned.notes.extend(root_ca_warning(&info, context));
     init_request(&info, context)?;
     if let Some(advertise) = &context.advertise {
@@ -60,11 +69,19 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
 pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
     let info = context.get("/info").await?;
     if info["Swarm"]["LocalNodeState"] != "error" {
-        return Err(FixError::Refused("the swarm component of this engine runs".into()));
+        return Err(FixError::Refused(
+            "the swarm component of this engine runs".into(),
+        ));
     }
     // An engine whose swarm component does not run has no node id to exclude itself by.
-    let is_own = |addr: &String| addr.parse::<SocketAddr>().is_ok_and(|addr| context.system.holds(addr.ip()));
-    if let Some(other) = known_managers(&info, context).iter().find(|addr| !is_own(addr)) {
+    let is_own = |addr: &String| {
+        addr.parse::<SocketAddr>()
+            .is_ok_and(|addr| context.system.holds(addr.ip()))
+    };
+    if let Some(other) = known_managers(&info, context)
+        .iter()
+        .find(|addr| !is_own(addr))
+    {
         return Err(FixError::Refused(format!(
             "another manager is known at {other}: join its swarm instead"
         )));
@@ -82,8 +99,11 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
 /// Refuses while another manager may return with the old cluster: two clusters would run the same services.
 async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Result<Vec<String>> {
     let known = known_managers(info, context);
-    let notes =
-        ensure_all_lost(&known.iter().filter_map(|addr| addr.parse().ok()).collect(), context).await?;
+    let notes = ensure_all_lost(
+        &known.iter().filter_map(|addr| addr.parse().ok()).collect(),
+        context,
+    )
+    .await?;
     raft_compare::ensure_newest(info, context).await?;
     Ok(notes)
 }
@@ -91,13 +111,17 @@ async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Resul
 /// Whether the key of this node is encrypted, as it is with autolock.
 fn is_autolocked(info: &Value, context: &FixContext<'_>) -> bool {
     let key = context.system.read(&swarm_state(info).join(node_key::PATH));
-    key.ok().flatten().is_some_and(|key| node_key::is_locked(&key))
+    key.ok()
+        .flatten()
+        .is_some_and(|key| node_key::is_locked(&key))
 }
 
 /// A note for the plan if the root CA cannot be kept for certain.
 fn root_ca_warning(info: &Value, context: &FixContext<'_>) -> Option<String> {
     let error = context.system.forced_rotations(&swarm_state(info)).err()?;
-    Some(format!("The root CA and the join tokens will change if the CA was ever rotated ({error})."))
+    Some(format!(
+        "The root CA and the join tokens will change if the CA was ever rotated ({error})."
+    ))
 }
 
 /// The request that re-creates the cluster with the addresses that the engine recorded: without them, it would use its
@@ -105,12 +129,23 @@ fn root_ca_warning(info: &Value, context: &FixContext<'_>) -> Option<String> {
 fn init_request(info: &Value, context: &FixContext<'_>) -> Result<Value> {
     let old = recorded(info, context);
     if old.is_null() {
-        return Err(FixError::Refused("docker-state.json of this engine cannot be read".into()));
+        return Err(FixError::Refused(
+            "docker-state.json of this engine cannot be read".into(),
+        ));
     }
     // Any other count than the swarm's own starts a rotation of the root CA. The plan warns if the count is unknown.
-    let rotations = context.system.forced_rotations(&swarm_state(info)).unwrap_or(0);
-    let mut body = json!({"ForceNewCluster": true, "Spec": {"CAConfig": {"ForceRotate": rotations}}});
-    for key in ["ListenAddr", "AdvertiseAddr", "DataPathAddr", "DataPathPort"] {
+    let rotations = context
+        .system
+        .forced_rotations(&swarm_state(info))
+        .unwrap_or(0);
+    let mut body =
+        json!({"ForceNewCluster": true, "Spec": {"CAConfig": {"ForceRotate": rotations}}});
+    for key in [
+        "ListenAddr",
+        "AdvertiseAddr",
+        "DataPathAddr",
+        "DataPathPort",
+    ] {
         if !old[key].is_null() {
             body[key] = old[key].clone();
         }
@@ -130,7 +165,8 @@ impl NewCluster {
 
 impl Change for NewCluster {
     fn describe(&self) -> String {
-        "docker swarm init --force-new-cluster, which stops the tasks here until there is a leader".into()
+        "docker swarm init --force-new-cluster, which stops the tasks here until there is a leader"
+            .into()
     }
 
     fn describe_revert(&self) -> String {
@@ -194,12 +230,18 @@ pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
         return Ok(());
     }
     // The cluster exists by now, so no error from here on may count as a refusal.
-    let failed =
-        |error| FixError::Failed(format!("the new cluster exists, and dockerd had to be restarted: {error}"));
+    let failed = |error| {
+        FixError::Failed(format!(
+            "the new cluster exists, and dockerd had to be restarted: {error}"
+        ))
+    };
     engine::restart(context).await.map_err(failed)?;
     // A restored manager with autolock starts locked.
     if context.key.is_some() && !(Unlock {}).is_applied(context).await.map_err(failed)? {
-        Unlock {}.apply(Path::new(""), context).await.map_err(failed)?;
+        Unlock {}
+            .apply(Path::new(""), context)
+            .await
+            .map_err(failed)?;
     }
     wait_for_leader(context).await.map_err(failed)?;
     gossip::wait(context).await.map_err(failed)
@@ -211,7 +253,9 @@ async fn wait_for_leader(context: &FixContext<'_>) -> Result<()> {
         match context.get("/services").await {
             Ok(_) => return Ok(()),
             Err(error) if context.system.uptime() >= deadline => {
-                return Err(FixError::Failed(format!("the new cluster has no leader: {error}")));
+                return Err(FixError::Failed(format!(
+                    "the new cluster has no leader: {error}"
+                )));
             }
             Err(_) => context.system.sleep(RETRY_INTERVAL).await,
         }

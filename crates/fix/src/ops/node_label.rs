@@ -29,7 +29,9 @@ pub(super) async fn plan(
     let node = node(name, context).await?;
     let before = node["Spec"]["Labels"][label].as_str().map(str::to_owned);
     if let Some(old) = &before {
-        planned.notes.push(format!("Tasks that need {label}={old} will leave {name}."));
+        planned
+            .notes
+            .push(format!("Tasks that need {label}={old} will leave {name}."));
     }
     planned.push(Operation::NodeLabel(NodeLabel {
         id: text(&node["ID"]).to_owned(),
@@ -42,18 +44,33 @@ pub(super) async fn plan(
 }
 
 impl NodeLabel {
-    async fn set(&self, from: Option<&str>, to: Option<&str>, context: &FixContext<'_>) -> Result<()> {
+    async fn set(
+        &self,
+        from: Option<&str>,
+        to: Option<&str>,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
         let mut node = node(&self.id, context).await?;
         let labels = &mut node["Spec"]["Labels"];
         match (labels[&self.label].as_str(), to) {
             (now, _) if now == to => return Ok(()),
             (now, _) if now != from => {
-                return Err(FixError::Changed { what: format!("the label {} of {}", self.label, self.name) });
+                return Err(FixError::Changed {
+                    what: format!("the label {} of {}", self.label, self.name),
+                });
             }
             (_, Some(value)) => labels[&self.label] = value.into(),
-            (_, None) => drop(labels.as_object_mut().and_then(|all| all.remove(&self.label))),
+            (_, None) => drop(
+                labels
+                    .as_object_mut()
+                    .and_then(|all| all.remove(&self.label)),
+            ),
         }
-        let path = format!("/nodes/{}/update?version={}", path_segment(&self.id)?, node["Version"]["Index"]);
+        let path = format!(
+            "/nodes/{}/update?version={}",
+            path_segment(&self.id)?,
+            node["Version"]["Index"]
+        );
         context.change(Method::POST, &path, &node["Spec"]).await
     }
 
@@ -64,11 +81,23 @@ impl NodeLabel {
 
 impl Change for NodeLabel {
     fn describe(&self) -> String {
-        format!("label {} of {}: {} → {}", self.label, self.name, self.old_value(), self.after)
+        format!(
+            "label {} of {}: {} → {}",
+            self.label,
+            self.name,
+            self.old_value(),
+            self.after
+        )
     }
 
     fn describe_revert(&self) -> String {
-        format!("label {} of {}: {} → {}", self.label, self.name, self.after, self.old_value())
+        format!(
+            "label {} of {}: {} → {}",
+            self.label,
+            self.name,
+            self.after,
+            self.old_value()
+        )
     }
 
     fn level(&self) -> Level {
@@ -84,7 +113,8 @@ impl Change for NodeLabel {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        self.set(self.before.as_deref(), Some(&self.after), context).await
+        self.set(self.before.as_deref(), Some(&self.after), context)
+            .await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -92,6 +122,7 @@ impl Change for NodeLabel {
     }
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        self.set(Some(&self.after), self.before.as_deref(), context).await
+        self.set(Some(&self.after), self.before.as_deref(), context)
+            .await
     }
 }

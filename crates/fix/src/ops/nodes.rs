@@ -34,20 +34,33 @@ pub(crate) struct Demote {
     id: String,
 }
 
-pub(super) async fn plan_activate(planned: &mut Planned, id: &str, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn plan_activate(
+    planned: &mut Planned,
+    id: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let node = node(id, context).await?;
     let before = node["Spec"]["Availability"].as_str().unwrap_or("active");
-    planned.push(Operation::Availability(Availability::activation(id, before)));
+    planned.push(Operation::Availability(Availability::activation(
+        id, before,
+    )));
     Ok(())
 }
 
 pub(super) fn plan_remove(planned: &mut Planned, id: &str, manager: bool) -> Result<()> {
     path_segment(id)?;
-    planned.push(Operation::NodeRemove(NodeRemove { id: id.into(), manager }));
+    planned.push(Operation::NodeRemove(NodeRemove {
+        id: id.into(),
+        manager,
+    }));
     Ok(())
 }
 
-pub(super) async fn plan_demote(planned: &mut Planned, id: &str, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn plan_demote(
+    planned: &mut Planned,
+    id: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
     ensure_quorum_without(id, context).await?;
     planned.push(Operation::Demote(Demote { id: id.into() }));
     Ok(())
@@ -56,9 +69,13 @@ pub(super) async fn plan_demote(planned: &mut Planned, id: &str, context: &FixCo
 /// Refuses to demote a manager where the remaining ones would have no quorum.
 async fn ensure_quorum_without(id: &str, context: &FixContext<'_>) -> Result<()> {
     let nodes = context.get("/nodes").await?;
-    let others: Vec<&Value> =
-        items(&nodes).filter(|node| node["ManagerStatus"].is_object() && node["ID"] != id).collect();
-    let reachable = others.iter().filter(|node| node["ManagerStatus"]["Reachability"] == "reachable").count();
+    let others: Vec<&Value> = items(&nodes)
+        .filter(|node| node["ManagerStatus"].is_object() && node["ID"] != id)
+        .collect();
+    let reachable = others
+        .iter()
+        .filter(|node| node["ManagerStatus"]["Reachability"] == "reachable")
+        .count();
     let needed = others.len() / 2 + 1;
     if reachable >= needed {
         return Ok(());
@@ -82,26 +99,42 @@ async fn set(id: &str, key: &str, from: &str, to: &str, context: &FixContext<'_>
         return Ok(());
     }
     if now != from {
-        return Err(FixError::Changed { what: format!("{key} of the node {id}") });
+        return Err(FixError::Changed {
+            what: format!("{key} of the node {id}"),
+        });
     }
     node["Spec"][key] = to.into();
-    let path = format!("/nodes/{}/update?version={}", path_segment(id)?, node["Version"]["Index"]);
+    let path = format!(
+        "/nodes/{}/update?version={}",
+        path_segment(id)?,
+        node["Version"]["Index"]
+    );
     context.change(Method::POST, &path, &node["Spec"]).await
 }
 
 impl Availability {
     pub(super) fn activation(id: &str, before: &str) -> Self {
-        Self { id: id.into(), before: before.into(), after: "active".into() }
+        Self {
+            id: id.into(),
+            before: before.into(),
+            after: "active".into(),
+        }
     }
 }
 
 impl Change for Availability {
     fn describe(&self) -> String {
-        format!("set the availability of the node {} to {} (now {})", self.id, self.after, self.before)
+        format!(
+            "set the availability of the node {} to {} (now {})",
+            self.id, self.after, self.before
+        )
     }
 
     fn describe_revert(&self) -> String {
-        format!("set the availability of the node {} back to {}", self.id, self.before)
+        format!(
+            "set the availability of the node {} back to {}",
+            self.id, self.before
+        )
     }
 
     fn level(&self) -> Level {
@@ -173,7 +206,11 @@ impl NodeRemove {
 
 impl Change for NodeRemove {
     fn describe(&self) -> String {
-        let demote = if self.manager { "demote the manager and " } else { "" };
+        let demote = if self.manager {
+            "demote the manager and "
+        } else {
+            ""
+        };
         format!("{demote}remove the node {} from the node list", self.id)
     }
 
@@ -201,7 +238,10 @@ impl Change for NodeRemove {
         let node = node(&self.id, context).await?;
         if node["Status"]["State"] != "down" {
             let state = text(&node["Status"]["State"]);
-            return Err(FixError::Refused(format!("the node {} is {state} and is not removed", self.id)));
+            return Err(FixError::Refused(format!(
+                "the node {} is {state} and is not removed",
+                self.id
+            )));
         }
         if self.manager && node["Spec"]["Role"] == "manager" {
             ensure_quorum_without(&self.id, context).await?;
@@ -213,7 +253,9 @@ impl Change for NodeRemove {
             match context.change(Method::DELETE, &path, &Value::Null).await {
                 // Raft releases a manager a moment after its demotion.
                 Err(error)
-                    if self.manager && error.refused_by_engine() && context.system.uptime() < deadline =>
+                    if self.manager
+                        && error.refused_by_engine()
+                        && context.system.uptime() < deadline =>
                 {
                     context.system.sleep(Duration::from_millis(500)).await;
                 }
@@ -228,6 +270,10 @@ impl Change for NodeRemove {
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
         // It is called only while the entry is still listed.
-        if self.manager { set(&self.id, "Role", "worker", "manager", context).await } else { Ok(()) }
+        if self.manager {
+            set(&self.id, "Role", "worker", "manager", context).await
+        } else {
+            Ok(())
+        }
     }
 }

@@ -21,11 +21,18 @@ pub(super) async fn plan(
         let name = service.unwrap_or(text(&container["Names"][0]).trim_start_matches('/'));
         let same = items(&container["Ports"])
             .filter(|port| port["PrivatePort"] == inside && port["Type"] == protocol);
-        opened
-            .extend(same.filter_map(|port| Some(format!("port {} of {name}", port["PublicPort"].as_u64()?))));
+        opened.extend(
+            same.filter_map(|port| {
+                Some(format!("port {} of {name}", port["PublicPort"].as_u64()?))
+            }),
+        );
     }
     let mut opened = Vec::from_iter(opened);
-    opened.push(format!("any other published port that leads to {inside}/{protocol}, now or later"));
-    planned.decisions.push(format!("This can open {}.", join_names(&opened)));
+    opened.push(format!(
+        "any other published port that leads to {inside}/{protocol}, now or later"
+    ));
+    planned
+        .decisions
+        .push(format!("This can open {}.", join_names(&opened)));
     firewall::plan(planned, &[change], context)
 }

@@ -18,31 +18,52 @@ impl Planned {
         spec: &Value,
         context: &FixContext<'_>,
     ) -> Result<Option<ServiceChange>> {
-        if items(&service["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"]).next().is_none() {
+        if items(&service["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"])
+            .next()
+            .is_none()
+        {
             return Ok(None);
         }
-        let own_tasks = format!("/tasks?{}", swarm_collect::filters(&[("service", &[text(&service["ID"])])]));
-        let lists = [context.get("/nodes").await?, json!([service]), context.get(&own_tasks).await?];
+        let own_tasks = format!(
+            "/tasks?{}",
+            swarm_collect::filters(&[("service", &[text(&service["ID"])])])
+        );
+        let lists = [
+            context.get("/nodes").await?,
+            json!([service]),
+            context.get(&own_tasks).await?,
+        ];
         let lists = lists.map(|list| list.to_string().into_bytes());
         let snapshot = Snapshot::from_lists(context.here.clone(), context.system.now(), lists);
-        let listed = snapshot.nodes.get().and(snapshot.tasks.get()).and(snapshot.services.get());
+        let listed = snapshot
+            .nodes
+            .get()
+            .and(snapshot.tasks.get())
+            .and(snapshot.services.get());
         let listed = listed.map_err(|gap| {
-            FixError::Refused(format!("it is unknown where the service keeps its data: {}", gap.why))
+            FixError::Refused(format!(
+                "it is unknown where the service keeps its data: {}",
+                gap.why
+            ))
         })?;
 
         let ctx = CheckContext::new(&snapshot);
-        let Some(data) = listed.first().and_then(|service| LocalData::find(service, &ctx)) else {
+        let Some(data) = listed
+            .first()
+            .and_then(|service| LocalData::find(service, &ctx))
+        else {
             return Ok(None);
         };
-        let constraints =
-            items(&spec["TaskTemplate"]["Placement"]["Constraints"]).map(|one| text(one).to_owned());
+        let constraints = items(&spec["TaskTemplate"]["Placement"]["Constraints"])
+            .map(|one| text(one).to_owned());
         match data.safeguard(&Vec::from_iter(constraints), &ctx) {
             Safeguard::NotNeeded => {}
-            Safeguard::Decision => {
-                self.decisions.push(format!("{data}, and a new task may start elsewhere, without that data."))
-            }
+            Safeguard::Decision => self.decisions.push(format!(
+                "{data}, and a new task may start elsewhere, without that data."
+            )),
             Safeguard::Pin(constraint) => {
-                self.notes.push(format!("{data}, so the fix pins it there."));
+                self.notes
+                    .push(format!("{data}, so the fix pins it there."));
                 return Ok(Some(ServiceChange::Constraint(constraint)));
             }
         }
@@ -51,7 +72,9 @@ impl Planned {
 
     /// Pins a service whose tasks another operation will restart. The pin itself restarts none.
     pub(crate) async fn pin(&mut self, name: &str, context: &FixContext<'_>) -> Result<()> {
-        let service = context.get(&format!("/services/{}", path_segment(name)?)).await?;
+        let service = context
+            .get(&format!("/services/{}", path_segment(name)?))
+            .await?;
         let mut spec = service["Spec"].clone();
         if let Some(pin) = self.pin_for(&service, &spec, context).await? {
             make(&pin, &mut spec)?;

@@ -14,9 +14,13 @@ use swarm_facts::{Fact, Host};
 /// # Errors
 /// Where another manager's log is newer, or the log here cannot be read.
 pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Result<String> {
-    let (state, id) = (swarm_state(info), info["Swarm"]["NodeID"].as_str().unwrap_or_default());
+    let (state, id) = (
+        swarm_state(info),
+        info["Swarm"]["NodeID"].as_str().unwrap_or_default(),
+    );
     let own = context.system.raft_log(&state)?;
-    let own = own.ok_or_else(|| FixError::Refused(format!("there is no raft log in {}", state.display())))?;
+    let own = own
+        .ok_or_else(|| FixError::Refused(format!("there is no raft log in {}", state.display())))?;
     let ensure_older = |which: &str, theirs: RaftLog| {
         if theirs > own {
             return Err(FixError::Refused(format!(
@@ -25,9 +29,16 @@ pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Res
         }
         Ok(())
     };
-    let pem = context.system.read(&state.join("certificates/swarm-node.crt"))?.unwrap_or_default();
+    let pem = context
+        .system
+        .read(&state.join("certificates/swarm-node.crt"))?
+        .unwrap_or_default();
     let swarm = swarm_facts::parse::certificate_of_pem(&pem)
-        .map_err(|why| FixError::Refused(format!("the certificate of this node cannot be read: {why}")))?
+        .map_err(|why| {
+            FixError::Refused(format!(
+                "the certificate of this node cannot be read: {why}"
+            ))
+        })?
         .organisation;
     let mut seen = vec![id.to_owned()];
     for member in members(&context.compare).map_err(|error| FixError::Refused(error.to_string()))? {
@@ -62,25 +73,34 @@ pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Res
 fn of_bundle<'a>(host: &'a Host, swarm: &str) -> Result<(&'a Certificate, RaftLog)> {
     let name = &host.name;
     let certificate = match &host.certificate {
-        Fact::Seen(seen) => seen.value.as_ref().filter(|certificate| certificate.organisation == swarm),
+        Fact::Seen(seen) => seen
+            .value
+            .as_ref()
+            .filter(|certificate| certificate.organisation == swarm),
         Fact::Unseen(_) => None,
     };
     let refused = |why: String| FixError::Refused(why);
-    let certificate =
-        certificate.ok_or_else(|| refused(format!("the bundle of {name} belongs to another swarm")))?;
+    let certificate = certificate
+        .ok_or_else(|| refused(format!("the bundle of {name} belongs to another swarm")))?;
     match host.raft_log.get() {
         Ok(log) => match log.value {
             Some(end) => Ok((certificate, end)),
-            None => Err(refused(format!("the bundle of {name} has no raft log: it is not a manager"))),
+            None => Err(refused(format!(
+                "the bundle of {name} has no raft log: it is not a manager"
+            ))),
         },
-        Err(gap) => Err(refused(format!("the bundle of {name} does not show its raft log: {}", gap.why))),
+        Err(gap) => Err(refused(format!(
+            "the bundle of {name} does not show its raft log: {}",
+            gap.why
+        ))),
     }
 }
 
 /// The ends of the raft logs of candidates, as this manager logged them.
 fn vote_requests(log: &Log, id: &str) -> Vec<RaftLog> {
     let own = log.lines.iter().filter(|line| {
-        let has = |name: &str, value: &str| line.fields.get(name).is_some_and(|field| field == value);
+        let has =
+            |name: &str, value: &str| line.fields.get(name).is_some_and(|field| field == value);
         has("module", "raft") && has("node.id", id)
     });
     own.filter_map(|line| vote_request(&line.message)).collect()
@@ -89,13 +109,19 @@ fn vote_requests(log: &Log, id: &str) -> Vec<RaftLog> {
 /// `1a [logterm: 2, index: 41, vote: 0] rejected MsgVote from 2b [logterm: 3, index: 57] at term 4` (etcd `raft/raft.go`).
 fn vote_request(message: &str) -> Option<RaftLog> {
     let (_, answer) = message.split_once("] ")?;
-    if !["cast ", "rejected ", "ignored "].iter().any(|word| answer.starts_with(word)) {
+    if !["cast ", "rejected ", "ignored "]
+        .iter()
+        .any(|word| answer.starts_with(word))
+    {
         return None;
     }
     let (_, log) = answer.split_once("[logterm: ")?;
     let (term, log) = log.split_once(", index: ")?;
     let (index, _) = log.split_once(']')?;
-    Some(RaftLog { term: term.parse().ok()?, index: index.parse().ok()? })
+    Some(RaftLog {
+        term: term.parse().ok()?,
+        index: index.parse().ok()?,
+    })
 }
 
 #[cfg(test)]
@@ -105,10 +131,12 @@ mod tests {
 
     #[test]
     fn only_the_log_of_another_candidate_counts() {
-        let line =
-            "1a [logterm: 2, index: 41, vote: 0] rejected MsgVote from 2b [logterm: 3, index: 57] at term 4";
+        let line = "1a [logterm: 2, index: 41, vote: 0] rejected MsgVote from 2b [logterm: 3, index: 57] at term 4";
         assert_eq!(vote_request(line), Some(RaftLog { term: 3, index: 57 }));
-        assert_eq!(vote_request("1a [logterm: 2, index: 41] sent MsgVote request to 2b at term 4"), None);
+        assert_eq!(
+            vote_request("1a [logterm: 2, index: 41] sent MsgVote request to 2b at term 4"),
+            None
+        );
         assert_eq!(vote_request("1a became follower at term 2"), None);
     }
 }

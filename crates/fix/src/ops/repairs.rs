@@ -1,7 +1,8 @@
 //! The operations of an ordinary repair.
 
 use super::{
-    Planned, address, attachment, config, container, engine, file, folder, node_label, opening, service,
+    Planned, address, attachment, config, container, engine, file, folder, node_label, opening,
+    service,
 };
 use crate::error::{FixError, Result};
 use crate::lasting::Owner;
@@ -14,13 +15,20 @@ use swarm_model::{FirewallChange, Repair};
 impl Planned {
     pub(crate) async fn repair(&mut self, repair: &Repair, context: &FixContext<'_>) -> Result<()> {
         match repair {
-            Repair::Update { service, changes } => service::plan(self, service, changes, context).await,
+            Repair::Update { service, changes } => {
+                service::plan(self, service, changes, context).await
+            }
             Repair::RollBack { service } => service::plan_rollback(self, service, context).await,
             Repair::LabelNode { node, label, value } => {
                 node_label::plan(self, node, label, value, context).await
             }
             Repair::StartContainer { name } => container::plan(self, name, context).await,
-            Repair::ReplaceConfig { service, config, copy, edit } => {
+            Repair::ReplaceConfig {
+                service,
+                config,
+                copy,
+                edit,
+            } => {
                 self.pin(service, context).await?;
                 config::plan(self, service, config, copy, edit, context).await
             }
@@ -29,19 +37,29 @@ impl Planned {
                 Ok(())
             }
             Repair::EditFile { path, edit } => file::edit(self, Path::new(path), context, |text| {
-                edit.apply(text).ok_or_else(|| FixError::Changed { what: path.clone() })
+                edit.apply(text)
+                    .ok_or_else(|| FixError::Changed { what: path.clone() })
             }),
             Repair::AllowPort { protocol, port } => {
-                let change = FirewallChange::UfwRoutePort { port: format!("{port}/{protocol}") };
+                let change = FirewallChange::UfwRoutePort {
+                    port: format!("{port}/{protocol}"),
+                };
                 opening::plan(self, change, protocol, *port, context).await
             }
-            Repair::AcceptPort { protocol, port, chain, rule } => {
-                opening::plan(self, chain.insert(rule.clone()), protocol, *port, context).await
-            }
+            Repair::AcceptPort {
+                protocol,
+                port,
+                chain,
+                rule,
+            } => opening::plan(self, chain.insert(rule.clone()), protocol, *port, context).await,
             Repair::ConnectContainer { name, network } => {
                 attachment::plan(self, name, network, context).await
             }
-            Repair::AddAddress { device, addr, prefix } => {
+            Repair::AddAddress {
+                device,
+                addr,
+                prefix,
+            } => {
                 let add = address::AddressAdd {
                     device: device.clone(),
                     addr: *addr,
@@ -67,15 +85,22 @@ impl Planned {
         diff: &ServiceDiff,
         context: &FixContext<'_>,
     ) -> Result<()> {
-        let refused = |reason: String| FixError::Protected { path: path.to_owned(), reason };
+        let refused = |reason: String| FixError::Protected {
+            path: path.to_owned(),
+            reason,
+        };
         match &diff.owner {
             _ if Platform::generates(&path.to_string_lossy()) => {
                 Err(refused("a platform generates it".into()))
             }
             Owner::Stack { name, .. } => file::edit(self, path, context, |text| {
-                stack_file::edited(text, diff, name).map_err(|obstacle| refused(obstacle.to_string()))
+                stack_file::edited(text, diff, name)
+                    .map_err(|obstacle| refused(obstacle.to_string()))
             }),
-            _ => Err(refused(format!("{} is not deployed from a stack file", diff.service))),
+            _ => Err(refused(format!(
+                "{} is not deployed from a stack file",
+                diff.service
+            ))),
         }
     }
 }

@@ -35,17 +35,27 @@ impl Planned {
     pub(crate) async fn state_copy(info: &Value, context: &FixContext<'_>) -> Result<Self> {
         // Without a leader there is no quorum to lose.
         let nodes = context.get("/nodes").await.unwrap_or_default();
-        let managers: Vec<&Value> =
-            items(&nodes).map(|node| &node["ManagerStatus"]).filter(|status| status.is_object()).collect();
-        let (all, up) =
-            (managers.len(), managers.iter().filter(|status| status["Reachability"] == "reachable").count());
+        let managers: Vec<&Value> = items(&nodes)
+            .map(|node| &node["ManagerStatus"])
+            .filter(|status| status.is_object())
+            .collect();
+        let (all, up) = (
+            managers.len(),
+            managers
+                .iter()
+                .filter(|status| status["Reachability"] == "reachable")
+                .count(),
+        );
         if all > 1 && up <= all / 2 + 1 {
             let why = format!(
                 "only {up} of {all} managers are reachable: without this one the swarm would lose its quorum"
             );
             return Err(FixError::Refused(why));
         }
-        let mut planned = Self { notes: vec!["All tasks on this node restart.".into()], ..Self::default() };
+        let mut planned = Self {
+            notes: vec!["All tasks on this node restart.".into()],
+            ..Self::default()
+        };
         plan_backup(&mut planned, info, None, context)?;
         Ok(planned)
     }
@@ -127,7 +137,9 @@ impl Change for Revive {
             expected.ensure_engine_uses_place(context).await?;
         }
         // The request can fail or time out after the manager has started. Then the comparison with the backup decides.
-        if let Err(error) = context.change(Method::POST, "/swarm/init", &self.request).await
+        if let Err(error) = context
+            .change(Method::POST, "/swarm/init", &self.request)
+            .await
             && context.get("/info").await?["Swarm"]["ControlAvailable"] != true
         {
             return Err(error);

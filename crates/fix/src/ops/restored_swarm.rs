@@ -55,7 +55,11 @@ impl RestoredSwarm {
         self.ensure_engine_uses_place(context).await?;
         self.compare_swarm(&context.get("/swarm").await?)?;
         for (kind, saved) in &self.objects {
-            compare_objects(*kind, saved, &context.get(&format!("/{}s", kind.noun())).await?)?;
+            compare_objects(
+                *kind,
+                saved,
+                &context.get(&format!("/{}s", kind.noun())).await?,
+            )?;
         }
         Ok(())
     }
@@ -72,24 +76,36 @@ impl RestoredSwarm {
         let is_other = root_ca != self.root_ca && root_ca != self.next_root_ca;
         let began_rotation = swarm["RootRotationInProgress"] == true && self.next_root_ca.is_none();
         if self.root_ca.is_some() && (is_other || began_rotation) {
-            return Err(FixError::Failed("the new swarm did not keep the root CA of the backup".into()));
+            return Err(FixError::Failed(
+                "the new swarm did not keep the root CA of the backup".into(),
+            ));
         }
         Ok(())
     }
 }
 
 fn compare_objects(kind: ObjectKind, saved: &BTreeMap<String, u64>, listed: &Value) -> Result<()> {
-    let id_key = if kind == ObjectKind::Network { "Id" } else { "ID" };
-    let versions: BTreeMap<&str, Option<u64>> =
-        items(listed).map(|object| (text(&object[id_key]), object["Version"]["Index"].as_u64())).collect();
+    let id_key = if kind == ObjectKind::Network {
+        "Id"
+    } else {
+        "ID"
+    };
+    let versions: BTreeMap<&str, Option<u64>> = items(listed)
+        .map(|object| (text(&object[id_key]), object["Version"]["Index"].as_u64()))
+        .collect();
     for (id, saved_version) in saved {
         let problem = match versions.get(id.as_str()) {
             None => "is missing from the new swarm",
-            Some(Some(version)) if version < saved_version => "lacks its last change in the new swarm",
+            Some(Some(version)) if version < saved_version => {
+                "lacks its last change in the new swarm"
+            }
             // A new leader updates nodes and services, and the engine shows no version for a network.
             Some(_) => continue,
         };
-        return Err(FixError::Failed(format!("the {} {id} of the backup {problem}", kind.noun())));
+        return Err(FixError::Failed(format!(
+            "the {} {id} of the backup {problem}",
+            kind.noun()
+        )));
     }
     Ok(())
 }
@@ -109,19 +125,42 @@ mod tests {
             objects: BTreeMap::new(),
         };
         let swarm = |id, root, rotates| json!({"ID": id, "TLSInfo": {"TrustRoot": root}, "RootRotationInProgress": rotates});
-        assert!(expected.compare_swarm(&swarm("saved", "root", false)).is_ok());
+        assert!(
+            expected
+                .compare_swarm(&swarm("saved", "root", false))
+                .is_ok()
+        );
         let rotations = [swarm("saved", "next", false), swarm("saved", "root", true)];
-        assert!(expected.compare_swarm(&swarm("empty", "root", false)).is_err());
-        assert!(rotations.iter().all(|swarm| expected.compare_swarm(swarm).is_err()));
-        let rotating = RestoredSwarm { next_root_ca: Some(sha256::of(b"next")), ..expected };
-        assert!(rotations.iter().all(|swarm| rotating.compare_swarm(swarm).is_ok()));
+        assert!(
+            expected
+                .compare_swarm(&swarm("empty", "root", false))
+                .is_err()
+        );
+        assert!(
+            rotations
+                .iter()
+                .all(|swarm| expected.compare_swarm(swarm).is_err())
+        );
+        let rotating = RestoredSwarm {
+            next_root_ca: Some(sha256::of(b"next")),
+            ..expected
+        };
+        assert!(
+            rotations
+                .iter()
+                .all(|swarm| rotating.compare_swarm(swarm).is_ok())
+        );
     }
 
     #[test]
     fn a_missing_or_older_object_is_not_the_backup() {
         let saved = BTreeMap::from([("web".to_owned(), 7)]);
         let compare = |id, index| {
-            compare_objects(ObjectKind::Service, &saved, &json!([{"ID": id, "Version": {"Index": index}}]))
+            compare_objects(
+                ObjectKind::Service,
+                &saved,
+                &json!([{"ID": id, "Version": {"Index": index}}]),
+            )
         };
         assert!(compare("web", 7).is_ok() && compare("web", 9).is_ok());
         assert!(compare("web", 6).is_err() && compare("other", 7).is_err());

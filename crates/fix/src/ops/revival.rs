@@ -24,9 +24,15 @@ type Managers = BTreeMap<String, SocketAddr>;
 
 /// The managers that a swarm state remembers.
 fn remembered_managers(state: &Path, context: &FixContext<'_>) -> Managers {
-    let parse =
-        |manager: &Value| Some((text(&manager["node_id"]).to_owned(), text(&manager["addr"]).parse().ok()?));
-    items(&json_file(&state.join(MANAGERS), context)).filter_map(parse).collect()
+    let parse = |manager: &Value| {
+        Some((
+            text(&manager["node_id"]).to_owned(),
+            text(&manager["addr"]).parse().ok()?,
+        ))
+    };
+    items(&json_file(&state.join(MANAGERS), context))
+        .filter_map(parse)
+        .collect()
 }
 
 /// An unpacked backup that is to become the only manager.
@@ -42,23 +48,42 @@ pub(crate) struct Revival {
 
 impl Revival {
     /// Chooses the addresses: those of the saved manager, as far as this host has them.
-    pub(crate) fn new(from: PathBuf, saved: SavedManager, context: &FixContext<'_>) -> Result<Self> {
+    pub(crate) fn new(
+        from: PathBuf,
+        saved: SavedManager,
+        context: &FixContext<'_>,
+    ) -> Result<Self> {
         let mut managers = remembered_managers(&from, context);
         for member in saved.store.iter().flat_map(|store| store.managers.values()) {
-            managers.extend(member.addr.parse().map(|addr| (member.node_id.clone(), addr)));
+            managers.extend(
+                member
+                    .addr
+                    .parse()
+                    .map(|addr| (member.node_id.clone(), addr)),
+            );
         }
         let in_raft = managers.get(&saved.log.owner.node_id).copied();
         let recorded = json_file(&from.join(DOCKER_STATE), context);
         let held = |key: &str| {
-            recorded[key].as_str().filter(|text| address_of(text).is_some_and(|ip| context.system.holds(ip)))
+            recorded[key]
+                .as_str()
+                .filter(|text| address_of(text).is_some_and(|ip| context.system.holds(ip)))
         };
-        let port = text(&recorded["ListenAddr"]).parse().map_or(MANAGER_PORT, |addr: SocketAddr| addr.port());
-        let chosen = match context.advertise.as_deref().or_else(|| held("AdvertiseAddr")) {
+        let port = text(&recorded["ListenAddr"])
+            .parse()
+            .map_or(MANAGER_PORT, |addr: SocketAddr| addr.port());
+        let chosen = match context
+            .advertise
+            .as_deref()
+            .or_else(|| held("AdvertiseAddr"))
+        {
             Some(named) => Some(resolve(named, port, context)?),
             None => in_raft.filter(|addr| context.system.holds(addr.ip())),
         };
         // Behind NAT the host has only the local address, and raft keeps the public one.
-        let local = held("LocalAddr").and_then(address_of).map(|ip| SocketAddr::new(ip, port));
+        let local = held("LocalAddr")
+            .and_then(address_of)
+            .map(|ip| SocketAddr::new(ip, port));
         let Some(advertise) = chosen.or(local) else {
             let why = "this host does not have the address of the saved manager: give it that address, so that the workers \
                        find it, or name another one with --advertise-addr";
@@ -68,7 +93,8 @@ impl Revival {
         let moves_to = chosen.filter(|addr| Some(*addr) != in_raft);
         if moves_to.is_some() && saved.store.is_none() {
             return Err(FixError::Refused(
-                "a swarm in FIPS mode can only be restored at the address of the saved manager".into(),
+                "a swarm in FIPS mode can only be restored at the address of the saved manager"
+                    .into(),
             ));
         }
         let everywhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, advertise.port())).to_string();
@@ -84,44 +110,69 @@ impl Revival {
                 "CAConfig": {"ForceRotate": saved.store.as_ref().map_or(0, |store| store.root_ca.last_forced_rotation)},
             },
         });
-        Ok(Self { from, saved, managers, request, moves_to })
+        Ok(Self {
+            from,
+            saved,
+            managers,
+            request,
+            moves_to,
+        })
     }
 
     /// The operations, unless a swarm lives on this host or on a node that this host or the backup knows.
     pub(crate) async fn plan(&self, info: &Value, context: &FixContext<'_>) -> Result<Planned> {
-        let is_worker =
-            info["Swarm"]["LocalNodeState"] == "active" && info["Swarm"]["ControlAvailable"] != true;
+        let is_worker = info["Swarm"]["LocalNodeState"] == "active"
+            && info["Swarm"]["ControlAvailable"] != true;
         if is_worker || context.get("/nodes").await.is_ok() {
             let why = "this host is a member of a swarm; restore on another host, or leave that swarm first";
             return Err(FixError::Refused(why.into()));
         }
-        let mut planned =
-            Planned { notes: self.ensure_swarm_is_lost(info, context).await?, ..Planned::default() };
+        let mut planned = Planned {
+            notes: self.ensure_swarm_is_lost(info, context).await?,
+            ..Planned::default()
+        };
         let place = swarm_state(info);
         let expected = Some(RestoredSwarm::new(&self.saved, place.clone()));
         engine::plan(&mut planned, engine::Action::Stop, context)?;
-        planned.operations.extend(context.system.is_directory(&place).then(|| state_copy(info)));
-        planned.push(Operation::StateInstall(StateInstall { from: self.from.clone(), place }));
+        planned.operations.extend(
+            context
+                .system
+                .is_directory(&place)
+                .then(|| state_copy(info)),
+        );
+        planned.push(Operation::StateInstall(StateInstall {
+            from: self.from.clone(),
+            place,
+        }));
         engine::plan_start_after_stop(&mut planned, context)?;
-        let moved = self.moves_to.is_some_and(|addr| self.managers.values().all(|known| *known != addr));
-        planned.push(Operation::Revive(Revive { request: self.request.clone(), expected, moved }));
+        let moved = self
+            .moves_to
+            .is_some_and(|addr| self.managers.values().all(|known| *known != addr));
+        planned.push(Operation::Revive(Revive {
+            request: self.request.clone(),
+            expected,
+            moved,
+        }));
         if let Some(addr) = self.moves_to {
             planned.notes.push(format!("The manager moves to {addr}. Workers that do not know this address have to leave and join again."));
         }
         if self.saved.store.is_none() {
             planned.notes.push(
-                "In FIPS mode the root CA and the join tokens change if the CA was ever rotated.".into(),
+                "In FIPS mode the root CA and the join tokens change if the CA was ever rotated."
+                    .into(),
             );
         }
         planned.notes.push(
-            "All containers on this host restart. Changes to the swarm since the backup are lost.".into(),
+            "All containers on this host restart. Changes to the swarm since the backup are lost."
+                .into(),
         );
         Ok(planned)
     }
 
     /// Makes the unpacked state ready to be installed.
     pub(crate) fn prepare(mut self, key_file: &[u8]) -> Result<()> {
-        self.rewrite(key_file).map_err(FixError::io("prepare the backup in", &self.from))
+        self.rewrite(key_file)
+            .map_err(FixError::io("prepare the backup in", &self.from))
     }
 
     fn rewrite(&mut self, key_file: &[u8]) -> io::Result<()> {
@@ -129,8 +180,7 @@ impl Revival {
             self.saved.log.move_owner(addr, &self.saved.keys)?;
         }
         self.saved.log.write(&self.from)?;
-        let only_manager =
-            json!([{"node_id": self.saved.log.owner.node_id, "addr": self.request["AdvertiseAddr"]}]);
+        let only_manager = json!([{"node_id": self.saved.log.owner.node_id, "addr": self.request["AdvertiseAddr"]}]);
         fs::write(self.from.join(MANAGERS), only_manager.to_string())?;
         fs::write(self.from.join(node_key::PATH), key_file)?;
         // Without this file the engine dials no manager, whatever interrupts the restore.
@@ -141,13 +191,29 @@ impl Revival {
     }
 
     /// Returns a sentence on each manager that was tried.
-    async fn ensure_swarm_is_lost(&self, info: &Value, context: &FixContext<'_>) -> Result<Vec<String>> {
+    async fn ensure_swarm_is_lost(
+        &self,
+        info: &Value,
+        context: &FixContext<'_>,
+    ) -> Result<Vec<String>> {
         let mut managers: BTreeSet<SocketAddr> = self.managers.values().copied().collect();
-        managers
-            .extend(known_managers(info, context).iter().filter_map(|addr| addr.parse::<SocketAddr>().ok()));
-        let ports: BTreeSet<u16> = managers.iter().map(SocketAddr::port).chain([MANAGER_PORT]).collect();
+        managers.extend(
+            known_managers(info, context)
+                .iter()
+                .filter_map(|addr| addr.parse::<SocketAddr>().ok()),
+        );
+        let ports: BTreeSet<u16> = managers
+            .iter()
+            .map(SocketAddr::port)
+            .chain([MANAGER_PORT])
+            .collect();
         let mut workers = BTreeSet::new();
-        for addr in self.saved.store.iter().flat_map(|store| store.node_addresses.values()) {
+        for addr in self
+            .saved
+            .store
+            .iter()
+            .flat_map(|store| store.node_addresses.values())
+        {
             let Ok(ip) = addr.parse() else { continue };
             workers.extend(ports.iter().map(|port| SocketAddr::new(ip, *port)));
         }
@@ -163,7 +229,9 @@ fn resolve(named: &str, default_port: u16, context: &FixContext<'_>) -> Result<S
     if let Some(ip) = address_of(named) {
         return Ok(named.parse().unwrap_or(SocketAddr::new(ip, default_port)));
     }
-    let with_port = named.rsplit_once(':').and_then(|(name, port)| Some((name, port.parse().ok()?)));
+    let with_port = named
+        .rsplit_once(':')
+        .and_then(|(name, port)| Some((name, port.parse().ok()?)));
     let (interface, port) = with_port.unwrap_or((named, default_port));
     let mut addresses = context.system.interface_addresses(interface);
     // The engine prefers IPv4, too.

@@ -21,12 +21,20 @@ pub(crate) struct Saved {
 
 impl Saved {
     pub(super) fn new(bytes: Option<Vec<u8>>) -> Self {
-        Self { digest: bytes.as_deref().map(sha256::of), file: None, bytes }
+        Self {
+            digest: bytes.as_deref().map(sha256::of),
+            file: None,
+            bytes,
+        }
     }
 
     /// A content that a journal records: its digest, and the name of its copy.
     pub(super) fn stored(digest: Option<String>, file: Option<String>) -> Self {
-        Self { digest, file, bytes: None }
+        Self {
+            digest,
+            file,
+            bytes: None,
+        }
     }
 
     /// Writes the content beside the journal.
@@ -52,7 +60,9 @@ impl Saved {
     /// # Errors
     /// Where the copy is missing or damaged.
     pub(super) fn load(&self, saved: &Path, context: &FixContext<'_>) -> Result<Option<Vec<u8>>> {
-        let Some(expected) = &self.digest else { return Ok(None) };
+        let Some(expected) = &self.digest else {
+            return Ok(None);
+        };
         if let Some(bytes) = &self.bytes {
             return Ok(Some(bytes.clone()));
         }
@@ -60,7 +70,10 @@ impl Saved {
         let found = context.system.read(&path)?;
         match found {
             Some(bytes) if sha256::of(&bytes) == *expected => Ok(Some(bytes)),
-            _ => Err(FixError::Failed(format!("the backup {} is missing or damaged", path.display()))),
+            _ => Err(FixError::Failed(format!(
+                "the backup {} is missing or damaged",
+                path.display()
+            ))),
         }
     }
 }

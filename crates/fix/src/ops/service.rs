@@ -49,14 +49,21 @@ pub(super) async fn plan(
     changes: &[ServiceChange],
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let service = context.get(&format!("/services/{}", path_segment(name)?)).await?;
+    let service = context
+        .get(&format!("/services/{}", path_segment(name)?))
+        .await?;
     let mut after = service["Spec"].clone();
     for change in changes {
         match change {
             // The managers store the id, and the result is compared with what they store.
             ServiceChange::Network(name) => {
-                let network = context.get(&format!("/networks/{}", path_segment(name)?)).await?;
-                make(&ServiceChange::Network(text(&network["Id"]).to_owned()), &mut after)?;
+                let network = context
+                    .get(&format!("/networks/{}", path_segment(name)?))
+                    .await?;
+                make(
+                    &ServiceChange::Network(text(&network["Id"]).to_owned()),
+                    &mut after,
+                )?;
             }
             _ => make(change, &mut after)?,
         }
@@ -65,10 +72,18 @@ pub(super) async fn plan(
 }
 
 /// Plans the return to the previous specification. It is compared, journaled and can be undone.
-pub(super) async fn plan_rollback(planned: &mut Planned, name: &str, context: &FixContext<'_>) -> Result<()> {
-    let service = context.get(&format!("/services/{}", path_segment(name)?)).await?;
+pub(super) async fn plan_rollback(
+    planned: &mut Planned,
+    name: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let service = context
+        .get(&format!("/services/{}", path_segment(name)?))
+        .await?;
     if !service["PreviousSpec"].is_object() {
-        return Err(FixError::Refused(format!("{name} has no previous specification")));
+        return Err(FixError::Refused(format!(
+            "{name} has no previous specification"
+        )));
     }
     plan_spec(planned, &service, service["PreviousSpec"].clone(), context).await
 }
@@ -92,7 +107,10 @@ async fn plan_spec(
         make(&pin, &mut after)?;
         pinned = Some(Saved::new(Some(before.to_string().into_bytes())));
     }
-    let (services, networks) = (context.get("/services").await?, context.get("/networks").await?);
+    let (services, networks) = (
+        context.get("/services").await?,
+        context.get("/networks").await?,
+    );
     let diff = ServiceDiff::new(
         &service["Spec"],
         &after,
@@ -100,10 +118,18 @@ async fn plan_spec(
         &networks,
     );
     if is_job(service) || service["PreviousSpec"].is_object() && service["PreviousSpec"] != after {
-        planned.notes.push(side_effects(&diff.service, is_job(service), "revert this fix"));
+        planned.notes.push(side_effects(
+            &diff.service,
+            is_job(service),
+            "revert this fix",
+        ));
     }
     planned.services.push(diff);
-    planned.push(Operation::Service(ServiceEdit { pinned, is_rollback, ..ServiceEdit::new(service, after) }));
+    planned.push(Operation::Service(ServiceEdit {
+        pinned,
+        is_rollback,
+        ..ServiceEdit::new(service, after)
+    }));
     Ok(())
 }
 
@@ -129,18 +155,32 @@ impl ServiceEdit {
             .into_iter()
             .chain(&self.pinned)
             .any(|known| known.is(Some(spec.as_bytes())));
-        if is_known { Ok(()) } else { Err(self.changed()) }
+        if is_known {
+            Ok(())
+        } else {
+            Err(self.changed())
+        }
     }
 
     fn changed(&self) -> FixError {
-        FixError::Changed { what: format!("service {}", self.name) }
+        FixError::Changed {
+            what: format!("service {}", self.name),
+        }
     }
 
     async fn now(&self, context: &FixContext<'_>) -> Result<Value> {
-        context.get(&format!("/services/{}", path_segment(&self.id)?)).await
+        context
+            .get(&format!("/services/{}", path_segment(&self.id)?))
+            .await
     }
 
-    async fn set(&self, from: &Saved, to: &Saved, saved: &Path, context: &FixContext<'_>) -> Result<bool> {
+    async fn set(
+        &self,
+        from: &Saved,
+        to: &Saved,
+        saved: &Path,
+        context: &FixContext<'_>,
+    ) -> Result<bool> {
         let service = self.now(context).await?;
         let spec = service["Spec"].to_string();
         if to.is(Some(spec.as_bytes())) {
@@ -151,7 +191,10 @@ impl ServiceEdit {
         }
         let body = to.load(saved, context)?.unwrap_or_default();
         let body: Value = serde_json::from_slice(&body).map_err(|error| {
-            FixError::Failed(format!("the saved service {} is damaged: {error}", self.name))
+            FixError::Failed(format!(
+                "the saved service {} is damaged: {error}",
+                self.name
+            ))
         })?;
         // Swarm's own rollback follows `rollback_config`. Either way, the earlier image gets the earlier registry login.
         let options = if !self.is_rollback || *to != self.after {
@@ -168,7 +211,9 @@ impl ServiceEdit {
 
 /// The service with this id; `None` if it was removed.
 pub(super) async fn find(id: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
-    context.find(&format!("/services/{}", path_segment(id)?)).await
+    context
+        .find(&format!("/services/{}", path_segment(id)?))
+        .await
 }
 
 /// Gives a service another specification. The manager refuses if the service has changed since it was read.
@@ -176,11 +221,23 @@ pub(super) async fn update(service: &Value, spec: &Value, context: &FixContext<'
     update_with("", service, spec, context).await
 }
 
-async fn update_with(options: &str, service: &Value, spec: &Value, context: &FixContext<'_>) -> Result<()> {
-    let (id, version) = (path_segment(text(&service["ID"]))?, &service["Version"]["Index"]);
+async fn update_with(
+    options: &str,
+    service: &Value,
+    spec: &Value,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let (id, version) = (
+        path_segment(text(&service["ID"]))?,
+        &service["Version"]["Index"],
+    );
     let path = format!("/services/{id}/update?version={version}{options}");
     let mut answer = context.change(Method::POST, &path, spec).await;
-    if let Err(FixError::Api { why: GapReason::Refused { what, .. }, .. }) = &mut answer {
+    if let Err(FixError::Api {
+        why: GapReason::Refused { what, .. },
+        ..
+    }) = &mut answer
+    {
         *what = without_secrets(what, spec);
     }
     answer
@@ -205,8 +262,11 @@ pub(super) fn is_job(service: &Value) -> bool {
 
 /// What each update does besides: it overwrites `PreviousSpec`, and starts a job again.
 pub(super) fn side_effects(name: &str, is_job: bool, rollback_would: &str) -> String {
-    let job =
-        if is_job { format!("{name} is a job, and each update runs it again. ") } else { String::new() };
+    let job = if is_job {
+        format!("{name} is a job, and each update runs it again. ")
+    } else {
+        String::new()
+    };
     format!(
         "{job}Afterwards, `docker service rollback {name}` would {rollback_would}, because swarm keeps only one previous specification."
     )
@@ -221,14 +281,22 @@ pub(super) async fn rolled_out(id: &str, context: &FixContext<'_>) -> Result<()>
 async fn wait_for_tasks(id: &str, is_wanted: bool, context: &FixContext<'_>) -> Result<()> {
     let began = context.system.uptime();
     loop {
-        let Some(service) = find(id, context).await? else { return Ok(()) };
+        let Some(service) = find(id, context).await? else {
+            return Ok(());
+        };
         let update = &service["UpdateStatus"];
         let state = text(&update["State"]);
-        match if is_wanted { state.trim_start_matches("rollback_") } else { state } {
+        match if is_wanted {
+            state.trim_start_matches("rollback_")
+        } else {
+            state
+        } {
             "completed" => return Ok(()),
             "paused" | "rollback_started" | "rollback_paused" | "rollback_completed" => {
                 let (name, why) = (text(&service["Spec"]["Name"]), text(&update["Message"]));
-                return Err(FixError::Failed(format!("the new tasks of {name} fail: {why}")));
+                return Err(FixError::Failed(format!(
+                    "the new tasks of {name} fail: {why}"
+                )));
             }
             // The manager drops the status of the last update when it accepts a new one, and sets none where no task is replaced.
             "" if context.system.uptime() >= began + UPDATE_START_TIMEOUT => return Ok(()),
@@ -261,7 +329,9 @@ impl Change for ServiceEdit {
 
     fn save(&mut self, receipt: &Receipt<'_>, _context: &FixContext<'_>) -> Result<()> {
         self.before.store(receipt)?;
-        self.pinned.iter_mut().try_for_each(|pinned| pinned.store(receipt))?;
+        self.pinned
+            .iter_mut()
+            .try_for_each(|pinned| pinned.store(receipt))?;
         self.after.store(receipt)
     }
 
@@ -273,7 +343,9 @@ impl Change for ServiceEdit {
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(self.after.is(Some(self.now(context).await?["Spec"].to_string().as_bytes())))
+        Ok(self.after.is(Some(
+            self.now(context).await?["Spec"].to_string().as_bytes(),
+        )))
     }
 
     async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
@@ -282,7 +354,10 @@ impl Change for ServiceEdit {
                 self.set(&self.after, pinned, saved, context).await?;
                 drop(rolled_out(&self.id, context).await);
             }
-            return self.set(pinned, &self.before, saved, context).await.map(drop);
+            return self
+                .set(pinned, &self.before, saved, context)
+                .await
+                .map(drop);
         }
         let changed = self.set(&self.after, &self.before, saved, context).await?;
         // Old tasks hold the network of their published ports. How the others fare is not judged: what is rolled back
@@ -298,8 +373,12 @@ impl Change for ServiceEdit {
 mod tests {
     #[test]
     fn an_error_of_the_engine_repeats_no_password() {
-        let spec = serde_json::json!({"TaskTemplate": {"ContainerSpec": {"Env": ["DB_PW=Tulip{{7"]}}});
-        let shown = super::without_secrets(r#"expanding env "DB_PW=Tulip{{7": template: unclosed"#, &spec);
+        let spec =
+            serde_json::json!({"TaskTemplate": {"ContainerSpec": {"Env": ["DB_PW=Tulip{{7"]}}});
+        let shown = super::without_secrets(
+            r#"expanding env "DB_PW=Tulip{{7": template: unclosed"#,
+            &spec,
+        );
         assert_eq!(shown, r#"expanding env "DB_PW=***": template: unclosed"#);
     }
 }

@@ -22,9 +22,16 @@ fn add(to: &mut Value, item: Value) {
 
 /// Removes items from a list of the specification. The engine leaves an empty list out.
 fn remove(from: &mut Value, key: &str, is_meant: impl Fn(&str) -> bool, what: &str) -> Result<()> {
-    let (meant, kept): (Vec<_>, Vec<_>) = list(&from[key]).into_iter().partition(|item| is_meant(text(item)));
-    let object = if meant.is_empty() { None } else { from.as_object_mut() };
-    let object = object.ok_or_else(|| FixError::Refused(format!("the service does not have {what}")))?;
+    let (meant, kept): (Vec<_>, Vec<_>) = list(&from[key])
+        .into_iter()
+        .partition(|item| is_meant(text(item)));
+    let object = if meant.is_empty() {
+        None
+    } else {
+        from.as_object_mut()
+    };
+    let object =
+        object.ok_or_else(|| FixError::Refused(format!("the service does not have {what}")))?;
     if kept.is_empty() {
         object.remove(key);
     } else {
@@ -43,14 +50,24 @@ pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
     let task = &mut spec["TaskTemplate"];
     match change {
         ServiceChange::Hostname(name) => task["ContainerSpec"]["Hostname"] = name.as_str().into(),
-        ServiceChange::Force => task["ForceUpdate"] = (task["ForceUpdate"].as_u64().unwrap_or(0) + 1).into(),
+        ServiceChange::Force => {
+            task["ForceUpdate"] = (task["ForceUpdate"].as_u64().unwrap_or(0) + 1).into()
+        }
         ServiceChange::Constraint(new) => add(&mut task["Placement"]["Constraints"], json!(new)),
         ServiceChange::ConstraintGone(old) => {
-            remove(&mut task["Placement"], "Constraints", |it| it == old, &format!("the constraint {old}"))?;
+            remove(
+                &mut task["Placement"],
+                "Constraints",
+                |it| it == old,
+                &format!("the constraint {old}"),
+            )?;
         }
         ServiceChange::Network(id) => add(&mut task["Networks"], json!({"Target": id})),
         ServiceChange::HostEntry(name, addr) => {
-            add(&mut task["ContainerSpec"]["Hosts"], json!(format!("{addr} {name}")));
+            add(
+                &mut task["ContainerSpec"]["Hosts"],
+                json!(format!("{addr} {name}")),
+            );
         }
         ServiceChange::MemoryReservation(mib) => {
             task["Resources"]["Reservations"]["MemoryBytes"] = (mib << 20).into()
@@ -58,19 +75,25 @@ pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
         ServiceChange::CpuReservation(tenths) => {
             task["Resources"]["Reservations"]["NanoCPUs"] = (tenths * 100_000_000).into()
         }
-        ServiceChange::MemoryLimit(mib) => task["Resources"]["Limits"]["MemoryBytes"] = (mib << 20).into(),
-        ServiceChange::CpuLimit(0) => {
-            drop(task["Resources"]["Limits"].as_object_mut().and_then(|all| all.remove("NanoCPUs")))
+        ServiceChange::MemoryLimit(mib) => {
+            task["Resources"]["Limits"]["MemoryBytes"] = (mib << 20).into()
         }
+        ServiceChange::CpuLimit(0) => drop(
+            task["Resources"]["Limits"]
+                .as_object_mut()
+                .and_then(|all| all.remove("NanoCPUs")),
+        ),
         ServiceChange::CpuLimit(cpus) => {
             task["Resources"]["Limits"]["NanoCPUs"] = (u64::from(*cpus) * 1_000_000_000).into()
         }
         ServiceChange::ProcessLimit(count) => task["Resources"]["Limits"]["Pids"] = (*count).into(),
         ServiceChange::FileLimit(count) => {
-            let others =
-                list(&task["ContainerSpec"]["Ulimits"]).into_iter().filter(|limit| limit["Name"] != "nofile");
-            task["ContainerSpec"]["Ulimits"] =
-                others.chain([json!({"Name": "nofile", "Soft": count, "Hard": count})]).collect();
+            let others = list(&task["ContainerSpec"]["Ulimits"])
+                .into_iter()
+                .filter(|limit| limit["Name"] != "nofile");
+            task["ContainerSpec"]["Ulimits"] = others
+                .chain([json!({"Name": "nofile", "Soft": count, "Hard": count})])
+                .collect();
         }
         ServiceChange::HealthStartPeriod(minutes) => {
             task["ContainerSpec"]["Healthcheck"]["StartPeriod"] =
@@ -85,7 +108,9 @@ pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
         ServiceChange::HealthCommand(line) => {
             let test = &mut task["ContainerSpec"]["Healthcheck"]["Test"];
             // The image may have no shell.
-            *test = match shlex::split(line).filter(|words| test[0] == "CMD" && shell_line(words) == *line) {
+            *test = match shlex::split(line)
+                .filter(|words| test[0] == "CMD" && shell_line(words) == *line)
+            {
                 Some(words) => std::iter::once("CMD".to_owned()).chain(words).collect(),
                 None => json!(["CMD-SHELL", line]),
             };
@@ -93,9 +118,11 @@ pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
         ServiceChange::Unprinted { change, .. } => make(change, spec)?,
         ServiceChange::StopFirst => spec["UpdateConfig"]["Order"] = "stop-first".into(),
         ServiceChange::Label(name, value) => spec["Labels"][name] = value.as_str().into(),
-        ServiceChange::LabelGone(name) => {
-            drop(spec["Labels"].as_object_mut().and_then(|all| all.remove(name)))
-        }
+        ServiceChange::LabelGone(name) => drop(
+            spec["Labels"]
+                .as_object_mut()
+                .and_then(|all| all.remove(name)),
+        ),
         ServiceChange::Environment { name, value } => {
             let pair = json!(format!("{name}={value}"));
             let mut list = list(&task["ContainerSpec"]["Env"]);
@@ -112,9 +139,19 @@ pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
                 let mut words = line.split_whitespace();
                 words.next() == Some(addr) && words.any(|word| word == name)
             };
-            remove(&mut task["ContainerSpec"], "Hosts", is_meant, &format!("the host entry {name}:{addr}"))?;
+            remove(
+                &mut task["ContainerSpec"],
+                "Hosts",
+                is_meant,
+                &format!("the host entry {name}:{addr}"),
+            )?;
         }
-        ServiceChange::Port { published, from, to, .. } => {
+        ServiceChange::Port {
+            published,
+            from,
+            to,
+            ..
+        } => {
             let mut ports = list(&spec["EndpointSpec"]["Ports"]);
             let mut matching = ports
                 .iter_mut()
@@ -150,14 +187,25 @@ mod tests {
             },
             "EndpointSpec": {"Ports": [{"PublishedPort": 80, "TargetPort": 8080, "PublishMode": "host"}]},
         });
-        let env =
-            |name: &str, value: &str| ServiceChange::Environment { name: name.into(), value: value.into() };
+        let env = |name: &str, value: &str| ServiceChange::Environment {
+            name: name.into(),
+            value: value.into(),
+        };
         for change in [
             ServiceChange::Hostname("nifi-{{.Task.Slot}}".into()),
             env("A", "x=y"),
             env("C", ""),
-            ServiceChange::HostEntryGone { name: "db".into(), addr: "192.0.2.1".into() },
-            ServiceChange::Port { published: 80, from: 8080, to: 8443, ingress: false, beside: Vec::new() },
+            ServiceChange::HostEntryGone {
+                name: "db".into(),
+                addr: "192.0.2.1".into(),
+            },
+            ServiceChange::Port {
+                published: 80,
+                from: 8080,
+                to: 8443,
+                ingress: false,
+                beside: Vec::new(),
+            },
         ] {
             make(&change, &mut spec).unwrap();
         }
@@ -178,8 +226,17 @@ mod tests {
     fn what_is_not_there_is_not_changed() {
         let spec = json!({"Name": "nifi"});
         for change in [
-            ServiceChange::HostEntryGone { name: "db".into(), addr: "192.0.2.1".into() },
-            ServiceChange::Port { published: 80, from: 8080, to: 8443, ingress: false, beside: Vec::new() },
+            ServiceChange::HostEntryGone {
+                name: "db".into(),
+                addr: "192.0.2.1".into(),
+            },
+            ServiceChange::Port {
+                published: 80,
+                from: 8080,
+                to: 8443,
+                ingress: false,
+                beside: Vec::new(),
+            },
             ServiceChange::ConstraintGone("node.role==worker".into()),
         ] {
             assert!(make(&change, &mut spec.clone()).is_err());

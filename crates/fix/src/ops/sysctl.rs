@@ -20,17 +20,39 @@ pub(crate) struct SysctlEdit {
     after: String,
 }
 
-pub(super) fn plan(planned: &mut Planned, key: &str, to: &str, context: &FixContext<'_>) -> Result<()> {
+pub(super) fn plan(
+    planned: &mut Planned,
+    key: &str,
+    to: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let before = context.system.sysctl(key)?;
-    file::edit(planned, Path::new(SYSCTL_FILE), context, |text| Ok(persistent(text, key, to)))?;
-    let last = context.system.read(Path::new(LAST_FILE))?.unwrap_or_default();
-    if String::from_utf8_lossy(&last).lines().any(|line| value_in(line, key).is_some_and(|value| value != to))
-        && file::edit(planned, Path::new(LAST_FILE), context, |text| Ok(persistent(text, key, to))).is_err()
+    file::edit(planned, Path::new(SYSCTL_FILE), context, |text| {
+        Ok(persistent(text, key, to))
+    })?;
+    let last = context
+        .system
+        .read(Path::new(LAST_FILE))?
+        .unwrap_or_default();
+    if String::from_utf8_lossy(&last)
+        .lines()
+        .any(|line| value_in(line, key).is_some_and(|value| value != to))
+        && file::edit(planned, Path::new(LAST_FILE), context, |text| {
+            Ok(persistent(text, key, to))
+        })
+        .is_err()
     {
-        planned.expiries.push(Expiry::at_reboot(format!("set {key} to {to} in {LAST_FILE}"), Vec::new()));
+        planned.expiries.push(Expiry::at_reboot(
+            format!("set {key} to {to} in {LAST_FILE}"),
+            Vec::new(),
+        ));
     }
     if before != to {
-        planned.push(Operation::Sysctl(SysctlEdit { key: key.into(), before, after: to.into() }));
+        planned.push(Operation::Sysctl(SysctlEdit {
+            key: key.into(),
+            before,
+            after: to.into(),
+        }));
     }
     Ok(())
 }
@@ -43,8 +65,11 @@ fn value_in<'a>(line: &'a str, key: &str) -> Option<&'a str> {
 
 /// The text of a sysctl file with one parameter set.
 fn persistent(text: &str, key: &str, to: &str) -> String {
-    let mut lines: Vec<String> =
-        text.lines().filter(|line| value_in(line, key).is_none()).map(str::to_owned).collect();
+    let mut lines: Vec<String> = text
+        .lines()
+        .filter(|line| value_in(line, key).is_none())
+        .map(str::to_owned)
+        .collect();
     lines.push(format!("{key} = {to}"));
     lines.join("\n") + "\n"
 }
@@ -56,7 +81,9 @@ impl SysctlEdit {
             return Ok(());
         }
         if now != from {
-            return Err(FixError::Changed { what: self.key.clone() });
+            return Err(FixError::Changed {
+                what: self.key.clone(),
+            });
         }
         context.system.set_sysctl(&self.key, to)
     }
@@ -98,7 +125,13 @@ mod tests {
 
     #[test]
     fn a_parameter_stands_once_in_its_file() {
-        assert_eq!(persistent("", "net.ipv4.ip_forward", "1"), "net.ipv4.ip_forward = 1\n");
-        assert_eq!(persistent("# mine\na.b=1\nc = 2", "a.b", "0"), "# mine\nc = 2\na.b = 0\n");
+        assert_eq!(
+            persistent("", "net.ipv4.ip_forward", "1"),
+            "net.ipv4.ip_forward = 1\n"
+        );
+        assert_eq!(
+            persistent("# mine\na.b=1\nc = 2", "a.b", "0"),
+            "# mine\nc = 2\na.b = 0\n"
+        );
     }
 }

@@ -31,8 +31,14 @@ pub(super) fn plan(
     unit: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let change = UnitChange { action, unit: unit.to_owned() };
-    if !matches!(context.system.service_manager(), Some(ServiceManager::Systemd { .. })) {
+    let change = UnitChange {
+        action,
+        unit: unit.to_owned(),
+    };
+    if !matches!(
+        context.system.service_manager(),
+        Some(ServiceManager::Systemd { .. })
+    ) {
         return Err(FixError::Refused(format!(
             "systemd does not run on this host: {} {unit} yourself",
             change.verb()

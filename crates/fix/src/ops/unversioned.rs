@@ -87,10 +87,17 @@ impl RuleFiles {
     fn store(&self, saved: &Path, context: &FixContext<'_>) -> Result<RuleStore> {
         let mut files = Vec::new();
         for (path, name) in &self.files {
-            let content = name.as_ref().map(|name| backup(&saved.join(name), context)).transpose()?;
+            let content = name
+                .as_ref()
+                .map(|name| backup(&saved.join(name), context))
+                .transpose()?;
             files.push((path.clone(), Saved::new(content)));
         }
-        Ok(RuleStore { files, list: self.asked.clone(), rules: self.answer.clone() })
+        Ok(RuleStore {
+            files,
+            list: self.asked.clone(),
+            rules: self.answer.clone(),
+        })
     }
 }
 
@@ -100,8 +107,9 @@ fn backup(path: &Path, context: &FixContext<'_>) -> Result<Vec<u8>> {
 }
 
 fn specification(path: &Path, context: &FixContext<'_>) -> Result<Value> {
-    serde_json::from_slice(&backup(path, context)?)
-        .map_err(|error| FixError::Failed(format!("the backup {} is damaged: {error}", path.display())))
+    serde_json::from_slice(&backup(path, context)?).map_err(|error| {
+        FixError::Failed(format!("the backup {} is damaged: {error}", path.display()))
+    })
 }
 
 impl Change for Unversioned {
@@ -129,9 +137,10 @@ impl Change for Unversioned {
             Undo::Running | Undo::Address(_) | Undo::Availability { .. } | Undo::Service { .. } => {
                 Level::Disruptive
             }
-            Undo::Promotion(_) | Undo::State { .. } | Undo::IngressAsBefore { .. } | Undo::Final {} => {
-                Level::Destructive
-            }
+            Undo::Promotion(_)
+            | Undo::State { .. }
+            | Undo::IngressAsBefore { .. }
+            | Undo::Final {} => Level::Destructive,
         }
     }
 
@@ -149,47 +158,89 @@ impl Change for Unversioned {
     }
 
     async fn apply(&self, _saved: &Path, _context: &FixContext<'_>) -> Result<()> {
-        Err(FixError::Refused("a receipt of an older format does not record how to apply it".into()))
+        Err(FixError::Refused(
+            "a receipt of an older format does not record how to apply it".into(),
+        ))
     }
 
     async fn is_applied(&self, _context: &FixContext<'_>) -> Result<bool> {
-        Err(FixError::Refused("a receipt of an older format does not record its effect".into()))
+        Err(FixError::Refused(
+            "a receipt of an older format does not record its effect".into(),
+        ))
     }
 
     async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        let firewall = |applied, inverse, store| FirewallEdit { argv: Vec::new(), applied, inverse, store };
+        let firewall = |applied, inverse, store| FirewallEdit {
+            argv: Vec::new(),
+            applied,
+            inverse,
+            store,
+        };
         match &self.undo {
-            Undo::File { path, backup, before, after } => {
+            Undo::File {
+                path,
+                backup,
+                before,
+                after,
+            } => {
                 let before = Saved::stored(before.clone(), backup.clone());
                 if before.is(context.system.config(path)?.as_deref()) {
                     return Ok(());
                 }
                 let after = Saved::stored(after.clone(), None);
-                file::replace(path, &after, before.load(saved, context)?.as_deref(), context)
+                file::replace(
+                    path,
+                    &after,
+                    before.load(saved, context)?.as_deref(),
+                    context,
+                )
             }
             Undo::Sysctl { key, before } => context.system.set_sysctl(key, before),
             Undo::Module(load) => load.revert(saved, context).await,
-            Undo::Run { argv, needed, unneeded, kept } => {
-                let applied = needed.clone().map(Query::Succeeds).or(unneeded.clone().map(Query::EndsWithNo));
-                let store = kept.as_ref().map(|files| files.store(saved, context)).transpose()?;
-                firewall(applied, Inverse::Run(argv.clone()), store).revert(saved, context).await
+            Undo::Run {
+                argv,
+                needed,
+                unneeded,
+                kept,
+            } => {
+                let applied = needed
+                    .clone()
+                    .map(Query::Succeeds)
+                    .or(unneeded.clone().map(Query::EndsWithNo));
+                let store = kept
+                    .as_ref()
+                    .map(|files| files.store(saved, context))
+                    .transpose()?;
+                firewall(applied, Inverse::Run(argv.clone()), store)
+                    .revert(saved, context)
+                    .await
             }
             Undo::NftPut(rule) => {
-                let applied = Query::Nft { rule: rule.clone(), listed: false };
-                firewall(Some(applied), Inverse::NftInsert(rule.clone()), None).revert(saved, context).await
+                let applied = Query::Nft {
+                    rule: rule.clone(),
+                    listed: false,
+                };
+                firewall(Some(applied), Inverse::NftInsert(rule.clone()), None)
+                    .revert(saved, context)
+                    .await
             }
             Undo::NftTake(rule) => {
-                firewall(None, Inverse::NftDelete(rule.clone()), None).revert(saved, context).await
+                firewall(None, Inverse::NftDelete(rule.clone()), None)
+                    .revert(saved, context)
+                    .await
             }
             Undo::Running => engine::start(context).await,
             Undo::Address(add) => add.revert(saved, context).await,
             Undo::Promotion(demote) => demote.revert(saved, context).await,
             Undo::State { place } => membership::restore(place, saved, context).await,
             Undo::Availability { id, before } => {
-                Availability::activation(id, before).revert(saved, context).await
+                Availability::activation(id, before)
+                    .revert(saved, context)
+                    .await
             }
             Undo::Service { id, before, after } => {
-                let service = json!({"ID": id, "Spec": specification(&saved.join(before), context)?});
+                let service =
+                    json!({"ID": id, "Spec": specification(&saved.join(before), context)?});
                 ServiceEdit::new(&service, specification(&saved.join(after), context)?)
                     .revert(saved, context)
                     .await

@@ -33,16 +33,27 @@ impl RaftKeys {
         getrandom::fill(&mut nonce).map_err(|error| io::Error::other(error.to_string()))?;
         let data = cipher.encrypt(&nonce.into(), message.encode_to_vec().as_slice());
         let data = data.map_err(|_| io::Error::other("a raft entry cannot be encrypted"))?;
-        *record = Encrypted { algorithm: SECRETBOX, data, nonce: nonce.to_vec() }.encode_to_vec();
+        *record = Encrypted {
+            algorithm: SECRETBOX,
+            data,
+            nonce: nonce.to_vec(),
+        }
+        .encode_to_vec();
         Ok(())
     }
 
     fn open(&self, record: &[u8]) -> io::Result<(Vec<u8>, XSalsa20Poly1305)> {
         let record = Encrypted::decode(record)?;
         if record.algorithm == FERNET {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, "the raft log is encrypted in FIPS mode"));
+            return Err(io::Error::new(
+                io::ErrorKind::Unsupported,
+                "the raft log is encrypted in FIPS mode",
+            ));
         }
-        let nonce: [u8; 24] = record.nonce.try_into().map_err(|_| damaged("a raft entry has no nonce"))?;
+        let nonce: [u8; 24] = record
+            .nonce
+            .try_into()
+            .map_err(|_| damaged("a raft entry has no nonce"))?;
         for key in &self.0 {
             if let Ok(cipher) = XSalsa20Poly1305::new_from_slice(key)
                 && let Ok(plain) = cipher.decrypt(&nonce.into(), record.data.as_slice())
@@ -50,6 +61,8 @@ impl RaftKeys {
                 return Ok((plain, cipher));
             }
         }
-        Err(damaged("the key in swarm-node.key does not decrypt the raft log"))
+        Err(damaged(
+            "the key in swarm-node.key does not decrypt the raft log",
+        ))
     }
 }

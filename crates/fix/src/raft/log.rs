@@ -1,8 +1,8 @@
 //! The newest snapshot and the entries after it, as the engine loads them. Their checksums need no key.
 
 use super::messages::{
-    Entry, HardState, MEMBER_CHANGE, Member, MemberChange, Record, Snapshot, SnapshotContent, SnapshotFile,
-    SnapshotMark,
+    Entry, HardState, MEMBER_CHANGE, Member, MemberChange, Record, Snapshot, SnapshotContent,
+    SnapshotFile, SnapshotMark,
 };
 use super::{RaftKeys, damaged, segment};
 use prost::Message;
@@ -39,14 +39,18 @@ impl Log {
         };
         let mut log = Self::default();
         if let Some((path, _)) = numbered_files(state, SNAPSHOTS, ".snap")?.last() {
-            log.read_snapshot(state, path).map_err(|error| in_file(path, error))?;
+            log.read_snapshot(state, path)
+                .map_err(|error| in_file(path, error))?;
         }
         let segments = numbered_files(state, SEGMENTS, ".wal")?;
-        let first = segments.iter().rposition(|(_, index)| *index <= log.start().index);
+        let first = segments
+            .iter()
+            .rposition(|(_, index)| *index <= log.start().index);
         let first = first.ok_or_else(|| damaged("the beginning of the raft log is missing"))?;
         let mut crc = 0;
         for (path, _) in &segments[first..] {
-            log.read_segment(state, path, &mut crc).map_err(|error| in_file(path, error))?;
+            log.read_segment(state, path, &mut crc)
+                .map_err(|error| in_file(path, error))?;
         }
         if log.owner.raft_id == 0 || log.end().index < log.commit().max(1) {
             return Err(damaged("committed entries are missing from the raft log"));
@@ -56,7 +60,10 @@ impl Log {
 
     /// The last entry.
     pub(crate) fn end(&self) -> RaftLog {
-        self.entries.last().map_or(self.start(), |entry| RaftLog { term: entry.term, index: entry.index })
+        self.entries.last().map_or(self.start(), |entry| RaftLog {
+            term: entry.term,
+            index: entry.index,
+        })
     }
 
     /// The last entry that the files mark as committed. `--force-new-cluster` drops the later ones.
@@ -86,7 +93,11 @@ impl Log {
                 content.membership.members.iter_mut().for_each(relocate);
             })?;
         }
-        for entry in self.entries.iter_mut().filter(|entry| entry.kind == MEMBER_CHANGE) {
+        for entry in self
+            .entries
+            .iter_mut()
+            .filter(|entry| entry.kind == MEMBER_CHANGE)
+        {
             keys.edit(&mut entry.data, |change: &mut MemberChange| {
                 change.member.iter_mut().for_each(relocate)
             })?;
@@ -101,20 +112,27 @@ impl Log {
         let RaftLog { term, index } = self.start();
         if let Some(snapshot) = &self.snapshot {
             let data = snapshot.encode_to_vec();
-            let file = SnapshotFile { crc: crc32c::crc32c(&data), data };
+            let file = SnapshotFile {
+                crc: crc32c::crc32c(&data),
+                data,
+            };
             fs::create_dir_all(state.join(SNAPSHOTS))?;
             fs::write(
                 state.join(format!("{SNAPSHOTS}/{term:016x}-{index:016x}.snap")),
                 file.encode_to_vec(),
             )?;
         }
-        let mut out =
-            BufWriter::new(File::create(state.join(format!("{SEGMENTS}/{0:016x}-{0:016x}.wal", 0)))?);
+        let mut out = BufWriter::new(File::create(
+            state.join(format!("{SEGMENTS}/{0:016x}-{0:016x}.wal", 0)),
+        )?);
         let mut crc = 0;
         let mut append = |kind, data| segment::write(&mut out, kind, data, &mut crc);
         append(segment::CHECKSUM, Vec::new())?;
         append(segment::MEMBER, self.owner.encode_to_vec())?;
-        append(segment::SNAPSHOT_MARK, SnapshotMark { index, term }.encode_to_vec())?;
+        append(
+            segment::SNAPSHOT_MARK,
+            SnapshotMark { index, term }.encode_to_vec(),
+        )?;
         for entry in &self.entries {
             append(segment::ENTRY, entry.encode_to_vec())?;
         }
@@ -125,14 +143,20 @@ impl Log {
     /// The last entry that the snapshot includes.
     fn start(&self) -> RaftLog {
         match &self.snapshot {
-            Some(Snapshot { position, .. }) => RaftLog { term: position.term, index: position.index },
+            Some(Snapshot { position, .. }) => RaftLog {
+                term: position.term,
+                index: position.index,
+            },
             None => RaftLog { term: 0, index: 0 },
         }
     }
 
     fn load(&self, path: &Path) -> io::Result<Vec<u8>> {
         if self.files.values().sum::<u64>() + path.metadata()?.len() > MAX_BYTES {
-            return Err(io::Error::other(format!("the raft log is larger than {} GiB", MAX_BYTES >> 30)));
+            return Err(io::Error::other(format!(
+                "the raft log is larger than {} GiB",
+                MAX_BYTES >> 30
+            )));
         }
         fs::read(path)
     }
@@ -172,12 +196,18 @@ impl Log {
             return Err(damaged(WRONG_TYPE));
         }
         // A new leader overwrites the entries that its predecessor could not commit.
-        self.entries.truncate(self.entries.partition_point(|earlier| earlier.index < entry.index));
+        self.entries.truncate(
+            self.entries
+                .partition_point(|earlier| earlier.index < entry.index),
+        );
         if entry.index <= self.start().index {
             return Ok(());
         }
         if entry.index - 1 != self.end().index {
-            return Err(damaged(format!("the entries before number {} are missing", entry.index)));
+            return Err(damaged(format!(
+                "the entries before number {} are missing",
+                entry.index
+            )));
         }
         self.entries.push(entry);
         Ok(())
@@ -187,7 +217,11 @@ impl Log {
 /// The checksum does not cover the type of a record. Fields that are left over show that the type is damaged.
 fn decode_whole<M: Message + Default>(data: &[u8]) -> io::Result<M> {
     let message = M::decode(data)?;
-    if message.encoded_len() < data.len() { Err(damaged(WRONG_TYPE)) } else { Ok(message) }
+    if message.encoded_len() < data.len() {
+        Err(damaged(WRONG_TYPE))
+    } else {
+        Ok(message)
+    }
 }
 
 /// The files `NUMBER-INDEX.suffix` of a folder in their order, each with its raft index.
@@ -199,7 +233,9 @@ fn numbered_files(state: &Path, folder: &str, suffix: &str) -> io::Result<Vec<(P
     let mut files = Vec::new();
     for entry in entries {
         let name = entry?.file_name().to_string_lossy().into_owned();
-        if let Some((_, index)) = name.strip_suffix(suffix).and_then(|stem| stem.split_once('-'))
+        if let Some((_, index)) = name
+            .strip_suffix(suffix)
+            .and_then(|stem| stem.split_once('-'))
             && let Ok(index) = u64::from_str_radix(index, 16)
         {
             files.push((Path::new(folder).join(name), index));

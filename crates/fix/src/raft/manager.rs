@@ -27,10 +27,20 @@ impl SavedManager {
             Err(error) if error.kind() == io::ErrorKind::Unsupported => None,
             store => Some(store?),
         };
-        if store.as_ref().is_some_and(|store| !store.managers.contains_key(&log.owner.raft_id)) {
-            return Err(damaged("the raft log does not list its own node as a manager"));
+        if store
+            .as_ref()
+            .is_some_and(|store| !store.managers.contains_key(&log.owner.raft_id))
+        {
+            return Err(damaged(
+                "the raft log does not list its own node as a manager",
+            ));
         }
-        Ok(Self { cluster_id, log, keys, store })
+        Ok(Self {
+            cluster_id,
+            log,
+            keys,
+            store,
+        })
     }
 }
 

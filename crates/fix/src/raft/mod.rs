@@ -26,5 +26,7 @@ pub(super) fn damaged(what: impl Into<String>) -> io::Error {
 /// How often `docker swarm ca --rotate` has run, according to the state of a manager without autolock.
 pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
     let keys = node_key::raft_keys(&node_key::read(state)?)?;
-    Ok(Store::replay(&Log::read(state)?, &keys)?.root_ca.last_forced_rotation)
+    Ok(Store::replay(&Log::read(state)?, &keys)?
+        .root_ca
+        .last_forced_rotation)
 }

@@ -34,21 +34,30 @@ pub(crate) fn is_locked(file: &[u8]) -> bool {
 
 /// The file as it is without autolock; `None` for a wrong unlock key, and for the ciphers of FIPS mode.
 pub(crate) fn unlocked(file: &[u8], unlock_key: &str) -> Option<String> {
-    let secret = BASE64_STANDARD_NO_PAD.decode(unlock_key.trim().strip_prefix("SWMKEY-1-")?).ok()?;
+    let secret = BASE64_STANDARD_NO_PAD
+        .decode(unlock_key.trim().strip_prefix("SWMKEY-1-")?)
+        .ok()?;
     let locked = pem::parse(file).ok()?;
-    let key = EncryptedPrivateKeyInfo::try_from(locked.contents()).ok()?.decrypt(&secret).ok()?;
+    let key = EncryptedPrivateKeyInfo::try_from(locked.contents())
+        .ok()?
+        .decrypt(&secret)
+        .ok()?;
     let mut open = Pem::new("PRIVATE KEY", key.as_bytes());
     for (name, value) in locked.headers().iter() {
         match name {
             // Version 0 makes the engine take the unlock key of the swarm as a newer one.
             "kek-version" => open.headers_mut().add(name, "0").ok()?,
-            RAFT_KEY | NEXT_RAFT_KEY => {
-                open.headers_mut().add(name, &unlocked_header(value, &secret)?).ok()?
-            }
+            RAFT_KEY | NEXT_RAFT_KEY => open
+                .headers_mut()
+                .add(name, &unlocked_header(value, &secret)?)
+                .ok()?,
             _ => open.headers_mut().add(name, value).ok()?,
         }
     }
-    Some(pem::encode_config(&open, EncodeConfig::new().set_line_ending(LineEnding::LF)))
+    Some(pem::encode_config(
+        &open,
+        EncodeConfig::new().set_line_ending(LineEnding::LF),
+    ))
 }
 
 /// Whether a file with autolock uses the cipher of FIPS mode.
@@ -58,19 +67,31 @@ pub(crate) fn is_fips(file: &[u8]) -> bool {
 
 /// The keys of the raft log in a file without autolock.
 pub(super) fn raft_keys(file: &[u8]) -> io::Result<RaftKeys> {
-    let current =
-        header(file, RAFT_KEY).ok_or_else(|| damaged(format!("{PATH} has no key for the raft log")))?;
+    let current = header(file, RAFT_KEY)
+        .ok_or_else(|| damaged(format!("{PATH} has no key for the raft log")))?;
     let mut keys = vec![current.data];
     keys.extend(header(file, NEXT_RAFT_KEY).map(|next| next.data));
     Ok(RaftKeys(keys))
 }
 
 fn header(file: &[u8], name: &str) -> Option<Encrypted> {
-    let record = BASE64_STANDARD.decode(pem::parse(file).ok()?.headers().get(name)?).ok()?;
+    let record = BASE64_STANDARD
+        .decode(pem::parse(file).ok()?.headers().get(name)?)
+        .ok()?;
     Encrypted::decode(record.as_slice()).ok()
 }
 
 fn unlocked_header(header: &str, secret: &[u8]) -> Option<String> {
-    let data = RaftKeys(vec![secret.to_vec()]).decrypt(&BASE64_STANDARD.decode(header).ok()?).ok()?;
-    Some(BASE64_STANDARD.encode(Encrypted { data, ..Encrypted::default() }.encode_to_vec()))
+    let data = RaftKeys(vec![secret.to_vec()])
+        .decrypt(&BASE64_STANDARD.decode(header).ok()?)
+        .ok()?;
+    Some(
+        BASE64_STANDARD.encode(
+            Encrypted {
+                data,
+                ..Encrypted::default()
+            }
+            .encode_to_vec(),
+        ),
+    )
 }

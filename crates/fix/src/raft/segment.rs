@@ -45,9 +45,19 @@ pub(super) fn read(bytes: &[u8], crc: &mut u32) -> io::Result<(Vec<Record>, usiz
 }
 
 /// Appends a record to a file.
-pub(super) fn write(out: &mut impl Write, kind: u64, data: Vec<u8>, crc: &mut u32) -> io::Result<()> {
+pub(super) fn write(
+    out: &mut impl Write,
+    kind: u64,
+    data: Vec<u8>,
+    crc: &mut u32,
+) -> io::Result<()> {
     *crc = crc32c_append(*crc, &data);
-    let mut body = Record { kind, crc: *crc, data }.encode_to_vec();
+    let mut body = Record {
+        kind,
+        crc: *crc,
+        data,
+    }
+    .encode_to_vec();
     out.write_all(&Frame::for_length(body.len()).0)?;
     body.resize(body.len().next_multiple_of(FRAME), 0);
     out.write_all(&body)
@@ -58,8 +68,9 @@ fn framed(bytes: &[u8]) -> Option<&[u8]> {
     let (head, rest) = bytes.split_first_chunk::<FRAME>()?;
     let frame = Frame(*head);
     let length = usize::try_from(frame.length()).ok()?;
-    let fits =
-        length > 0 && frame == Frame::for_length(length) && length.next_multiple_of(FRAME) <= rest.len();
+    let fits = length > 0
+        && frame == Frame::for_length(length)
+        && length.next_multiple_of(FRAME) <= rest.len();
     fits.then(|| &rest[..length])
 }
 
@@ -67,5 +78,8 @@ fn without_trailing_zeros(mut bytes: &[u8]) -> usize {
     while let Some(shorter) = bytes.strip_suffix(&[0; 4096]) {
         bytes = shorter;
     }
-    bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
+    bytes
+        .iter()
+        .rposition(|byte| *byte != 0)
+        .map_or(0, |last| last + 1)
 }

@@ -1,8 +1,8 @@
 //! What a swarm consists of after the committed entries of its raft log.
 
 use super::messages::{
-    Action, MEMBER_CHANGE, Member, MemberChange, Node, Object, Objects, REMOVE_MEMBER, REMOVE_OBJECT,
-    Request, RootCa, SnapshotContent,
+    Action, MEMBER_CHANGE, Member, MemberChange, Node, Object, Objects, REMOVE_MEMBER,
+    REMOVE_OBJECT, Request, RootCa, SnapshotContent,
 };
 use super::{Log, RaftKeys};
 use prost::Message;
@@ -53,14 +53,23 @@ impl Store {
     pub(crate) fn replay(log: &Log, keys: &RaftKeys) -> io::Result<Self> {
         let mut store = Self::default();
         if let Some(snapshot) = &log.snapshot {
-            store.load(SnapshotContent::decode(keys.decrypt(&snapshot.data)?.as_slice())?)?;
+            store.load(SnapshotContent::decode(
+                keys.decrypt(&snapshot.data)?.as_slice(),
+            )?)?;
         }
-        for entry in log.entries.iter().take_while(|entry| entry.index <= log.commit()) {
+        for entry in log
+            .entries
+            .iter()
+            .take_while(|entry| entry.index <= log.commit())
+        {
             let plain = keys.decrypt(&entry.data)?;
             if entry.kind == MEMBER_CHANGE {
                 store.change_member(MemberChange::decode(plain.as_slice())?);
             } else {
-                Request::decode(plain.as_slice())?.actions.into_iter().for_each(|action| store.apply(action));
+                Request::decode(plain.as_slice())?
+                    .actions
+                    .into_iter()
+                    .for_each(|action| store.apply(action));
             }
         }
         Ok(store)
@@ -77,7 +86,13 @@ impl Store {
     }
 
     fn load(&mut self, snapshot: SnapshotContent) -> io::Result<()> {
-        self.managers.extend(snapshot.membership.members.into_iter().map(|member| (member.raft_id, member)));
+        self.managers.extend(
+            snapshot
+                .membership
+                .members
+                .into_iter()
+                .map(|member| (member.raft_id, member)),
+        );
         let mut saved = Objects::decode(snapshot.objects.as_slice())?;
         for (kind, objects) in [
             (ObjectKind::Service, saved.services),
@@ -85,7 +100,9 @@ impl Store {
             (ObjectKind::Secret, saved.secrets),
             (ObjectKind::Config, saved.configs),
         ] {
-            objects.into_iter().for_each(|object| self.put(kind, object));
+            objects
+                .into_iter()
+                .for_each(|object| self.put(kind, object));
         }
         saved.nodes.into_iter().for_each(|node| self.put_node(node));
         self.root_ca = saved.clusters.pop().unwrap_or_default().root_ca;
@@ -128,13 +145,20 @@ impl Store {
         if kind != ObjectKind::Network
             || !PREDEFINED_NETWORKS.contains(&object.spec.annotations.name.as_str())
         {
-            self.objects.entry(kind).or_default().insert(object.id, object.meta.version.index);
+            self.objects
+                .entry(kind)
+                .or_default()
+                .insert(object.id, object.meta.version.index);
         }
     }
 
     fn put_node(&mut self, node: Node) {
-        self.node_addresses.insert(node.id.clone(), node.status.addr);
-        self.objects.entry(ObjectKind::Node).or_default().insert(node.id, node.meta.version.index);
+        self.node_addresses
+            .insert(node.id.clone(), node.status.addr);
+        self.objects
+            .entry(ObjectKind::Node)
+            .or_default()
+            .insert(node.id, node.meta.version.index);
     }
 
     fn remove(&mut self, kind: ObjectKind, id: &str) {

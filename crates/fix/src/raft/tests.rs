@@ -12,9 +12,16 @@ pub(crate) const SEGMENT: &str = "raft/wal-v3-encrypted/0000000000000000-0000000
 /// The unpacked state, without most of the zeros at the end of its log.
 pub(crate) fn saved_state() -> (TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
-    tar::Archive::new(zstd::Decoder::new(OLD_BACKUP).unwrap()).unpack(folder.path()).unwrap();
+    tar::Archive::new(zstd::Decoder::new(OLD_BACKUP).unwrap())
+        .unpack(folder.path())
+        .unwrap();
     let state = folder.path().join("swarm");
-    fs::File::options().write(true).open(state.join(SEGMENT)).unwrap().set_len(1 << 17).unwrap();
+    fs::File::options()
+        .write(true)
+        .open(state.join(SEGMENT))
+        .unwrap()
+        .set_len(1 << 17)
+        .unwrap();
     (folder, state)
 }
 
@@ -29,7 +36,10 @@ fn the_last_change_is_restored_although_the_engine_had_not_marked_it_as_committe
     let committed = || Store::replay(&Log::read(&state).unwrap(), &saved.keys).unwrap();
     assert_eq!(committed().objects[&ObjectKind::Secret].len(), 1);
     saved.log.write(&state).unwrap();
-    assert_eq!(committed().summary(), "1 service, 2 networks, 2 secrets, 1 config, 1 node");
+    assert_eq!(
+        committed().summary(),
+        "1 service, 2 networks, 2 secrets, 1 config, 1 node"
+    );
     assert_eq!(forced_rotations(&state).unwrap(), 1);
 }
 
@@ -41,10 +51,17 @@ fn a_move_changes_only_the_address_with_and_without_a_snapshot() {
             fs::remove_dir_all(state.join("raft/snap-v3-encrypted")).unwrap();
         }
         let mut saved = manager(&state);
-        saved.log.move_owner("198.51.100.44:2377".parse().unwrap(), &saved.keys).unwrap();
+        saved
+            .log
+            .move_owner("198.51.100.44:2377".parse().unwrap(), &saved.keys)
+            .unwrap();
         saved.log.write(&state).unwrap();
         let mut expected = saved.store.unwrap();
-        expected.managers.get_mut(&saved.log.owner.raft_id).unwrap().addr = "198.51.100.44:2377".into();
+        expected
+            .managers
+            .get_mut(&saved.log.owner.raft_id)
+            .unwrap()
+            .addr = "198.51.100.44:2377".into();
         assert_eq!(manager(&state).store.unwrap(), expected);
     }
 }
@@ -57,7 +74,10 @@ fn a_flipped_bit_is_found_or_changes_nothing() {
         let (path, length) = (state.join(path), usize::try_from(*length).unwrap());
         let bytes = fs::read(&path).unwrap();
         // Samples of the whole file, and each bit of the last records, where damage resembles a torn write.
-        for bit in (0..length * 8).step_by(1009).chain((length - 256) * 8..length * 8) {
+        for bit in (0..length * 8)
+            .step_by(1009)
+            .chain((length - 256) * 8..length * 8)
+        {
             let mut changed = bytes.clone();
             changed[bit / 8] ^= 1 << (bit % 8);
             fs::write(&path, changed).unwrap();
@@ -78,7 +98,11 @@ fn a_torn_last_record_is_dropped_but_a_hole_or_a_cut_is_damage() {
     for _ in 0..3 {
         segment::write(&mut bytes, segment::ENTRY, vec![7; 1000], &mut crc).unwrap();
     }
-    let records = |bytes: &[u8]| segment::read(bytes, &mut 0).ok().map(|(records, _)| records.len());
+    let records = |bytes: &[u8]| {
+        segment::read(bytes, &mut 0)
+            .ok()
+            .map(|(records, _)| records.len())
+    };
     assert_eq!(records(&bytes), Some(3));
     assert_eq!(records(&bytes[..2560]), None);
     bytes[2560..].fill(0);

@@ -23,21 +23,38 @@ const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(4);
 
 impl Session<'_> {
     pub(super) async fn examine(&self) -> Expected<Swarm> {
-        self.interrupts.unless_caught(Box::pin(self.examine_by(self.policy))).await?
+        self.interrupts
+            .unless_caught(Box::pin(self.examine_by(self.policy)))
+            .await?
     }
 
     async fn examine_by(&self, policy: &Policy) -> Expected<Swarm> {
         if !self.run.fleet.all_nodes {
             let (snapshot, diagnosis) =
                 swarm_examine::examine(&self.run, policy, ExtraFacts::default()).await?;
-            let here = snapshot.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
-            return Ok(Swarm { snapshot, diagnosis, places: vec![(here, Reach::Here)] });
+            let here = snapshot
+                .hosts
+                .first()
+                .map(|host| host.name.clone())
+                .unwrap_or_default();
+            return Ok(Swarm {
+                snapshot,
+                diagnosis,
+                places: vec![(here, Reach::Here)],
+            });
         }
-        let run = Run { source: swarm_examine::requesting(&self.run.source, policy), ..self.run.clone() };
+        let run = Run {
+            source: swarm_examine::requesting(&self.run.source, policy),
+            ..self.run.clone()
+        };
         let mut gathered = swarm_examine::gather(&run).await?;
         let places = std::mem::take(&mut gathered.reach);
         let (snapshot, diagnosis) = swarm_examine::all_nodes(gathered, policy)?;
-        Ok(Swarm { snapshot, diagnosis, places })
+        Ok(Swarm {
+            snapshot,
+            diagnosis,
+            places,
+        })
     }
 
     /// The swarm once it has started, or at the time limit.
@@ -46,11 +63,20 @@ impl Session<'_> {
         // The sites get no request while it waits.
         let quiet = self.policy.clone().with_sites(false);
         loop {
-            let swarm = self.interrupts.unless_caught(Box::pin(self.examine_by(&quiet))).await??;
+            let swarm = self
+                .interrupts
+                .unless_caught(Box::pin(self.examine_by(&quiet)))
+                .await??;
             if swarm.diagnosis.is_settled() || context.system.uptime() >= deadline {
-                return if self.policy.sites { self.examine().await } else { Ok(swarm) };
+                return if self.policy.sites {
+                    self.examine().await
+                } else {
+                    Ok(swarm)
+                };
             }
-            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
+            self.interrupts
+                .unless_caught(context.system.sleep(POLL_INTERVAL))
+                .await?;
         }
     }
 
@@ -63,12 +89,18 @@ impl Session<'_> {
         context: &FixContext<'_>,
     ) -> Result<Verification> {
         self.console.say(MessageKind::Plain, "Checking again...");
-        let policy = &policy.clone().with_sites(policy.sites && goal.needs_requests());
+        let policy = &policy
+            .clone()
+            .with_sites(policy.sites && goal.needs_requests());
         let (deadline, mut pause) = (context.system.uptime() + limit, POLL_INTERVAL);
         loop {
-            let after = self.interrupts.unless_caught(Box::pin(self.examine_by(policy))).await?;
+            let after = self
+                .interrupts
+                .unless_caught(Box::pin(self.examine_by(policy)))
+                .await?;
             let after = after.map_err(|error| FixError::Failed(error.to_string()))?;
-            let ((verification, grace), now) = (goal.judge(&after.diagnosis), context.system.uptime());
+            let ((verification, grace), now) =
+                (goal.judge(&after.diagnosis), context.system.uptime());
             if grace.is_none_or(|grace| now >= deadline + grace) {
                 return Ok(verification);
             }
@@ -76,10 +108,13 @@ impl Session<'_> {
                 && pause == POLL_INTERVAL
                 && now >= deadline
             {
-                self.console.say(MessageKind::Plain, &format!("Still waiting: {why}."));
+                self.console
+                    .say(MessageKind::Plain, &format!("Still waiting: {why}."));
                 pause = SLOW_POLL_INTERVAL;
             }
-            self.interrupts.unless_caught(context.system.sleep(pause)).await?;
+            self.interrupts
+                .unless_caught(context.system.sleep(pause))
+                .await?;
         }
     }
 
@@ -93,19 +128,31 @@ impl Session<'_> {
         let deadline = context.system.uptime() + SETTLE_TIMEOUT;
         loop {
             let swarm = self.after_start(context).await?;
-            let mut causes = swarm.diagnosis.findings.iter().map(|cause| Problem::of(&cause.finding));
+            let mut causes = swarm
+                .diagnosis
+                .findings
+                .iter()
+                .map(|cause| Problem::of(&cause.finding));
             let is_familiar = causes.all(|problem| {
-                before.diagnosis.findings.iter().any(|old| Problem::of(&old.finding) == problem)
+                before
+                    .diagnosis
+                    .findings
+                    .iter()
+                    .any(|old| Problem::of(&old.finding) == problem)
             });
             let now = context.system.uptime();
-            let may_return = tally.engine_cycled.is_some_and(|since| now < since + WARM_UP_TIME)
+            let may_return = tally
+                .engine_cycled
+                .is_some_and(|since| now < since + WARM_UP_TIME)
                 && vanished(&tally.earlier, &swarm.diagnosis)
                     .iter()
                     .any(|old| matches!(old.subject, Subject::Service(_)));
             if !may_return && (is_familiar || now >= deadline) {
                 return Ok(swarm);
             }
-            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
+            self.interrupts
+                .unless_caught(context.system.sleep(POLL_INTERVAL))
+                .await?;
         }
     }
 }

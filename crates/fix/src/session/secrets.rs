@@ -12,11 +12,14 @@ impl Session<'_> {
     pub(super) async fn secrets(&self, plan: &Plan, context: &mut FixContext<'_>) {
         for step in &plan.here {
             match step {
-                Step::Unlock { .. } => context.key = self.secret("Unlock key:", self.fixing.key_stdin).await,
+                Step::Unlock { .. } => {
+                    context.key = self.secret("Unlock key:", self.fixing.key_stdin).await
+                }
                 Step::Join { manager, .. } => {
                     let (here, role) = (&context.here, role_name(*manager));
-                    let question =
-                        format!("{here} has to join again. Token from `docker swarm join-token -q {role}`:");
+                    let question = format!(
+                        "{here} has to join again. Token from `docker swarm join-token -q {role}`:"
+                    );
                     context.token = self.secret(&question, self.fixing.token_stdin).await
                 }
                 _ => {}
@@ -28,7 +31,10 @@ impl Session<'_> {
     async fn secret(&self, question: &str, piped: bool) -> Option<Secret> {
         if piped {
             let mut line = String::new();
-            return std::io::stdin().read_line(&mut line).ok().map(|_| Secret(line));
+            return std::io::stdin()
+                .read_line(&mut line)
+                .ok()
+                .map(|_| Secret(line));
         }
         if self.permission.yes || !std::io::stdin().is_terminal() {
             return None;

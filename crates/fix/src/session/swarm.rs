@@ -19,11 +19,16 @@ pub(crate) struct Swarm {
 impl Swarm {
     /// This host, unless it is no node.
     pub(crate) fn here(&self) -> Option<&NodeName> {
-        self.places.iter().find(|(_, reach)| matches!(reach, Reach::Here)).map(|(name, _)| name)
+        self.places
+            .iter()
+            .find(|(_, reach)| matches!(reach, Reach::Here))
+            .map(|(name, _)| name)
     }
 
     pub(crate) fn uses_ssh(&self) -> bool {
-        self.places.iter().any(|(_, reach)| matches!(reach, Reach::Ssh(_)))
+        self.places
+            .iter()
+            .any(|(_, reach)| matches!(reach, Reach::Ssh(_)))
     }
 
     /// The node for a step. This one is the first choice among managers.
@@ -35,22 +40,38 @@ impl Swarm {
                 .iter()
                 .any(|map_node| map_node.label == name.as_str() && is_ready_manager(map_node))
         };
-        let fitting = self
-            .places
-            .iter()
-            .filter(|(name, _)| target.is(name) || *target == Target::AnyManager && is_manager(name));
+        let fitting = self.places.iter().filter(|(name, _)| {
+            target.is(name) || *target == Target::AnyManager && is_manager(name)
+        });
         // A hostname that two hosts have names neither.
-        let is_unique =
-            |(name, _): &&Place| self.places.iter().filter(|(other, _)| other == name).count() == 1;
-        fitting.filter(is_unique).min_by_key(|(name, reach)| (!matches!(reach, Reach::Here), name))
+        let is_unique = |(name, _): &&Place| {
+            self.places
+                .iter()
+                .filter(|(other, _)| other == name)
+                .count()
+                == 1
+        };
+        fitting
+            .filter(is_unique)
+            .min_by_key(|(name, reach)| (!matches!(reach, Reach::Here), name))
     }
 
     /// The steps of a remedy that one of the nodes can apply without a question, as far as they are within a level.
     pub(crate) fn plan(&self, finding: &Finding, level: Level) -> Plan {
-        let targets = finding.remedy.iter().flat_map(|remedy| &remedy.steps).map(Step::target);
-        let mut plans = targets.filter_map(|target| self.find(target)).map(|(node, _)| {
-            Plan::of(finding, node).within(if self.is_needed_for_quorum(node) { Level::Safe } else { level })
-        });
+        let targets = finding
+            .remedy
+            .iter()
+            .flat_map(|remedy| &remedy.steps)
+            .map(Step::target);
+        let mut plans = targets
+            .filter_map(|target| self.find(target))
+            .map(|(node, _)| {
+                Plan::of(finding, node).within(if self.is_needed_for_quorum(node) {
+                    Level::Safe
+                } else {
+                    level
+                })
+            });
         let own = plans.find(|plan| !plan.here.is_empty() || plan.too_weak.is_some());
         own.unwrap_or_else(|| Plan::of(finding, &NodeName::default()))
     }
@@ -63,13 +84,18 @@ impl Swarm {
     /// A node that the remedy sends the user to, and that was not examined.
     pub(crate) fn unexamined_node<'f>(&self, finding: &'f Finding) -> Option<&'f Target> {
         let first = finding.remedy.as_ref()?.steps.first()?.target();
-        let is_elsewhere = matches!(first, Target::Node(_) | Target::Peer(_) | Target::EachOtherNode);
+        let is_elsewhere = matches!(
+            first,
+            Target::Node(_) | Target::Peer(_) | Target::EachOtherNode
+        );
         (is_elsewhere && self.find(first).is_none()).then_some(first)
     }
 
     /// Whether a finding is about a node that has the role of a manager, and no longer a place in raft.
     pub(crate) fn is_of_former_manager(&self, finding: &Finding) -> bool {
-        let (Subject::Node(name) | Subject::Link { to: name, .. }) = &finding.subject else { return false };
+        let (Subject::Node(name) | Subject::Link { to: name, .. }) = &finding.subject else {
+            return false;
+        };
         self.snapshot
             .nodes
             .items()
@@ -84,10 +110,15 @@ fn is_ready_manager(map_node: &MapNode) -> bool {
 
 /// Whether the node is a working manager while another manager does not work: its restart would make two.
 fn is_needed_for_quorum(node: &NodeName, spots: &[MapNode]) -> bool {
-    let managers = spots.iter().filter(|map_node| map_node.role <= Role::Manager);
+    let managers = spots
+        .iter()
+        .filter(|map_node| map_node.role <= Role::Manager);
     let (working, others): (Vec<_>, Vec<_>) =
         managers.partition(|map_node| map_node.looked_at && is_ready_manager(map_node));
-    !others.is_empty() && working.iter().any(|map_node| map_node.label == node.as_str())
+    !others.is_empty()
+        && working
+            .iter()
+            .any(|map_node| map_node.label == node.as_str())
 }
 
 #[cfg(test)]

@@ -35,21 +35,26 @@ pub(crate) struct Applied {
 
 impl Tally {
     pub(crate) fn note(&mut self, applied: Applied) {
-        self.earlier.retain(|old| Problem::of(old) != applied.goal.problem);
+        self.earlier
+            .retain(|old| Problem::of(old) != applied.goal.problem);
         self.applied.push(applied);
     }
 
     /// The problems that were seen to be gone.
     pub(crate) fn resolved(&self) -> BTreeSet<Problem> {
-        let gone = self
-            .applied
-            .iter()
-            .filter(|fix| matches!(fix.verification, Verification::Fixed | Verification::NotEnough(_)));
+        let gone = self.applied.iter().filter(|fix| {
+            matches!(
+                fix.verification,
+                Verification::Fixed | Verification::NotEnough(_)
+            )
+        });
         gone.map(|fix| fix.goal.problem.clone()).collect()
     }
 
     pub(crate) fn has_forced_a_cluster(&self) -> bool {
-        self.applied.iter().any(|fix| fix.plan.lost_managers().is_some())
+        self.applied
+            .iter()
+            .any(|fix| fix.plan.lost_managers().is_some())
     }
 
     /// Judges each fix by the last examination: a later fix may have completed it, or its problem may be back.
@@ -63,25 +68,40 @@ impl Tally {
 
     pub(crate) fn failed(&self) -> usize {
         self.failures.len()
-            + self.applied.iter().filter(|fix| matches!(fix.verification, Verification::Failed(_))).count()
+            + self
+                .applied
+                .iter()
+                .filter(|fix| matches!(fix.verification, Verification::Failed(_)))
+                .count()
     }
 
     /// The verdict on each fix, with how to undo it.
     pub(crate) fn verdicts(&self, last: &Diagnosis) -> Vec<String> {
-        let applied =
-            self.applied.iter().flat_map(|fix| [fix.verdict(last)].into_iter().chain(fix.remarks.clone()));
-        applied.chain(self.failures.iter().map(|why| format!("Failed: {why}."))).collect()
+        let applied = self
+            .applied
+            .iter()
+            .flat_map(|fix| [fix.verdict(last)].into_iter().chain(fix.remarks.clone()));
+        applied
+            .chain(self.failures.iter().map(|why| format!("Failed: {why}.")))
+            .collect()
     }
 
     pub(crate) fn count(&self, left: usize) -> String {
-        let fixed = self.applied.iter().filter(|fix| fix.verification == Verification::Fixed);
-        let (temporary, fixed) =
-            (fixed.clone().filter(|fix| !fix.expiries.is_empty()).count(), fixed.count());
+        let fixed = self
+            .applied
+            .iter()
+            .filter(|fix| fix.verification == Verification::Fixed);
+        let (temporary, fixed) = (
+            fixed.clone().filter(|fix| !fix.expiries.is_empty()).count(),
+            fixed.count(),
+        );
         let unconfirmed = self.applied.len() + self.failures.len() - fixed - self.failed();
         let mut parts = vec![format!("Fixed {fixed}")];
-        for (number, what) in
-            [(temporary, "only for now"), (unconfirmed, "not confirmed"), (self.failed(), "failed")]
-        {
+        for (number, what) in [
+            (temporary, "only for now"),
+            (unconfirmed, "not confirmed"),
+            (self.failed(), "failed"),
+        ] {
             parts.extend((number > 0).then(|| format!("{number} {what}")));
         }
         format!("{}, {left} left for you.", parts.join(", "))
@@ -93,10 +113,15 @@ impl Applied {
         let problem = &self.goal.problem;
         match &self.verification {
             Verification::Fixed => {
-                let until = limit(&self.expiries).map(|limit| format!(" {limit}")).unwrap_or_default();
+                let until = limit(&self.expiries)
+                    .map(|limit| format!(" {limit}"))
+                    .unwrap_or_default();
                 match self.goal.proof(last) {
                     Some(proof) => format!("Fixed{until}. Now {proof}."),
-                    None => format!("Fixed{until}. This is no longer so: {}.", self.plan.finding.summary),
+                    None => format!(
+                        "Fixed{until}. This is no longer so: {}.",
+                        self.plan.finding.summary
+                    ),
                 }
             }
             Verification::Failed(why) => format!("Failed: {why}."),

@@ -12,13 +12,18 @@ pub(super) struct Document {
 
 impl Document {
     pub(super) fn parse(text: String) -> Result<Self, Obstacle> {
-        Ok(Self { root: parse(&text)?, text })
+        Ok(Self {
+            root: parse(&text)?,
+            text,
+        })
     }
 
     /// The value at a path of keys and indexes.
     pub(super) fn get(&self, path: &[String]) -> Option<&Value> {
         path.iter().try_fold(&self.root.value, |value, key| {
-            value.get(key).or_else(|| value.get(key.parse::<usize>().ok()?))
+            value
+                .get(key)
+                .or_else(|| value.get(key.parse::<usize>().ok()?))
         })
     }
 
@@ -33,11 +38,20 @@ impl Document {
             return Err(Obstacle::Variable);
         }
         let (place, written) = self.splice(path, new)?;
-        let written = if self.text.contains("\r\n") { written.replace('\n', "\r\n") } else { written };
-        let edited = Self::parse([&self.text[..place.start], &written, &self.text[place.end..]].concat())
-            .map_err(|_| Obstacle::Layout)?;
+        let written = if self.text.contains("\r\n") {
+            written.replace('\n', "\r\n")
+        } else {
+            written
+        };
+        let edited =
+            Self::parse([&self.text[..place.start], &written, &self.text[place.end..]].concat())
+                .map_err(|_| Obstacle::Layout)?;
         if edited.root.value != wanted {
-            return Err(if self.text.contains('&') { Obstacle::Anchor } else { Obstacle::Layout });
+            return Err(if self.text.contains('&') {
+                Obstacle::Anchor
+            } else {
+                Obstacle::Layout
+            });
         }
         *self = edited;
         Ok(())
@@ -54,7 +68,11 @@ impl Document {
             }
             (node, rest) = (child, below);
         }
-        let nested = |keys: &[String]| keys.iter().rev().fold(new.clone(), |inner, key| json!({key: inner}));
+        let nested = |keys: &[String]| {
+            keys.iter()
+                .rev()
+                .fold(new.clone(), |inner, key| json!({key: inner}))
+        };
         match (node.kind, rest) {
             (NodeKind::Alias, [_, ..]) => Err(Obstacle::Anchor),
             (_, []) | (NodeKind::Scalar, _) => Ok(self.replacement(node, &nested(rest))),
@@ -86,11 +104,19 @@ impl Document {
     fn addition(&self, parent: &Node, new: Value) -> (Range<usize>, String) {
         if !parent.is_in_brackets() {
             let (at, indent) = (self.line_end(parent.place.end), self.indent(parent));
-            return (at..at, block(&new).iter().flat_map(|line| ["\n", &indent, line]).collect());
+            return (
+                at..at,
+                block(&new)
+                    .iter()
+                    .flat_map(|line| ["\n", &indent, line])
+                    .collect(),
+            );
         }
         let written = inline(&new);
-        let (at, comma) =
-            parent.children.last().map_or((parent.place.start + 1, ""), |last| (last.place.end, ", "));
+        let (at, comma) = parent
+            .children
+            .last()
+            .map_or((parent.place.start + 1, ""), |last| (last.place.end, ", "));
         (at..at, format!("{comma}{}", &written[1..written.len() - 1]))
     }
 
@@ -103,8 +129,14 @@ impl Document {
         let own = &places[index];
         let place = match index {
             _ if places.len() == 1 => {
-                return self
-                    .replacement(parent, &if parent.value.is_array() { json!([]) } else { json!({}) });
+                return self.replacement(
+                    parent,
+                    &if parent.value.is_array() {
+                        json!([])
+                    } else {
+                        json!({})
+                    },
+                );
             }
             _ if !parent.is_in_brackets() => {
                 self.line_end(self.line_start(self.line_start(own.start).saturating_sub(1)))
@@ -120,7 +152,11 @@ impl Document {
     fn indent(&self, block: &Node) -> String {
         let first = block.children.first().unwrap_or(block).place.start;
         let before = &self.text[self.line_start(first)..first];
-        let dash = if block.value.is_array() { before.rfind('-') } else { None };
+        let dash = if block.value.is_array() {
+            before.rfind('-')
+        } else {
+            None
+        };
         " ".repeat(dash.unwrap_or(before.len()))
     }
 
@@ -129,16 +165,24 @@ impl Document {
     }
 
     fn line_end(&self, at: usize) -> usize {
-        self.text[at..].find(['\r', '\n']).map_or(self.text.len(), |length| at + length)
+        self.text[at..]
+            .find(['\r', '\n'])
+            .map_or(self.text.len(), |length| at + length)
     }
 }
 
 /// What [`Document::set`] does, to the parsed document.
 pub(super) fn put(into: &mut Value, path: &[String], new: &Value) {
-    let [key, below @ ..] = path else { return into.clone_from(new) };
+    let [key, below @ ..] = path else {
+        return into.clone_from(new);
+    };
     let is_removal = new.is_null() && below.is_empty();
     match into {
-        Value::Array(list) => match key.parse::<usize>().ok().filter(|index| *index < list.len()) {
+        Value::Array(list) => match key
+            .parse::<usize>()
+            .ok()
+            .filter(|index| *index < list.len())
+        {
             Some(index) if is_removal => drop(list.remove(index)),
             Some(index) => put(&mut list[index], below, new),
             None => list.extend((!new.is_null()).then(|| new.clone())),
@@ -159,7 +203,10 @@ pub(super) fn as_parsed(value: &Value) -> Value {
         Value::Null => Value::Null,
         Value::String(text) => text.replace('$', "$$").into(),
         Value::Array(list) => list.iter().map(as_parsed).collect(),
-        Value::Object(entries) => entries.iter().map(|(key, value)| (key, as_parsed(value))).collect(),
+        Value::Object(entries) => entries
+            .iter()
+            .map(|(key, value)| (key, as_parsed(value)))
+            .collect(),
         other => other.to_string().into(),
     }
 }
@@ -170,8 +217,13 @@ pub(super) fn has_variable(value: &Value) -> bool {
 
 /// A list or mapping with one entry on each line.
 pub(super) fn block(value: &Value) -> Vec<String> {
-    let mut lines =
-        Vec::from_iter(value.as_array().into_iter().flatten().map(|item| format!("- {}", inline(item))));
+    let mut lines = Vec::from_iter(
+        value
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|item| format!("- {}", inline(item))),
+    );
     for (key, inner) in value.as_object().into_iter().flatten() {
         let (key, below) = (inline(&json!(key)), block(inner));
         if inner.is_object() && !below.is_empty() {
@@ -188,10 +240,14 @@ fn inline(value: &Value) -> String {
     match value {
         Value::String(text) if needs_no_quotes(text) => text.clone(),
         Value::String(_) => as_parsed(value).to_string(),
-        Value::Array(list) => format!("[{}]", list.iter().map(inline).collect::<Vec<_>>().join(", ")),
+        Value::Array(list) => format!(
+            "[{}]",
+            list.iter().map(inline).collect::<Vec<_>>().join(", ")
+        ),
         Value::Object(entries) => {
-            let pairs =
-                entries.iter().map(|(key, value)| format!("{}: {}", inline(&json!(key)), inline(value)));
+            let pairs = entries
+                .iter()
+                .map(|(key, value)| format!("{}: {}", inline(&json!(key)), inline(value)));
             format!("{{{}}}", pairs.collect::<Vec<_>>().join(", "))
         }
         other => other.to_string(),
@@ -205,6 +261,8 @@ fn needs_no_quotes(text: &str) -> bool {
         || text.ends_with(['M', 's'])
         || text.matches('.').count() == 3 && text.len() > 3;
     is_no_number
-        && text.chars().all(|char| char.is_ascii_alphanumeric() || "_-./=".contains(char))
+        && text
+            .chars()
+            .all(|char| char.is_ascii_alphanumeric() || "_-./=".contains(char))
         && !KEYWORDS.contains(&text.to_ascii_lowercase().as_str())
 }

@@ -54,9 +54,16 @@ pub fn edited(file: &str, diff: &ServiceDiff, stack: &str) -> Edited<String> {
     let name = short_name(&diff.service, stack);
     let service = ["services", name].map(str::to_owned);
     let is_same_image = |image: &Value| {
-        has_variable(image) || diff.images.iter().any(|own| base_name(own) == base_name(text(image)))
+        has_variable(image)
+            || diff
+                .images
+                .iter()
+                .any(|own| base_name(own) == base_name(text(image)))
     };
-    if !document.get(&below(&service, "image")).is_some_and(is_same_image) {
+    if !document
+        .get(&below(&service, "image"))
+        .is_some_and(is_same_image)
+    {
         return Err(Obstacle::NoService(name.to_owned()));
     }
     for setting in &diff.settings {
@@ -66,9 +73,15 @@ pub fn edited(file: &str, diff: &ServiceDiff, stack: &str) -> Edited<String> {
             (Form::Secret, _) => Err(Obstacle::Secret),
             (Form::Engine, _) => Err(Obstacle::Layout),
             (_, ["environment" | "labels", name] | ["deploy", "labels", name]) => {
-                let has_env_file =
-                    keys[0] == "environment" && document.get(&below(&service, "env_file")).is_some();
-                set_pair(&mut document, &path[..path.len() - 1], name, setting, has_env_file)
+                let has_env_file = keys[0] == "environment"
+                    && document.get(&below(&service, "env_file")).is_some();
+                set_pair(
+                    &mut document,
+                    &path[..path.len() - 1],
+                    name,
+                    setting,
+                    has_env_file,
+                )
             }
             (_, ["ports"]) => set_targets(&mut document, &path, setting),
             (_, ["networks"]) => set_networks(&mut document, &path, setting, stack),
@@ -105,12 +118,18 @@ fn ensure_same_value(written: Option<&Value>, Setting { old, new, .. }: &Setting
     let is_other = |written: &Value| {
         !has_variable(written) && [old, new].iter().all(|known| as_parsed(known) != *written)
     };
-    if written.is_some_and(is_other) { Err(Obstacle::Differs) } else { Ok(()) }
+    if written.is_some_and(is_other) {
+        Err(Obstacle::Differs)
+    } else {
+        Ok(())
+    }
 }
 
 /// The value of a name in a mapping, or in a list of `NAME=value`.
 fn pair_value(pairs: &Value, name: &str) -> Option<Value> {
-    let listed = items(pairs).filter_map(|pair| text(pair).strip_prefix(name)?.strip_prefix('=')).last();
+    let listed = items(pairs)
+        .filter_map(|pair| text(pair).strip_prefix(name)?.strip_prefix('='))
+        .last();
     listed.map(Value::from).or_else(|| pairs.get(name).cloned())
 }
 
@@ -123,13 +142,21 @@ pub(crate) fn snippet(diff: &ServiceDiff, stack: &str) -> Vec<String> {
         } else if new.is_null() {
             comments.push(format!("  # remove {}", key.join(".")));
         } else if key == &["networks"] {
-            let added = items(new).filter(|name| items(&setting.old).all(|old| old != *name)).map(text);
+            let added = items(new)
+                .filter(|name| items(&setting.old).all(|old| old != *name))
+                .map(text);
             comments.extend(
                 added
                     .filter(|name| short_name(name, stack) == *name)
                     .map(|name| format!("  # declare the network {name} with external: true")),
             );
-            put(&mut service, key, &items(new).map(|name| short_name(text(name), stack)).collect());
+            put(
+                &mut service,
+                key,
+                &items(new)
+                    .map(|name| short_name(text(name), stack))
+                    .collect(),
+            );
         } else {
             put(&mut service, key, new);
         }
@@ -142,7 +169,9 @@ pub(crate) fn snippet(diff: &ServiceDiff, stack: &str) -> Vec<String> {
 }
 
 fn short_name<'a>(name: &'a str, stack: &str) -> &'a str {
-    name.strip_prefix(stack).and_then(|rest| rest.strip_prefix('_')).unwrap_or(name)
+    name.strip_prefix(stack)
+        .and_then(|rest| rest.strip_prefix('_'))
+        .unwrap_or(name)
 }
 
 fn below(path: &[String], key: impl ToString) -> Vec<String> {
@@ -150,19 +179,31 @@ fn below(path: &[String], key: impl ToString) -> Vec<String> {
 }
 
 /// In a list of words, only the words that differ are written.
-fn set_value(document: &mut Document, path: &[String], Setting { old, new, .. }: &Setting) -> Edited {
-    let (Some(old), Some(new), Some(written)) =
-        (old.as_array(), new.as_array(), document.get(path).and_then(Value::as_array))
-    else {
+fn set_value(
+    document: &mut Document,
+    path: &[String],
+    Setting { old, new, .. }: &Setting,
+) -> Edited {
+    let (Some(old), Some(new), Some(written)) = (
+        old.as_array(),
+        new.as_array(),
+        document.get(path).and_then(Value::as_array),
+    ) else {
         return document.set(path, new);
     };
     if written.len() != old.len() {
         return Err(Obstacle::Differs);
     }
-    for (index, word) in new.iter().enumerate().filter(|(index, word)| old.get(*index) != Some(word)) {
+    for (index, word) in new
+        .iter()
+        .enumerate()
+        .filter(|(index, word)| old.get(*index) != Some(word))
+    {
         document.set(&below(path, index), word)?;
     }
-    (new.len()..old.len()).rev().try_for_each(|index| document.set(&below(path, index), &Value::Null))
+    (new.len()..old.len())
+        .rev()
+        .try_for_each(|index| document.set(&below(path, index), &Value::Null))
 }
 
 /// Sets `NAME: value` in a mapping, or `NAME=value` in a list. A name without a value takes it from the shell.
@@ -174,21 +215,28 @@ fn set_pair(
     has_env_file: bool,
 ) -> Edited {
     let pairs = document.get(path).cloned().unwrap_or_default();
-    let own: Vec<_> =
-        items(&pairs).enumerate().filter(|(_, pair)| text(pair).split('=').next() == Some(name)).collect();
+    let own: Vec<_> = items(&pairs)
+        .enumerate()
+        .filter(|(_, pair)| text(pair).split('=').next() == Some(name))
+        .collect();
     let is_from_shell =
         pairs.get(name).is_some_and(Value::is_null) || own.iter().any(|(_, pair)| **pair == name);
-    let is_from_file = has_env_file && !setting.old.is_null() && own.is_empty() && pairs.get(name).is_none();
+    let is_from_file =
+        has_env_file && !setting.old.is_null() && own.is_empty() && pairs.get(name).is_none();
     if is_from_shell || is_from_file {
         return Err(Obstacle::Variable);
     }
     ensure_same_value(pair_value(&pairs, name).as_ref(), setting)?;
-    let Some(list) = pairs.as_array() else { return document.set(&below(path, name), &setting.new) };
+    let Some(list) = pairs.as_array() else {
+        return document.set(&below(path, name), &setting.new);
+    };
     let pair = Value::from(setting.new.as_str().map(|value| format!("{name}={value}")));
     if own.is_empty() {
         return document.set(&below(path, list.len()), &pair);
     }
-    own.iter().rev().try_for_each(|(index, _)| document.set(&below(path, index), &pair))
+    own.iter()
+        .rev()
+        .try_for_each(|(index, _)| document.set(&below(path, index), &pair))
 }
 
 /// Adds and removes items of a list whose order means nothing.
@@ -199,9 +247,16 @@ fn set_members(document: &mut Document, path: &[String], old: &Value, new: &Valu
         _ => return Err(Obstacle::Layout),
     };
     let is_in = |list: &Value, item: &Value| items(list).any(|other| other == item);
-    let removed: Vec<Value> = items(old).filter(|item| !is_in(new, item)).map(as_parsed).collect();
+    let removed: Vec<Value> = items(old)
+        .filter(|item| !is_in(new, item))
+        .map(as_parsed)
+        .collect();
     if removed.iter().any(|item| !written.contains(item)) {
-        return Err(if written.iter().any(has_variable) { Obstacle::Variable } else { Obstacle::Differs });
+        return Err(if written.iter().any(has_variable) {
+            Obstacle::Variable
+        } else {
+            Obstacle::Differs
+        });
     }
     let added = items(new).filter(|item| !is_in(old, item) && !written.contains(&as_parsed(item)));
     // A new item takes the place of a removed one, and so keeps its comment.
@@ -209,11 +264,17 @@ fn set_members(document: &mut Document, path: &[String], old: &Value, new: &Valu
     for (item, index) in added.zip(places.by_ref().chain(written.len()..)) {
         document.set(&below(path, index), item)?;
     }
-    places.rev().try_for_each(|index| document.set(&below(path, index), &Value::Null))
+    places
+        .rev()
+        .try_for_each(|index| document.set(&below(path, index), &Value::Null))
 }
 
 /// Leads published ports to other target ports.
-fn set_targets(document: &mut Document, path: &[String], Setting { old, new, .. }: &Setting) -> Edited {
+fn set_targets(
+    document: &mut Document,
+    path: &[String],
+    Setting { old, new, .. }: &Setting,
+) -> Edited {
     let published = |ports: &Value| {
         Vec::from_iter(
             items(ports).map(|port| ["published", "protocol", "mode"].map(|key| port[key].clone())),
@@ -235,28 +296,47 @@ fn set_targets(document: &mut Document, path: &[String], Setting { old, new, .. 
                     && old["protocol"] == entry["protocol"].as_str().unwrap_or("tcp")
             }
         };
-        let index = items(&written).position(is_meant).ok_or(if has_variable(&written) {
-            Obstacle::Variable
-        } else {
-            Obstacle::Differs
-        })?;
+        let index = items(&written)
+            .position(is_meant)
+            .ok_or(if has_variable(&written) {
+                Obstacle::Variable
+            } else {
+                Obstacle::Differs
+            })?;
         match written[index].as_str() {
-            Some(entry) => document.set(&below(path, index), &entry.replace(&short(old), &short(new)).into()),
+            Some(entry) => document.set(
+                &below(path, index),
+                &entry.replace(&short(old), &short(new)).into(),
+            ),
             None => document.set(&below(&below(path, index), "target"), &new["target"]),
         }?;
     }
     Ok(())
 }
 
-fn set_networks(document: &mut Document, path: &[String], setting: &Setting, stack: &str) -> Edited {
+fn set_networks(
+    document: &mut Document,
+    path: &[String],
+    setting: &Setting,
+    stack: &str,
+) -> Edited {
     let mut keys = |names: &Value| {
-        items(names).map(|name| declared_network(document, text(name), stack)).collect::<Edited<Value>>()
+        items(names)
+            .map(|name| declared_network(document, text(name), stack))
+            .collect::<Edited<Value>>()
     };
     let (old, new) = (keys(&setting.old)?, keys(&setting.new)?);
-    let Some(written) = document.get(path).filter(|written| written.is_object()).cloned() else {
+    let Some(written) = document
+        .get(path)
+        .filter(|written| written.is_object())
+        .cloned()
+    else {
         return set_members(document, path, &old, &new);
     };
-    for key in items(&new).map(text).filter(|key| written.get(key).is_none()) {
+    for key in items(&new)
+        .map(text)
+        .filter(|key| written.get(key).is_none())
+    {
         document.set(&below(path, key), &json!({}))?;
     }
     items(&old)
@@ -267,11 +347,24 @@ fn set_networks(document: &mut Document, path: &[String], setting: &Setting, sta
 /// The key by which the file knows a network. One that it lacks is declared as external.
 fn declared_network(document: &mut Document, name: &str, stack: &str) -> Edited<String> {
     let path = ["networks".to_owned()];
-    let mut declared = document.get(&path).and_then(Value::as_object).cloned().unwrap_or_default();
+    let mut declared = document
+        .get(&path)
+        .and_then(Value::as_object)
+        .cloned()
+        .unwrap_or_default();
     declared.entry("default").or_insert(Value::Null);
     for (key, network) in &declared {
-        let implied = if network["external"] == "true" { key.clone() } else { format!("{stack}_{key}") };
-        if network["name"].as_str().or(network["external"]["name"].as_str()).unwrap_or(&implied) == name {
+        let implied = if network["external"] == "true" {
+            key.clone()
+        } else {
+            format!("{stack}_{key}")
+        };
+        if network["name"]
+            .as_str()
+            .or(network["external"]["name"].as_str())
+            .unwrap_or(&implied)
+            == name
+        {
             return Ok(key.clone());
         }
     }
@@ -279,10 +372,17 @@ fn declared_network(document: &mut Document, name: &str, stack: &str) -> Edited<
         return Err(Obstacle::Variable);
     }
     // The stack may have created a network of its own under that key.
-    let key = if declared.contains_key(name) { format!("external-{name}") } else { name.to_owned() };
+    let key = if declared.contains_key(name) {
+        format!("external-{name}")
+    } else {
+        name.to_owned()
+    };
     // `name` needs version 3.5.
-    let network =
-        if key == name { json!({"external": true}) } else { json!({"external": true, "name": name}) };
+    let network = if key == name {
+        json!({"external": true})
+    } else {
+        json!({"external": true, "name": name})
+    };
     document.set(&below(&path, &key), &network)?;
     Ok(key)
 }

@@ -32,14 +32,25 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
     // The parser counts characters. These are the offset of each, and the number of the first in each line.
     let skipped = text.len() - content.len();
     let offsets: Vec<usize> = content.char_indices().map(|(at, _)| skipped + at).collect();
-    let breaks = content.chars().enumerate().filter(|(_, char)| *char == '\n');
-    let starts: Vec<usize> = std::iter::once(0).chain(breaks.map(|(number, _)| number + 1)).collect();
+    let breaks = content
+        .chars()
+        .enumerate()
+        .filter(|(_, char)| *char == '\n');
+    let starts: Vec<usize> = std::iter::once(0)
+        .chain(breaks.map(|(number, _)| number + 1))
+        .collect();
     let offset = |marker: Marker| {
         let start = starts.get(marker.line().saturating_sub(1));
-        start.and_then(|start| offsets.get(start + marker.col())).copied().unwrap_or(text.len())
+        start
+            .and_then(|start| offsets.get(start + marker.col()))
+            .copied()
+            .unwrap_or(text.len())
     };
-    let (mut open, mut anchors, mut repeated) =
-        (Vec::<(Node, usize)>::new(), BTreeMap::<usize, Value>::new(), 0);
+    let (mut open, mut anchors, mut repeated) = (
+        Vec::<(Node, usize)>::new(),
+        BTreeMap::<usize, Value>::new(),
+        0,
+    );
     for event in Parser::new_from_str(content) {
         let (event, span) = event.map_err(|error| Obstacle::Malformed(error.marker().line()))?;
         let (start, end) = (after_anchor(text, offset(span.start)), offset(span.end));
@@ -52,7 +63,8 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
         let (done, anchor) = match event {
             Event::Scalar(scalar, style, anchor, _) => {
                 let is_null = style == ScalarStyle::Plain && ["", "~", "null"].contains(&&*scalar);
-                let is_written = !is_null || !scalar.is_empty() && text[start..].starts_with(&*scalar);
+                let is_written =
+                    !is_null || !scalar.is_empty() && text[start..].starts_with(&*scalar);
                 let end = match style {
                     _ if !is_written => start,
                     ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted => {
@@ -60,8 +72,11 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
                     }
                     _ => text[..end].trim_end().len(),
                 };
-                let mut scalar =
-                    node(end, NodeKind::Scalar, if is_null { Value::Null } else { scalar.into() });
+                let mut scalar = node(
+                    end,
+                    NodeKind::Scalar,
+                    if is_null { Value::Null } else { scalar.into() },
+                );
                 // A value that is left out belongs right after the colon of its key.
                 if let Some(key) = open.last().and_then(|(parent, _)| parent.children.last())
                     && !is_written
@@ -76,20 +91,26 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
                 repeated += value.to_string().len();
                 (node(end, NodeKind::Alias, value), 0)
             }
-            Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) if open.len() < MAX_DEPTH => {
+            Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _)
+                if open.len() < MAX_DEPTH =>
+            {
                 // A list that is not indented begins after its first dash.
                 let kind = match event {
-                    Event::SequenceStart(..) => {
-                        NodeKind::List { in_brackets: text[start..].starts_with('[') }
-                    }
-                    _ => NodeKind::Map { in_brackets: text[start..].starts_with('{') },
+                    Event::SequenceStart(..) => NodeKind::List {
+                        in_brackets: text[start..].starts_with('['),
+                    },
+                    _ => NodeKind::Map {
+                        in_brackets: text[start..].starts_with('{'),
+                    },
                 };
                 open.push((node(start, kind, Value::Null), anchor));
                 continue;
             }
             Event::SequenceStart(..) | Event::MappingStart(..) => return Err(Obstacle::TooLarge),
             Event::SequenceEnd | Event::MappingEnd => {
-                let Some((mut done, anchor)) = open.pop() else { continue };
+                let Some((mut done, anchor)) = open.pop() else {
+                    continue;
+                };
                 done.place.end = if done.is_in_brackets() {
                     start + 1
                 } else {
@@ -114,7 +135,9 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
 
 /// Where a value itself begins. The parser's span includes its anchor.
 fn after_anchor(text: &str, start: usize) -> usize {
-    let rest = text[start..].strip_prefix('&').and_then(|anchor| anchor.split_once(char::is_whitespace));
+    let rest = text[start..]
+        .strip_prefix('&')
+        .and_then(|anchor| anchor.split_once(char::is_whitespace));
     rest.map_or(start, |(_, value)| text.len() - value.trim_start().len())
 }
 
@@ -133,19 +156,34 @@ fn quoted_length(text: &str) -> usize {
 
 impl Node {
     pub(super) fn is_in_brackets(&self) -> bool {
-        matches!(self.kind, NodeKind::List { in_brackets: true } | NodeKind::Map { in_brackets: true })
+        matches!(
+            self.kind,
+            NodeKind::List { in_brackets: true } | NodeKind::Map { in_brackets: true }
+        )
     }
 
     /// Each item of a list, or each key of a mapping with its value.
     pub(super) fn entries(&self) -> Vec<&[Self]> {
-        self.children.chunks(if matches!(self.kind, NodeKind::Map { .. }) { 2 } else { 1 }).collect()
+        self.children
+            .chunks(if matches!(self.kind, NodeKind::Map { .. }) {
+                2
+            } else {
+                1
+            })
+            .collect()
     }
 
     /// The entry with this key or index, unless it is only inherited.
     pub(super) fn position(&self, key: &str) -> Option<usize> {
         match self.kind {
-            NodeKind::Map { .. } => self.entries().iter().rposition(|entry| entry[0].value == key),
-            _ => key.parse().ok().filter(|index| *index < self.children.len()),
+            NodeKind::Map { .. } => self
+                .entries()
+                .iter()
+                .rposition(|entry| entry[0].value == key),
+            _ => key
+                .parse()
+                .ok()
+                .filter(|index| *index < self.children.len()),
         }
     }
 
@@ -155,7 +193,11 @@ impl Node {
 
     fn resolved(&self) -> Value {
         if matches!(self.kind, NodeKind::List { .. }) {
-            return self.children.iter().map(|item| item.value.clone()).collect();
+            return self
+                .children
+                .iter()
+                .map(|item| item.value.clone())
+                .collect();
         }
         let mut entries = Map::new();
         for pair in self.children.chunks_exact(2) {
@@ -164,7 +206,9 @@ impl Node {
                 entries.insert(key.to_owned(), value.clone());
                 continue;
             }
-            let merged = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+            let merged = value
+                .as_array()
+                .map_or(std::slice::from_ref(value), Vec::as_slice);
             for (key, value) in merged.iter().filter_map(Value::as_object).flatten() {
                 entries.entry(key).or_insert_with(|| value.clone());
             }

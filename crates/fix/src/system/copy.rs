@@ -34,8 +34,12 @@ pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
         directory(place.parent().unwrap_or(to)).map_err(failed)?;
         one(path, &place).map_err(failed)?;
     }
-    sync(&partial).and_then(|()| fs::rename(&partial, to)).map_err(FixError::io("write", to))?;
-    File::open(parent).and_then(|parent| parent.sync_all()).map_err(FixError::io("write", parent))
+    sync(&partial)
+        .and_then(|()| fs::rename(&partial, to))
+        .map_err(FixError::io("write", to))?;
+    File::open(parent)
+        .and_then(|parent| parent.sync_all())
+        .map_err(FixError::io("write", parent))
 }
 
 /// Refuses unless a copy fits twice: as much again is left for the new state of the engine, should both be on one disk.
@@ -48,7 +52,9 @@ pub(super) fn ensure_room_for(from: &Path, folder: &Path) -> Result<()> {
 /// After an interruption the engine starts in no swarm, and a second call finishes.
 pub(super) fn install(copy: &Path, place: &Path) -> Result<()> {
     let new = files(copy).map_err(FixError::io("read", copy))?;
-    let old = directory(place).and_then(|()| files(place)).map_err(FixError::io("read", place))?;
+    let old = directory(place)
+        .and_then(|()| files(place))
+        .map_err(FixError::io("read", place))?;
     ensure_room(copy, size(&new).saturating_sub(size(&old)), place)?;
     replace_contents(copy, &new, place).map_err(FixError::io("replace", place))
 }
@@ -66,7 +72,14 @@ fn replace_contents(copy: &Path, files: &[PathBuf], place: &Path) -> io::Result<
         directory(target.parent().unwrap_or(place))?;
         // A copy of an interrupted installation may have the pending file.
         if target != pending {
-            one(path, if target == membership { &pending } else { &target })?;
+            one(
+                path,
+                if target == membership {
+                    &pending
+                } else {
+                    &target
+                },
+            )?;
         }
     }
     sync(place)?;
@@ -95,7 +108,10 @@ fn clear(directory: &Path) -> io::Result<()> {
 }
 
 fn size(files: &[PathBuf]) -> u64 {
-    files.iter().filter_map(|path| Some(path.metadata().ok()?.len())).sum()
+    files
+        .iter()
+        .filter_map(|path| Some(path.metadata().ok()?.len()))
+        .sum()
 }
 
 fn ensure_room(from: &Path, needed: u64, folder: &Path) -> Result<()> {
@@ -127,14 +143,21 @@ fn one(from: &Path, to: &Path) -> io::Result<()> {
     for _ in 0..TRIES {
         let mut old = File::open(from)?;
         let mode = old.metadata()?.mode() & 0o700;
-        let mut new = OpenOptions::new().write(true).create_new(true).mode(mode | 0o600).open(to)?;
+        let mut new = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(mode | 0o600)
+            .open(to)?;
         io::copy(&mut old, &mut new)?;
         if fs::read(from)? == fs::read(to)? {
             return new.sync_all();
         }
         fs::remove_file(to)?;
     }
-    Err(io::Error::other(format!("{} changed while it was copied", from.display())))
+    Err(io::Error::other(format!(
+        "{} changed while it was copied",
+        from.display()
+    )))
 }
 
 fn directory(path: &Path) -> io::Result<()> {
@@ -166,7 +189,10 @@ mod tests {
     #[test]
     fn copies_everything_for_root_alone_and_puts_it_in_place() {
         let directory = tempfile::tempdir().unwrap();
-        let (from, to) = (directory.path().join("swarm"), directory.path().join("kept/swarm"));
+        let (from, to) = (
+            directory.path().join("swarm"),
+            directory.path().join("kept/swarm"),
+        );
         fs::create_dir_all(from.join("raft/snap")).unwrap();
         fs::create_dir_all(directory.path().join("kept")).unwrap();
         fs::create_dir_all(from.join("worker")).unwrap();
@@ -180,7 +206,10 @@ mod tests {
         assert_eq!(fs::read(to.join("state.json")).unwrap(), b"[]");
         assert_eq!(fs::read(to.join("raft/snap/1")).unwrap().len(), 9000);
         assert_eq!(fs::metadata(to.join("raft")).unwrap().mode() & 0o777, 0o700);
-        assert_eq!(fs::metadata(to.join("state.json")).unwrap().mode() & 0o077, 0);
+        assert_eq!(
+            fs::metadata(to.join("state.json")).unwrap().mode() & 0o077,
+            0
+        );
         fs::write(from.join("state.json"), "[1]").unwrap();
         let held = fs::File::open(&from).unwrap();
         install(&to, &from).unwrap();

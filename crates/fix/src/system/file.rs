@@ -43,7 +43,9 @@ pub(super) fn replace(path: &Path, before: Option<&[u8]>, after: Option<&[u8]>) 
     }
     // The names in the directory must survive a power failure.
     let parent = path.parent().unwrap_or(Path::new("/"));
-    File::open(parent).and_then(|parent| parent.sync_all()).map_err(FixError::io("write", parent))
+    File::open(parent)
+        .and_then(|parent| parent.sync_all())
+        .map_err(FixError::io("write", parent))
 }
 
 /// The file, where it still has the content of the plan.
@@ -52,7 +54,9 @@ fn unchanged(path: &Path, before: Option<&[u8]>) -> Result<Option<Opened>> {
     if found.as_ref().map(|found| found.content.as_slice()) == before {
         return Ok(found);
     }
-    Err(FixError::Changed { what: path.display().to_string() })
+    Err(FixError::Changed {
+        what: path.display().to_string(),
+    })
 }
 
 fn write(
@@ -64,19 +68,29 @@ fn write(
 ) -> Result<()> {
     let failed = |error: io::Error| FixError::io("write", partial)(error);
     let mut new = OpenOptions::new();
-    let new = new.write(true).create_new(true).mode(0o600).custom_flags(libc::O_NOFOLLOW);
+    let new = new
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .custom_flags(libc::O_NOFOLLOW);
     let mut new = new.open(partial).map_err(failed)?;
     new.write_all(after).map_err(failed)?;
     match old {
         Some(old) => copy_metadata(&new, &old.file).map_err(failed)?,
-        None => new.set_permissions(fs::Permissions::from_mode(0o644)).map_err(failed)?,
+        None => new
+            .set_permissions(fs::Permissions::from_mode(0o644))
+            .map_err(failed)?,
     }
     new.sync_all().map_err(failed)?;
     match (old, unchanged(path, before)?) {
         (Some(old), Some(now)) if now.inode == old.inode => fs::rename(partial, path),
         // Unlike a rename, a link does not replace a file that appeared in between.
         (None, None) => fs::hard_link(partial, path),
-        _ => return Err(FixError::Changed { what: path.display().to_string() }),
+        _ => {
+            return Err(FixError::Changed {
+                what: path.display().to_string(),
+            });
+        }
     }
     .map_err(FixError::io("replace", path))
 }
@@ -94,44 +108,81 @@ fn remove_partial(path: &Path) -> Result<()> {
 
 /// A file that may be changed: a regular file of root, of this user or of the one who called sudo, reached by no link.
 fn open(path: &Path) -> Result<Option<Opened>> {
-    let refused = |reason: String| FixError::Protected { path: path.to_owned(), reason };
+    let refused = |reason: String| FixError::Protected {
+        path: path.to_owned(),
+        reason,
+    };
     let parent = path.parent().unwrap_or(Path::new("/"));
     match parent.canonicalize() {
         Ok(real) if real != parent => {
-            return Err(refused(format!("{} leads to {}", parent.display(), real.display())));
+            return Err(refused(format!(
+                "{} leads to {}",
+                parent.display(),
+                real.display()
+            )));
         }
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(refused(error.to_string())),
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            return Err(refused(error.to_string()));
+        }
         _ => {}
     }
-    let file = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
+    let file = OpenOptions::new()
+        .read(true)
+        .custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK)
+        .open(path);
     let file = match file {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) if error.raw_os_error() == Some(Errno::ELOOP as i32) => {
             let target = fs::read_link(path).unwrap_or_default();
-            return Err(refused(format!("it is a symbolic link to {}", target.display())));
+            return Err(refused(format!(
+                "it is a symbolic link to {}",
+                target.display()
+            )));
         }
         Err(error) => return Err(refused(error.to_string())),
     };
-    let metadata = file.metadata().map_err(|error| refused(error.to_string()))?;
+    let metadata = file
+        .metadata()
+        .map_err(|error| refused(error.to_string()))?;
     if !metadata.is_file() {
-        let what = if metadata.is_dir() { "it is a directory" } else { "it is not a regular file" };
+        let what = if metadata.is_dir() {
+            "it is a directory"
+        } else {
+            "it is not a regular file"
+        };
         return Err(refused(what.into()));
     }
     let own = nix::unistd::geteuid().as_raw();
-    let caller = std::env::var("SUDO_UID").ok().and_then(|uid| uid.parse().ok()).unwrap_or(own);
+    let caller = std::env::var("SUDO_UID")
+        .ok()
+        .and_then(|uid| uid.parse().ok())
+        .unwrap_or(own);
     if ![0, own, caller].contains(&metadata.uid()) {
-        return Err(refused(format!("it belongs to the user {}", metadata.uid())));
+        return Err(refused(format!(
+            "it belongs to the user {}",
+            metadata.uid()
+        )));
     }
     if metadata.nlink() > 1 {
-        return Err(refused(format!("it has {} hard links, and only one would change", metadata.nlink())));
+        return Err(refused(format!(
+            "it has {} hard links, and only one would change",
+            metadata.nlink()
+        )));
     }
     let mut content = Vec::new();
-    (&file).take(MAX_SIZE + 1).read_to_end(&mut content).map_err(|error| refused(error.to_string()))?;
+    (&file)
+        .take(MAX_SIZE + 1)
+        .read_to_end(&mut content)
+        .map_err(|error| refused(error.to_string()))?;
     if content.len() as u64 > MAX_SIZE {
         return Err(refused("it is larger than 1 MiB".into()));
     }
-    Ok(Some(Opened { file, content, inode: metadata.ino() }))
+    Ok(Some(Opened {
+        file,
+        content,
+        inode: metadata.ino(),
+    }))
 }
 
 /// Gives the new file the owner, the mode and the extended attributes of the old one.
@@ -140,7 +191,9 @@ fn copy_metadata(new: &File, old: &File) -> io::Result<()> {
     if (is.uid(), is.gid()) != (was.uid(), was.gid()) {
         fchown(new, Some(was.uid()), Some(was.gid()))?;
     }
-    new.set_permissions(fs::Permissions::from_mode(was.permissions().mode() & 0o7777))?;
+    new.set_permissions(fs::Permissions::from_mode(
+        was.permissions().mode() & 0o7777,
+    ))?;
     let mut names = vec![0; 64 << 10];
     let length = match flistxattr(old, &mut names) {
         Ok(length) => length,
@@ -148,7 +201,10 @@ fn copy_metadata(new: &File, old: &File) -> io::Result<()> {
         Err(rustix::io::Errno::NOTSUP) => 0,
         Err(error) => return Err(error.into()),
     };
-    for name in names[..length].split(|byte| *byte == 0).filter(|name| !name.is_empty()) {
+    for name in names[..length]
+        .split(|byte| *byte == 0)
+        .filter(|name| !name.is_empty())
+    {
         let name = CString::new(name)?;
         let mut value = vec![0; 64 << 10];
         let length = fgetxattr(old, &name, &mut value)?;
@@ -181,15 +237,24 @@ mod tests {
             replace(&path, before.map(str::as_bytes), after.map(str::as_bytes))
         };
         change(None, Some("a")).unwrap();
-        assert!(matches!(change(None, Some("b")), Err(FixError::Changed { .. })));
-        assert!(matches!(change(Some("b"), Some("c")), Err(FixError::Changed { .. })));
+        assert!(matches!(
+            change(None, Some("b")),
+            Err(FixError::Changed { .. })
+        ));
+        assert!(matches!(
+            change(Some("b"), Some("c")),
+            Err(FixError::Changed { .. })
+        ));
         assert_eq!(content(&path).unwrap().unwrap(), b"a");
         fs::set_permissions(&path, PermissionsExt::from_mode(0o640)).unwrap();
         // What an interrupted change left does not disturb.
         fs::write(partial(&path), "torn").unwrap();
         change(Some("a"), Some("b")).unwrap();
         assert_eq!(content(&path).unwrap().unwrap(), b"b");
-        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o640);
+        assert_eq!(
+            fs::metadata(&path).unwrap().permissions().mode() & 0o777,
+            0o640
+        );
         assert!(!partial(&path).exists());
         change(Some("b"), None).unwrap();
         assert_eq!(content(&path).unwrap(), None);

@@ -18,17 +18,30 @@ pub(super) fn run(argv: &[String], limit: Duration) -> Result<String> {
     let Some((program, arguments)) = argv.split_first() else {
         return Err(FixError::Refused("no program is named".into()));
     };
-    let failed = |failure| FixError::Command { command: argv.join(" "), failure };
+    let failed = |failure| FixError::Command {
+        command: argv.join(" "),
+        failure,
+    };
     #[expect(
         clippy::disallowed_methods,
         reason = "only a fix starts programs: those that own what it changes"
     )]
     let mut command = Command::new(program);
-    command.args(arguments).env_clear().env("PATH", PATH).env("LC_ALL", "C").current_dir("/");
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .args(arguments)
+        .env_clear()
+        .env("PATH", PATH)
+        .env("LC_ALL", "C")
+        .current_dir("/");
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     // A signal from the keyboard is for swarm-doctor, which ends after the current operation.
     command.process_group(0);
-    let mut child = command.spawn().map_err(|error| failed(CommandFailure::Start(error)))?;
+    let mut child = command
+        .spawn()
+        .map_err(|error| failed(CommandFailure::Start(error)))?;
     let (out, err) = (reader(child.stdout.take()), reader(child.stderr.take()));
     let began = Instant::now();
     let status = loop {
@@ -54,9 +67,14 @@ pub(super) fn run(argv: &[String], limit: Duration) -> Result<String> {
     if status.success() {
         return Ok(output);
     }
-    let output = [errors.trim(), output.trim()].into_iter().find(|text| !text.is_empty());
+    let output = [errors.trim(), output.trim()]
+        .into_iter()
+        .find(|text| !text.is_empty());
     let output = output.unwrap_or("it printed nothing").to_owned();
-    Err(failed(CommandFailure::Exit { status: status.code(), output }))
+    Err(failed(CommandFailure::Exit {
+        status: status.code(),
+        output,
+    }))
 }
 
 /// What comes out of a pipe, piece by piece, from a separate thread.
@@ -89,9 +107,17 @@ mod tests {
     fn returns_the_output_or_the_error_of_a_program() {
         let second = Duration::from_secs(10);
         assert_eq!(run(&words("echo $HOME ;"), second).unwrap(), "$HOME ;\n");
-        assert!(run(&words("cat /nonexistent"), second).unwrap_err().to_string().contains("No such file"));
         assert!(
-            run(&words("no-such-program"), second).unwrap_err().to_string().contains("could not be started")
+            run(&words("cat /nonexistent"), second)
+                .unwrap_err()
+                .to_string()
+                .contains("No such file")
+        );
+        assert!(
+            run(&words("no-such-program"), second)
+                .unwrap_err()
+                .to_string()
+                .contains("could not be started")
         );
     }
 

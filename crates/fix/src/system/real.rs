@@ -1,6 +1,8 @@
 //! This host and its engine.
 
-use super::{Identity, NeighbourStatus, Pending, ServiceManager, System, copy, file, interfaces, program};
+use super::{
+    Identity, NeighbourStatus, Pending, ServiceManager, System, copy, file, interfaces, program,
+};
 use crate::error::{FixError, Result};
 use crate::raft;
 use hyper::Method;
@@ -43,12 +45,18 @@ pub struct RealSystem {
 
 impl RealSystem {
     pub(crate) fn new(options: Options) -> Self {
-        Self { options: Some(options), began: Instant::now() }
+        Self {
+            options: Some(options),
+            began: Instant::now(),
+        }
     }
 
     /// This host without an engine.
     pub(crate) fn of_files() -> Self {
-        Self { options: None, began: Instant::now() }
+        Self {
+            options: None,
+            began: Instant::now(),
+        }
     }
 
     /// The name of this host.
@@ -59,14 +67,18 @@ impl RealSystem {
 
     async fn engine(&self) -> Result<Engine> {
         let none = || FixError::Refused("no engine is named".into());
-        Engine::connect(self.options.as_ref().ok_or_else(none)?).await.map_err(FixError::NoEngine)
+        Engine::connect(self.options.as_ref().ok_or_else(none)?)
+            .await
+            .map_err(FixError::NoEngine)
     }
 }
 
 /// Makes the names in a directory permanent.
 fn sync_parent(path: &Path) -> Result<()> {
     let parent = path.parent().unwrap_or(Path::new("/"));
-    File::open(parent).and_then(|parent| parent.sync_all()).map_err(FixError::io("write", parent))
+    File::open(parent)
+        .and_then(|parent| parent.sync_all())
+        .map_err(FixError::io("write", parent))
 }
 
 impl System for RealSystem {
@@ -105,7 +117,11 @@ impl System for RealSystem {
 
     fn create(&self, path: &Path, content: &[u8]) -> Result<()> {
         let mut open = OpenOptions::new();
-        let open = open.write(true).create_new(true).mode(0o600).custom_flags(libc::O_NOFOLLOW);
+        let open = open
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .custom_flags(libc::O_NOFOLLOW);
         let written = open.open(path).and_then(|mut file| {
             file.write_all(content)?;
             file.sync_all()
@@ -115,7 +131,10 @@ impl System for RealSystem {
     }
 
     fn append(&self, path: &Path, content: &[u8]) -> Result<()> {
-        let file = OpenOptions::new().append(true).custom_flags(libc::O_NOFOLLOW).open(path);
+        let file = OpenOptions::new()
+            .append(true)
+            .custom_flags(libc::O_NOFOLLOW)
+            .open(path);
         let mut file = file.map_err(FixError::io("write", path))?;
         let length = file.metadata().map_err(FixError::io("write", path))?.len();
         let written = file.write_all(content).and_then(|()| file.sync_data());
@@ -128,7 +147,10 @@ impl System for RealSystem {
     }
 
     fn truncate(&self, path: &Path, length: u64) -> Result<()> {
-        let file = OpenOptions::new().write(true).custom_flags(libc::O_NOFOLLOW).open(path);
+        let file = OpenOptions::new()
+            .write(true)
+            .custom_flags(libc::O_NOFOLLOW)
+            .open(path);
         let truncated = file.and_then(|file| {
             file.set_len(length)?;
             file.sync_all()
@@ -178,7 +200,9 @@ impl System for RealSystem {
         if !module.exists() {
             return None;
         }
-        let users = fs::read_to_string(module.join("refcnt")).ok().and_then(|text| text.trim().parse().ok());
+        let users = fs::read_to_string(module.join("refcnt"))
+            .ok()
+            .and_then(|text| text.trim().parse().ok());
         // A module that is part of the kernel has no count and stays.
         Some(users.unwrap_or(1))
     }
@@ -201,7 +225,10 @@ impl System for RealSystem {
 
     fn neighbour(&self, addr: IpAddr) -> io::Result<Option<NeighbourStatus>> {
         let entry = swarm_collect::neighbour(addr)?;
-        Ok(entry.map(|entry| NeighbourStatus { failed: entry.failed, confirmed: entry.confirmed }))
+        Ok(entry.map(|entry| NeighbourStatus {
+            failed: entry.failed,
+            confirmed: entry.confirmed,
+        }))
     }
 
     fn can_bind(&self, port: u16) -> io::Result<()> {
@@ -215,30 +242,48 @@ impl System for RealSystem {
     fn service_manager(&self) -> Option<ServiceManager> {
         if Path::new("/run/systemd/system").is_dir() {
             let has_socket = swarm_collect::has_socket_unit(Path::new("/"));
-            return Some(ServiceManager::Systemd { unit: unit(self.engine_pid()), has_socket });
+            return Some(ServiceManager::Systemd {
+                unit: unit(self.engine_pid()),
+                has_socket,
+            });
         }
         let script = Path::new("/etc/init.d/docker");
-        script.is_file().then(|| ServiceManager::InitScript(script.to_owned()))
+        script
+            .is_file()
+            .then(|| ServiceManager::InitScript(script.to_owned()))
     }
 
     fn reset_start_limit(&self) {
-        let Some(ServiceManager::Systemd { unit, has_socket }) = self.service_manager() else { return };
-        let units = has_socket.then(|| "docker.socket".to_owned()).into_iter().chain([unit]);
-        let argv: Vec<String> =
-            ["systemctl".to_owned(), "reset-failed".to_owned()].into_iter().chain(units).collect();
+        let Some(ServiceManager::Systemd { unit, has_socket }) = self.service_manager() else {
+            return;
+        };
+        let units = has_socket
+            .then(|| "docker.socket".to_owned())
+            .into_iter()
+            .chain([unit]);
+        let argv: Vec<String> = ["systemctl".to_owned(), "reset-failed".to_owned()]
+            .into_iter()
+            .chain(units)
+            .collect();
         // It fails for a unit that is not loaded, which has no failed starts.
         drop(self.run(&argv, Duration::from_secs(10)));
     }
 
     fn reload_engine(&self, pid: u32) -> Result<()> {
-        let failed = |why: String| FixError::Failed(format!("failed to send SIGHUP to dockerd: {why}"));
+        let failed =
+            |why: String| FixError::Failed(format!("failed to send SIGHUP to dockerd: {why}"));
         let pid = i32::try_from(pid).map_err(|error| failed(error.to_string()))?;
         kill(Pid::from_raw(pid), Signal::SIGHUP).map_err(|error| failed(error.to_string()))
     }
 
     fn identity(&self) -> Pending<'_, Identity> {
         Box::pin(async {
-            let line = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
+            let line = |path: &str| {
+                fs::read_to_string(path)
+                    .unwrap_or_default()
+                    .trim()
+                    .to_owned()
+            };
             let info = match &self.options {
                 Some(_) => self.api(Method::GET, "/info", &Value::Null).await.ok(),
                 None => None,
@@ -246,7 +291,9 @@ impl System for RealSystem {
             let id = |value: &Value| value.as_str().unwrap_or_default().to_owned();
             Identity {
                 node_id: info.as_ref().map(|info| id(&info["Swarm"]["NodeID"])),
-                cluster_id: info.as_ref().map(|info| id(&info["Swarm"]["Cluster"]["ID"])),
+                cluster_id: info
+                    .as_ref()
+                    .map(|info| id(&info["Swarm"]["Cluster"]["ID"])),
                 machine_id: line("/etc/machine-id"),
                 boot_id: line("/proc/sys/kernel/random/boot_id"),
             }
@@ -256,14 +303,25 @@ impl System for RealSystem {
     fn foreign(&self) -> Option<String> {
         let options = self.options.as_ref()?;
         if options.root != Path::new("/") {
-            return Some(format!("the facts come from --root {}", options.root.display()));
+            return Some(format!(
+                "the facts come from --root {}",
+                options.root.display()
+            ));
         }
         let Some(socket) = options.endpoint.local_socket() else {
             return Some(format!("{} may lead to another host", options.endpoint));
         };
         let pid = match swarm_collect::listener_pid(socket) {
-            Some(0) => return Some(format!("{} is served from another PID namespace", socket.display())),
-            Some(peer) => match fs::read_to_string(format!("/proc/{peer}/comm")).unwrap_or_default().trim() {
+            Some(0) => {
+                return Some(format!(
+                    "{} is served from another PID namespace",
+                    socket.display()
+                ));
+            }
+            Some(peer) => match fs::read_to_string(format!("/proc/{peer}/comm"))
+                .unwrap_or_default()
+                .trim()
+            {
                 "dockerd" => Some(peer),
                 // With socket activation the service manager listens.
                 "systemd" | "init" if peer == 1 => self.engine_pid(),
@@ -280,12 +338,20 @@ impl System for RealSystem {
         pid.and_then(other_host)
     }
 
-    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Pending<'a, Result<Value>> {
+    fn api<'a>(
+        &'a self,
+        method: Method,
+        path: &'a str,
+        body: &'a Value,
+    ) -> Pending<'a, Result<Value>> {
         Box::pin(async move {
             let engine = self.engine().await?;
             let request = format!("{method} {path}");
             let answer = engine.change(method, path, body, REQUEST_TIMEOUT).await;
-            let answer = answer.map_err(|why| FixError::Api { request: request.clone(), why })?;
+            let answer = answer.map_err(|why| FixError::Api {
+                request: request.clone(),
+                why,
+            })?;
             if answer.trim_ascii().is_empty() {
                 return Ok(Value::Null);
             }
@@ -345,18 +411,29 @@ fn other_host(pid: u32) -> Option<String> {
     let network = |of: &str| fs::read_link(format!("/proc/{of}/ns/net")).ok();
     let theirs = network(&pid.to_string());
     if theirs.is_some() && theirs != network("self") {
-        return Some(format!("dockerd (pid {pid}) runs in another network namespace"));
+        return Some(format!(
+            "dockerd (pid {pid}) runs in another network namespace"
+        ));
     }
     let root = PathBuf::from(format!("/proc/{pid}/root"));
-    let place = |path: &Path| fs::metadata(path).ok().map(|metadata| (metadata.dev(), metadata.ino()));
+    let place = |path: &Path| {
+        fs::metadata(path)
+            .ok()
+            .map(|metadata| (metadata.dev(), metadata.ino()))
+    };
     let process = swarm_collect::dockerd().filter(|process| process.pid == pid);
     let configured = ["config-file", "data-root"].map(|name| process.as_ref()?.flag(name));
-    for shared in
-        SHARED.into_iter().chain(configured.into_iter().flatten().filter(|path| path.starts_with('/')))
-    {
+    for shared in SHARED.into_iter().chain(
+        configured
+            .into_iter()
+            .flatten()
+            .filter(|path| path.starts_with('/')),
+    ) {
         let theirs = place(&root.join(shared.trim_start_matches('/')));
         if theirs.is_some() && theirs != place(Path::new(shared)) {
-            return Some(format!("{shared} here is not the {shared} of dockerd (pid {pid})"));
+            return Some(format!(
+                "{shared} here is not the {shared} of dockerd (pid {pid})"
+            ));
         }
     }
     None
@@ -365,20 +442,29 @@ fn other_host(pid: u32) -> Option<String> {
 /// The systemd unit of the running dockerd: that of snap has another name.
 fn unit(pid: Option<u32>) -> String {
     let group = pid.and_then(|pid| fs::read_to_string(format!("/proc/{pid}/cgroup")).ok());
-    let unit = group.as_deref().unwrap_or_default().lines().find_map(|line| {
-        let name = line.rsplit('/').next()?;
-        name.ends_with(".service").then(|| name.to_owned())
-    });
+    let unit = group
+        .as_deref()
+        .unwrap_or_default()
+        .lines()
+        .find_map(|line| {
+            let name = line.rsplit('/').next()?;
+            name.ends_with(".service").then(|| name.to_owned())
+        });
     unit.unwrap_or_else(|| "docker.service".to_owned())
 }
 
 /// The file of a kernel parameter: no name leads out of `/proc/sys`.
 fn sysctl_path(key: &str) -> Result<PathBuf> {
     let plain = |part: &str| {
-        !part.is_empty() && part.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-".contains(&b))
+        !part.is_empty()
+            && part
+                .bytes()
+                .all(|b| b.is_ascii_alphanumeric() || b"_-".contains(&b))
     };
     if !key.split('.').all(plain) {
-        return Err(FixError::Refused(format!("{key:?} is not a kernel parameter")));
+        return Err(FixError::Refused(format!(
+            "{key:?} is not a kernel parameter"
+        )));
     }
     Ok(PathBuf::from("/proc/sys").join(key.replace('.', "/")))
 }
@@ -405,7 +491,11 @@ mod tests {
 
     #[test]
     fn no_name_leads_out_of_the_kernel_parameters() {
-        assert!(sysctl_path("net.ipv4.ip_forward").unwrap().ends_with("net/ipv4/ip_forward"));
+        assert!(
+            sysctl_path("net.ipv4.ip_forward")
+                .unwrap()
+                .ends_with("net/ipv4/ip_forward")
+        );
         for key in ["", "..", "net/../x", "net..x", "net.ipv4/../../x"] {
             assert!(sysctl_path(key).is_err(), "{key}");
         }
@@ -413,13 +503,24 @@ mod tests {
 
     #[test]
     fn an_engine_that_may_be_on_another_host_is_refused() {
-        assert!(foreign(&["-H", "tcp://127.0.0.1:2375"]).unwrap().contains("another host"));
+        assert!(
+            foreign(&["-H", "tcp://127.0.0.1:2375"])
+                .unwrap()
+                .contains("another host")
+        );
         let directory = tempfile::tempdir().unwrap();
-        assert!(foreign(&["--root", directory.path().to_str().unwrap()]).unwrap().contains("--root"));
+        assert!(
+            foreign(&["--root", directory.path().to_str().unwrap()])
+                .unwrap()
+                .contains("--root")
+        );
         // A forwarded socket is served by ssh, here by this test.
         let socket = directory.path().join("docker.sock");
         let _listener = UnixListener::bind(&socket).unwrap();
-        assert_eq!(swarm_collect::listener_pid(&socket), Some(std::process::id()));
+        assert_eq!(
+            swarm_collect::listener_pid(&socket),
+            Some(std::process::id())
+        );
         let why = foreign(&["-H", &format!("unix://{}", socket.display())]).unwrap();
         assert!(why.contains("not by dockerd"), "{why}");
     }

@@ -50,12 +50,18 @@ impl Member<'_> {
 
     /// Evidence from the source of its settings.
     pub fn shown(&self, shown: String) -> Evidence {
-        Evidence::Value { source: self.source.clone(), shown }
+        Evidence::Value {
+            source: self.source.clone(),
+            shown,
+        }
     }
 
     /// A question that its facts do not decide.
     pub fn undecidable(&self, what: &str) -> Gap {
-        Gap { source: self.source.clone(), why: GapReason::Undecidable { what: what.into() } }
+        Gap {
+            source: self.source.clone(),
+            why: GapReason::Undecidable { what: what.into() },
+        }
     }
 
     /// Its container's name, else its service's.
@@ -67,7 +73,9 @@ impl Member<'_> {
     pub fn host<'v>(&self, ctx: &CheckContext<'v>) -> Option<&'v Host> {
         let own = &self.app?.container;
         let has_it = |host: &&Host| {
-            host.apps.get().is_ok_and(|apps| apps.apps.iter().any(|app| app.container == *own))
+            host.apps
+                .get()
+                .is_ok_and(|apps| apps.apps.iter().any(|app| app.container == *own))
         };
         ctx.snapshot.hosts.iter().find(has_it)
     }
@@ -81,12 +89,15 @@ impl Member<'_> {
     pub fn has_twins(&self) -> bool {
         let resolved = self.app.into_iter().flat_map(|app| &app.names);
         self.replicas().is_some_and(|replicas| replicas > 1)
-            || resolved.filter(|it| self.goes_by(&it.name)).any(|it| it.tasks.len() > 1)
+            || resolved
+                .filter(|it| self.goes_by(&it.name))
+                .any(|it| it.tasks.len() > 1)
     }
 
     /// Whether it is configured to be one of several. A RabbitMQ broker with a configured name is, beside others.
     pub fn is_clustered(&self) -> bool {
-        let named = self.config.identity.is_some() || self.spec.is_some_and(|spec| spec.hostname.is_some());
+        let named =
+            self.config.identity.is_some() || self.spec.is_some_and(|spec| spec.hostname.is_some());
         self.config.clustered || (self.program.name == "rabbitmq" && named && self.has_twins())
     }
 
@@ -94,20 +105,33 @@ impl Member<'_> {
     /// port of the host leads to it.
     pub fn is_for_its_host(&self, port: Option<u16>, ctx: &CheckContext<'_>) -> bool {
         let containers = || {
-            ctx.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok()).flat_map(|it| &it.value)
+            ctx.snapshot
+                .hosts
+                .iter()
+                .filter_map(|host| host.containers.get().ok())
+                .flat_map(|it| &it.value)
         };
-        let own = self.app.and_then(|app| containers().find(|container| container.id == app.container));
-        let shared = |network: &str| !matches!(network, "ingress" | "bridge" | "host" | "docker_gwbridge");
+        let own = self
+            .app
+            .and_then(|app| containers().find(|container| container.id == app.container));
+        let shared =
+            |network: &str| !matches!(network, "ingress" | "bridge" | "host" | "docker_gwbridge");
         let on_overlay = match (self.spec, own) {
             (Some(spec), _) => !spec.networks.is_empty(),
-            (None, Some(container)) => {
-                container.attachments.iter().any(|attachment| shared(&attachment.name))
-            }
+            (None, Some(container)) => container
+                .attachments
+                .iter()
+                .any(|attachment| shared(&attachment.name)),
             (None, None) => true,
         };
-        let listed =
-            self.spec.iter().flat_map(|spec| &spec.ports).any(|it| !it.ingress && Some(it.published) == port);
-        let opened = self.app.is_some_and(|app| app.published.iter().any(|it| Some(*it) == port));
+        let listed = self
+            .spec
+            .iter()
+            .flat_map(|spec| &spec.ports)
+            .any(|it| !it.ingress && Some(it.published) == port);
+        let opened = self
+            .app
+            .is_some_and(|app| app.published.iter().any(|it| Some(*it) == port));
         self.program.name == "kafka"
             && self.config.peers.len() <= 1
             && !self.has_twins()
@@ -122,13 +146,21 @@ impl Member<'_> {
     /// Whether a name is one of its service.
     pub fn goes_by(&self, name: &str) -> bool {
         let listed = self.spec.iter().flat_map(|spec| spec.aliases());
-        let given = self.app.into_iter().flat_map(|app| &app.aliases).map(String::as_str);
-        listed.chain(given).chain([self.service]).any(|own| own.eq_ignore_ascii_case(name))
+        let given = self
+            .app
+            .into_iter()
+            .flat_map(|app| &app.aliases)
+            .map(String::as_str);
+        listed
+            .chain(given)
+            .chain([self.service])
+            .any(|own| own.eq_ignore_ascii_case(name))
     }
 
     /// Whether a name leads to the VIP of its service, also inside its container.
     pub fn is_behind_vip(&self, name: &str) -> bool {
-        let has_vip = |spec: &Service| !spec.dnsrr && !spec.networks.is_empty() && spec.hosts.is_empty();
+        let has_vip =
+            |spec: &Service| !spec.dnsrr && !spec.networks.is_empty() && spec.hosts.is_empty();
         self.spec.is_some_and(has_vip) && self.goes_by(name) && self.hostname() != Some(name)
     }
 
@@ -143,12 +175,18 @@ impl Member<'_> {
 
     /// What it advertises, with the purpose.
     pub fn advertised(&self) -> impl Iterator<Item = (&Endpoint, &HostSetting)> {
-        self.config.endpoints.iter().filter_map(|endpoint| Some((endpoint, endpoint.advertise.as_ref()?)))
+        self.config
+            .endpoints
+            .iter()
+            .filter_map(|endpoint| Some((endpoint, endpoint.advertise.as_ref()?)))
     }
 
     /// What it binds, with the purpose.
     pub fn bound(&self) -> impl Iterator<Item = (&Endpoint, &HostSetting)> {
-        self.config.endpoints.iter().filter_map(|endpoint| Some((endpoint, endpoint.bind.as_ref()?)))
+        self.config
+            .endpoints
+            .iter()
+            .filter_map(|endpoint| Some((endpoint, endpoint.bind.as_ref()?)))
     }
 
     /// The value of a setting in its service, with templates as written.
@@ -179,12 +217,18 @@ pub(crate) fn visible_members<'a>(
     unseen: &mut dyn FnMut(Subject, Gap),
 ) -> Vec<Member<'a>> {
     let snapshot = ctx.snapshot;
-    let services = snapshot.services.get().map_err(|gap| unseen(Subject::Cluster, gap)).ok();
+    let services = snapshot
+        .services
+        .get()
+        .map_err(|gap| unseen(Subject::Cluster, gap))
+        .ok();
     let mut members = Vec::new();
     let mut named = &BTreeMap::new();
     let mut configured = BTreeMap::new();
     for host in &snapshot.hosts {
-        let Ok(apps) = host.apps.get().map_err(|gap| unseen(Subject::Cluster, gap)) else { continue };
+        let Ok(apps) = host.apps.get().map_err(|gap| unseen(Subject::Cluster, gap)) else {
+            continue;
+        };
         members.extend(
             apps.apps
                 .iter()
@@ -196,9 +240,18 @@ pub(crate) fn visible_members<'a>(
     }
     for member in &members {
         if let Some(why) = member.app.and_then(|app| app.unseen.clone()) {
-            unseen(member.subject(), Gap { why, source: member.source.clone() });
+            unseen(
+                member.subject(),
+                Gap {
+                    why,
+                    source: member.source.clone(),
+                },
+            );
         }
-        if member.app.is_some_and(|app| !app.running && !app.unread.is_empty()) {
+        if member
+            .app
+            .is_some_and(|app| !app.running && !app.unread.is_empty())
+        {
             let what = format!(
                 "the settings of {}: it ended, and only a manager can read its configs",
                 member.name()
@@ -206,16 +259,27 @@ pub(crate) fn visible_members<'a>(
             unseen(member.subject(), member.undecidable(&what));
         }
     }
-    let Some(services) = services else { return members };
+    let Some(services) = services else {
+        return members;
+    };
     let here: BTreeSet<&str> = members.iter().map(|member| member.service).collect();
     let programs = ctx.index.programs.get_or_init(|| {
-        let running = services.iter().enumerate().filter(|(_, it)| it.replicas != Some(0) && !it.job);
-        running.filter_map(|(at, service)| Some((at, Program::of_service(service, named)?))).collect()
+        let running = services
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.replicas != Some(0) && !it.job);
+        running
+            .filter_map(|(at, service)| Some((at, Program::of_service(service, named)?)))
+            .collect()
     });
-    let listed = programs.iter().filter_map(|(at, program)| Some((services.value.get(*at)?, *program)));
+    let listed = programs
+        .iter()
+        .filter_map(|(at, program)| Some((services.value.get(*at)?, *program)));
     let elsewhere = listed.filter(|(service, _)| !here.contains(service.name.as_str()));
     members.extend(
-        elsewhere.map(|(it, program)| of_service(it, program, configured.get(&it.id).copied(), services)),
+        elsewhere.map(|(it, program)| {
+            of_service(it, program, configured.get(&it.id).copied(), services)
+        }),
     );
     members
 }
@@ -243,7 +307,8 @@ fn of_container<'a>(
     services: Option<&'a Sourced<Vec<Service>>>,
 ) -> Option<Member<'a>> {
     let program = Program::named(&app.program)?;
-    let spec = services.and_then(|services| services.iter().find(|service| service.id == app.service));
+    let spec =
+        services.and_then(|services| services.iter().find(|service| service.id == app.service));
     // A container of a removed service, or of its earlier version, does not show the current state.
     if services.is_some() && !spec.is_some_and(|spec| app.running || is_of(app, spec, program)) {
         return None;
@@ -261,15 +326,20 @@ fn of_container<'a>(
 /// Whether another container of the service runs now with other settings.
 fn is_past(app: &App, apps: &Apps) -> bool {
     let is_read = |other: &App| other.running && other.unread.is_empty();
-    let instead = |it: &App| is_read(it) && it.service == app.service && it.settings != app.settings;
+    let instead =
+        |it: &App| is_read(it) && it.service == app.service && it.settings != app.settings;
     !app.running && apps.apps.iter().any(instead)
 }
 
 /// Whether a container was created from the current version of the service.
 fn is_of(app: &App, spec: &Service, program: &Program) -> bool {
     let settings = program.settings_of(spec);
-    let hostname = spec.hostname.as_deref().filter(|hostname| !hostname.contains("{{"));
-    let same = |setting: &Setting| setting.value.contains("{{") || app.settings.entries.contains(setting);
+    let hostname = spec
+        .hostname
+        .as_deref()
+        .filter(|hostname| !hostname.contains("{{"));
+    let same =
+        |setting: &Setting| setting.value.contains("{{") || app.settings.entries.contains(setting);
     hostname.is_none_or(|hostname| hostname == app.hostname) && settings.entries.iter().all(same)
 }
 

@@ -39,7 +39,11 @@ pub fn scope_of_literal(host: &str) -> Option<HostScope> {
     match host.trim_matches(['[', ']']) {
         "" | "0.0.0.0" | "::" | "*" => Some(HostScope::AnyAddress),
         "localhost" | "ip6-localhost" | "localhost.localdomain" => Some(HostScope::Loopback),
-        host => host.parse().ok().filter(IpAddr::is_loopback).map(|_| HostScope::Loopback),
+        host => host
+            .parse()
+            .ok()
+            .filter(IpAddr::is_loopback)
+            .map(|_| HostScope::Loopback),
     }
 }
 
@@ -59,10 +63,15 @@ pub fn advertised_with<'m>(
 /// The nodes with this scope in the member's own list of its cluster.
 pub fn listed_with(member: &Member<'_>, scope: &HostScope) -> Vec<Evidence> {
     let nodes = member.nodes();
-    let matching = nodes.iter().filter(|node| scope_of_literal(&node.address).as_ref() == Some(scope));
+    let matching = nodes
+        .iter()
+        .filter(|node| scope_of_literal(&node.address).as_ref() == Some(scope));
     matching
         .map(|node| {
-            member.shown(format!("its list of nodes: {}:{} {}", node.address, node.api_port, node.status))
+            member.shown(format!(
+                "its list of nodes: {}:{} {}",
+                node.address, node.api_port, node.status
+            ))
         })
         .collect()
 }
@@ -75,7 +84,10 @@ pub fn scope_inside(host: &str, member: &Member<'_>, ctx: &CheckContext<'_>) -> 
     if let Ok(addr) = host.parse::<IpAddr>() {
         return scope_of_address(addr, member, ctx);
     }
-    if member.hostname().is_some_and(|hostname| hostname.eq_ignore_ascii_case(host)) {
+    if member
+        .hostname()
+        .is_some_and(|hostname| hostname.eq_ignore_ascii_case(host))
+    {
         return HostScope::Own;
     }
     if let Some(scope) = scope_by_lookup(host, member) {
@@ -84,31 +96,49 @@ pub fn scope_inside(host: &str, member: &Member<'_>, ctx: &CheckContext<'_>) -> 
     match service_called(host, member, ctx) {
         // Without a VIP the name stands for the tasks.
         Some(service) if service.dnsrr => HostScope::Own,
-        Some(service) => HostScope::Vip { what: vips(service), own: service.name == member.service },
+        Some(service) => HostScope::Vip {
+            what: vips(service),
+            own: service.name == member.service,
+        },
         None => HostScope::Unknown,
     }
 }
 
 fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -> HostScope {
     let services = ctx.snapshot.services.items();
-    if let Some(service) = services.iter().find(|service| service.vips.iter().any(|(_, vip)| *vip == addr)) {
+    if let Some(service) = services
+        .iter()
+        .find(|service| service.vips.iter().any(|(_, vip)| *vip == addr))
+    {
         let what = format!("{addr}, the VIP of service {}", service.name);
-        return HostScope::Vip { what, own: service.name == member.service };
+        return HostScope::Vip {
+            what,
+            own: service.name == member.service,
+        };
     }
-    let held = member.app.map(|app| app.addresses.as_slice()).unwrap_or_default();
+    let held = member
+        .app
+        .map(|app| app.addresses.as_slice())
+        .unwrap_or_default();
     if held.iter().any(|address| address.addr == addr) {
         HostScope::Own
     } else if held.is_empty() {
         HostScope::Unknown
     } else {
-        HostScope::Foreign { what: format!("{addr}, not an address of its container"), addrs: vec![addr] }
+        HostScope::Foreign {
+            what: format!("{addr}, not an address of its container"),
+            addrs: vec![addr],
+        }
     }
 }
 
 /// What the container itself resolved the name to.
 fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
     let app = member.app.filter(|app| !app.addresses.is_empty())?;
-    let name = app.names.iter().find(|name| name.name.eq_ignore_ascii_case(host))?;
+    let name = app
+        .names
+        .iter()
+        .find(|name| name.name.eq_ignore_ascii_case(host))?;
     let addrs = name.inside();
     let holds = |addr: &IpAddr| app.addresses.iter().any(|address| address.addr == *addr);
 
@@ -116,21 +146,29 @@ fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
         (_, false) if addrs.iter().any(holds) => Some(HostScope::Own),
         (_, false) if !name.vips().is_empty() => {
             let what = format!("{}, the VIP of a service", joined(&addrs));
-            Some(HostScope::Vip { what, own: member.goes_by(host) })
+            Some(HostScope::Vip {
+                what,
+                own: member.goes_by(host),
+            })
         }
         (_, false) => Some(HostScope::Foreign {
             what: format!("{}, not an address of its container", joined(&addrs)),
             addrs,
         }),
-        (Err(error), true) if error == "NXDOMAIN" => {
-            Some(HostScope::Foreign { what: "a name that does not resolve (NXDOMAIN)".into(), addrs })
-        }
+        (Err(error), true) if error == "NXDOMAIN" => Some(HostScope::Foreign {
+            what: "a name that does not resolve (NXDOMAIN)".into(),
+            addrs,
+        }),
         (_, true) => None,
     }
 }
 
 /// The service that a name stands for in the member's tasks: its own service comes before others.
-fn service_called<'a>(host: &str, member: &Member<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+fn service_called<'a>(
+    host: &str,
+    member: &Member<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Service> {
     let is = |service: &&Service| service.is_called(host);
     let own = member.spec?;
     let stack = |service: &&Service| service.stack() == own.stack();
@@ -140,7 +178,11 @@ fn service_called<'a>(host: &str, member: &Member<'a>, ctx: &CheckContext<'a>) -
 }
 
 fn vips(service: &Service) -> String {
-    let mut vips: Vec<String> = service.vips.iter().map(|(_, vip)| vip.to_string()).collect();
+    let mut vips: Vec<String> = service
+        .vips
+        .iter()
+        .map(|(_, vip)| vip.to_string())
+        .collect();
     vips.sort();
     if vips.is_empty() {
         format!("the VIP of service {}", service.name)

@@ -34,19 +34,32 @@ pub fn loopback_server<'a>(
     }
     let program = server.words.join(" ");
 
-    let by_file = server.otherwise.iter().any(|option| matches!(option.as_str(), "-c" | "--config"));
-    let by_default = |program| Loopback { program, option: None, certain: !by_file, fix: &server.fix };
+    let by_file = server
+        .otherwise
+        .iter()
+        .any(|option| matches!(option.as_str(), "-c" | "--config"));
+    let by_default = |program| Loopback {
+        program,
+        option: None,
+        certain: !by_file,
+        fix: &server.fix,
+    };
     match listen_address(server, rest) {
         None => Some(by_default(program)),
         // A bare port leaves the default address.
         Some(value)
-            if !value.is_empty() && value.bytes().all(|digit| digit.is_ascii_digit()) && value != "0" =>
+            if !value.is_empty()
+                && value.bytes().all(|digit| digit.is_ascii_digit())
+                && value != "0" =>
         {
             has(&server.options, "").then(|| by_default(program))
         }
-        Some(value) if is_loopback(value) => {
-            Some(Loopback { program, option: Some(value.to_owned()), certain: true, fix: &server.fix })
-        }
+        Some(value) if is_loopback(value) => Some(Loopback {
+            program,
+            option: Some(value.to_owned()),
+            certain: true,
+            fix: &server.fix,
+        }),
         Some(_) => None,
     }
 }
@@ -116,8 +129,14 @@ mod tests {
         ] {
             assert_eq!(found(command), Some(None), "{command}");
         }
-        assert_eq!(found("uvicorn a:b --host 127.0.0.1"), Some(Some("127.0.0.1".into())));
-        assert_eq!(found("php -S localhost:8000"), Some(Some("localhost:8000".into())));
+        assert_eq!(
+            found("uvicorn a:b --host 127.0.0.1"),
+            Some(Some("127.0.0.1".into()))
+        );
+        assert_eq!(
+            found("php -S localhost:8000"),
+            Some(Some("localhost:8000".into()))
+        );
         for command in [
             "uvicorn main:app --host 0.0.0.0",
             "flask run --host=0.0.0.0",

@@ -8,6 +8,9 @@ pub fn is_single_server<'a>(image: &str, mut settings: impl Iterator<Item = &'a 
     has(&PROGRAMS.single, base_name(image))
         && !settings.any(|setting| {
             let setting = setting.to_lowercase();
-            PROGRAMS.replication.iter().any(|part| setting.contains(part))
+            PROGRAMS
+                .replication
+                .iter()
+                .any(|part| setting.contains(part))
         })
 }

@@ -12,17 +12,34 @@ const ENTRYPOINT_VARIABLES: &[&str] = &["CONSUL_BIND_INTERFACE"];
 
 /// A line of a stack file.
 pub fn line(stack: &Sourced<Stack>, number: u32) -> Evidence {
-    let text = stack.text.line(number).unwrap_or_default().trim_end().to_owned();
+    let text = stack
+        .text
+        .line(number)
+        .unwrap_or_default()
+        .trim_end()
+        .to_owned();
     let text = [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET]
         .iter()
-        .fold(text, |text, name| text.replace(&format!("${{{name}}}"), "$***"));
+        .fold(text, |text, name| {
+            text.replace(&format!("${{{name}}}"), "$***")
+        });
     let (source, line) = stack.locate(number).unwrap_or((&stack.source, number));
-    Evidence::Line { source: source.clone(), line, at: None, text }
+    Evidence::Line {
+        source: source.clone(),
+        line,
+        at: None,
+        text,
+    }
 }
 
 /// The files of a stack, as the place of an edit.
 pub fn files(stack: &Stack) -> String {
-    stack.parts.iter().map(|part| part.source.origin.as_str()).collect::<Vec<_>>().join(" or ")
+    stack
+        .parts
+        .iter()
+        .map(|part| part.source.origin.as_str())
+        .collect::<Vec<_>>()
+        .join(" or ")
 }
 
 /// A service that runs a known program.
@@ -52,7 +69,10 @@ impl Member<'_> {
             }
         }
         let variable = self.service.env.get(&setting.name);
-        line(self.stack, variable.map_or(self.service.name.line, |variable| variable.line))
+        line(
+            self.stack,
+            variable.map_or(self.service.name.line, |variable| variable.line),
+        )
     }
 
     /// The file to edit for a setting.
@@ -66,27 +86,39 @@ impl Member<'_> {
     /// A file of the node that it mounts as its configuration, and that was not read.
     pub fn unread_file(&self) -> Option<String> {
         let is_own = |target: &str| {
-            self.program.files.iter().any(|file| file.rsplit('/').next() == target.rsplit('/').next())
+            self.program
+                .files
+                .iter()
+                .any(|file| file.rsplit('/').next() == target.rsplit('/').next())
         };
         let mounts = self.service.mounts.iter().map(|mount| &mount.value);
-        let mut paths =
-            mounts.filter(|it| it.bind && is_own(&it.target)).map(|it| self.stack.path(&it.source));
+        let mut paths = mounts
+            .filter(|it| it.bind && is_own(&it.target))
+            .map(|it| self.stack.path(&it.source));
         paths.find(|path| self.stack.files.iter().all(|file| file.path != *path))
     }
 }
 
 /// The cluster members that the stack creates.
 pub fn members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose) -> Vec<Member<'a>> {
-    let mut members: Vec<_> = compose.services.iter().filter_map(|service| member(stack, service)).collect();
-    let places: Vec<_> =
-        members.iter().map(|member| (member.program.name, constraints(member.service))).collect();
+    let mut members: Vec<_> = compose
+        .services
+        .iter()
+        .filter_map(|service| member(stack, service))
+        .collect();
+    let places: Vec<_> = members
+        .iter()
+        .map(|member| (member.program.name, constraints(member.service)))
+        .collect();
     for (at, member) in members.iter_mut().enumerate() {
         // One service for each member, each on the node with its own label, may well be global.
         let own = constraints(member.service);
         let elsewhere = |(other, (program, place)): (usize, &(&str, Vec<String>))| {
             other != at && *program == member.program.name && *place != own
         };
-        let labelled = own.iter().any(|constraint| constraint.starts_with("node.labels."));
+        let labelled = own
+            .iter()
+            .any(|constraint| constraint.starts_with("node.labels."));
         let one_node = labelled && places.iter().enumerate().any(elsewhere);
         member.several = member.service.has_several_tasks() && !(member.service.global && one_node);
     }
@@ -94,16 +126,34 @@ pub fn members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose) -> Vec<Membe
 }
 
 fn constraints(service: &StackService) -> Vec<String> {
-    service.constraints.iter().map(|constraint| constraint.value.replace(' ', "")).collect()
+    service
+        .constraints
+        .iter()
+        .map(|constraint| constraint.value.replace(' ', ""))
+        .collect()
 }
 
 fn member<'a>(stack: &'a Sourced<Stack>, service: &'a StackService) -> Option<Member<'a>> {
-    let image = service.image.as_ref().map_or("", |image| image.value.as_str());
-    let targets = service.mounts.iter().map(|mount| mount.value.target.as_str());
-    let env = || service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));
+    let image = service
+        .image
+        .as_ref()
+        .map_or("", |image| image.value.as_str());
+    let targets = service
+        .mounts
+        .iter()
+        .map(|mount| mount.value.target.as_str());
+    let env = || {
+        service
+            .env
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.value.as_str()))
+    };
     let names = setting_names(env(), &service.command);
     let program = Program::recognised(image, names.iter().map(String::as_str), targets)?;
-    let is_direct = service.command.first().is_some_and(|word| word.rsplit('/').next() == Some(program.name));
+    let is_direct = service
+        .command
+        .first()
+        .is_some_and(|word| word.rsplit('/').next() == Some(program.name));
     let unused: &[&str] = if is_direct { ENTRYPOINT_VARIABLES } else { &[] };
     let wanted = |name: &str| program.wants(name) && !unused.contains(&name);
     let mut settings = Settings::from_env_and_args(env(), &service.command, &wanted);
@@ -111,7 +161,14 @@ fn member<'a>(stack: &'a Sourced<Stack>, service: &'a StackService) -> Option<Me
         settings.add_file(&file.path, &file.text.0, &wanted);
     }
     let config = program.config(&settings, version(image), &service.name.value);
-    Some(Member { stack, service, program, settings, config, several: service.has_several_tasks() })
+    Some(Member {
+        stack,
+        service,
+        program,
+        settings,
+        config,
+        several: service.has_several_tasks(),
+    })
 }
 
 /// The files that a service mounts and that could be read.
@@ -129,9 +186,17 @@ pub fn mounted<'a>(
         paths.extend(file.map(|file| stack.path(&file.value)));
     }
     let folder = |path: &'a str| {
-        path.rsplit_once('/').filter(|(_, name)| IN_FOLDERS.contains(name)).map(|(folder, _)| folder)
+        path.rsplit_once('/')
+            .filter(|(_, name)| IN_FOLDERS.contains(name))
+            .map(|(folder, _)| folder)
     };
-    let is_mounted =
-        move |path: &'a str| paths.iter().any(|own| own == path || Some(own.as_str()) == folder(path));
-    stack.files.iter().filter(move |file| is_mounted(&file.path))
+    let is_mounted = move |path: &'a str| {
+        paths
+            .iter()
+            .any(|own| own == path || Some(own.as_str()) == folder(path))
+    };
+    stack
+        .files
+        .iter()
+        .filter(move |file| is_mounted(&file.path))
 }

@@ -66,33 +66,55 @@ pub fn provider<'a>(
     let settings = settings(image, words, env)?;
     let has = |prefix: &str| {
         settings.iter().any(|(name, _)| {
-            name.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+            name.strip_prefix(prefix)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         })
     };
-    let is_true = |name: &str| settings.iter().any(|(it, value)| it == name && value == "true");
-    let swarm =
-        has("providers.swarm") || is_true("providers.docker.swarmmode") || is_true("docker.swarmmode");
+    let is_true = |name: &str| {
+        settings
+            .iter()
+            .any(|(it, value)| it == name && value == "true")
+    };
+    let swarm = has("providers.swarm")
+        || is_true("providers.docker.swarmmode")
+        || is_true("docker.swarmmode");
     let remote = settings.iter().any(|(name, value)| {
-        ["swarm.endpoint", "docker.endpoint"].iter().any(|end| name.ends_with(end))
+        ["swarm.endpoint", "docker.endpoint"]
+            .iter()
+            .any(|end| name.ends_with(end))
             && !value.starts_with("unix:")
     });
     let network = settings.iter().find(|(name, _)| {
-        matches!(name.as_str(), "providers.swarm.network" | "providers.docker.network" | "docker.network")
+        matches!(
+            name.as_str(),
+            "providers.swarm.network" | "providers.docker.network" | "docker.network"
+        )
     });
     (swarm || has("providers.docker") || has("docker")).then(|| Provider {
         swarm,
         both: has("providers.swarm") && has("providers.docker"),
         remote,
         // A tag without a minor version is the newest of its major version.
-        ignores_swarm_labels: image.split('@').next().and_then(|name| name.rsplit_once(':')).is_some_and(
-            |(_, tag)| {
-                let numbers =
-                    tag.trim_start_matches('v').split('.').map_while(|part| part.parse::<u32>().ok());
-                numbers.chain(std::iter::repeat(u32::MAX)).take(3).lt([3, 2, 2])
-            },
-        ),
+        ignores_swarm_labels: image
+            .split('@')
+            .next()
+            .and_then(|name| name.rsplit_once(':'))
+            .is_some_and(|(_, tag)| {
+                let numbers = tag
+                    .trim_start_matches('v')
+                    .split('.')
+                    .map_while(|part| part.parse::<u32>().ok());
+                numbers
+                    .chain(std::iter::repeat(u32::MAX))
+                    .take(3)
+                    .lt([3, 2, 2])
+            }),
         network: network.map(|(_, value)| value.clone()),
-        version: if has("core.defaultrulesyntax") { None } else { version(image).map(|(major, _)| major) },
+        version: if has("core.defaultrulesyntax") {
+            None
+        } else {
+            version(image).map(|(major, _)| major)
+        },
         reads_clients: settings
             .iter()
             .any(|(name, _)| name.contains("proxyprotocol") || name.contains("forwardedheaders")),
@@ -120,7 +142,12 @@ pub fn settings<'a>(
         return Some(flags);
     }
     let variables = env.filter_map(|(key, value)| {
-        Some((key.strip_prefix("TRAEFIK_")?.replace('_', ".").to_ascii_lowercase(), value.to_owned()))
+        Some((
+            key.strip_prefix("TRAEFIK_")?
+                .replace('_', ".")
+                .to_ascii_lowercase(),
+            value.to_owned(),
+        ))
     });
     Some(variables.collect())
 }
@@ -147,10 +174,14 @@ pub fn wrong_option<'a>(
     let settings = settings(image, words, env)?;
     let major = version(image).map(|(major, _)| major);
     let is_below = |name: &str, prefix: &str| {
-        name.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        name.strip_prefix(prefix)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     };
     let removed = settings.iter().find_map(|(name, _)| {
-        let (_, fix) = PROGRAMS.traefik_removed.iter().find(|(prefix, _)| is_below(name, prefix))?;
+        let (_, fix) = PROGRAMS
+            .traefik_removed
+            .iter()
+            .find(|(prefix, _)| is_below(name, prefix))?;
         Some(WrongOption {
             name: name.clone(),
             effect: "an option that Traefik 3 has removed: it exits at startup",
@@ -164,7 +195,9 @@ pub fn wrong_option<'a>(
     {
         return Some(removed);
     }
-    let newer = settings.iter().find(|(name, _)| major == Some(2) && is_below(name, "providers.swarm"));
+    let newer = settings
+        .iter()
+        .find(|(name, _)| major == Some(2) && is_below(name, "providers.swarm"));
     if let Some((name, _)) = newer {
         return Some(WrongOption {
             name: name.clone(),
@@ -176,8 +209,12 @@ pub fn wrong_option<'a>(
     }
     let endpoint = settings.iter().find(|(name, value)| {
         let address = value.split_once("://").map_or("", |(_, rest)| rest);
-        matches!(name.as_str(), "providers.swarm.endpoint" | "providers.docker.endpoint" | "docker.endpoint")
-            && (address.starts_with("127.") || address.starts_with("localhost") || address.ends_with(":2377"))
+        matches!(
+            name.as_str(),
+            "providers.swarm.endpoint" | "providers.docker.endpoint" | "docker.endpoint"
+        ) && (address.starts_with("127.")
+            || address.starts_with("localhost")
+            || address.ends_with(":2377"))
     });
     let (name, value) = endpoint?;
     Some(WrongOption {
@@ -224,8 +261,7 @@ const HOST_MODE: &str =
     "publish the ports of Traefik with mode: host, and run it on each node that clients connect to";
 
 /// How to let Traefik read the labels of services.
-pub(crate) const SWITCH_ON: &str =
-    "start Traefik with --providers.swarm=true (version 3) or --providers.docker.swarmMode=true (version 2)";
+pub(crate) const SWITCH_ON: &str = "start Traefik with --providers.swarm=true (version 3) or --providers.docker.swarmMode=true (version 2)";
 
 /// Labels that name the network.
 const NETWORK: &[&str] = &["traefik.docker.network", "traefik.swarm.network"];
@@ -236,11 +272,16 @@ pub fn flaw<'a>(
     on_containers: impl Iterator<Item = (&'a str, &'a str)> + Clone,
 ) -> Option<Flaw> {
     if !is_routed(labels.clone()) {
-        let first = on_containers.clone().find(|(name, _)| asks_for_route(name))?;
+        let first = on_containers
+            .clone()
+            .find(|(name, _)| asks_for_route(name))?;
         return is_routed(on_containers).then(|| Flaw::OnContainers(first.0.to_owned()));
     }
     let is_misquoted = |(name, rule): &(&str, &str)| {
-        name.contains(".routers.") && name.ends_with(".rule") && rule.contains("('") && !rule.contains('`')
+        name.contains(".routers.")
+            && name.ends_with(".rule")
+            && rule.contains("('")
+            && !rule.contains('`')
     };
     if let Some((name, rule)) = labels.clone().find(is_misquoted) {
         return Some(Flaw::SingleQuotes(name.to_owned(), rule.replace('\'', "`")));
@@ -259,9 +300,13 @@ pub fn flaw<'a>(
         let (kind, rest) = name.strip_prefix("traefik.")?.split_once(".routers.")?;
         Some((kind, rest.split('.').next()?))
     });
-    let first_version = labels.clone().any(|(name, _)| name.ends_with("frontend.rule"));
+    let first_version = labels
+        .clone()
+        .any(|(name, _)| name.ends_with("frontend.rule"));
     Some(Flaw::NoPort(match router {
-        Some((kind, router)) => format!("traefik.{kind}.services.{router}.loadbalancer.server.port"),
+        Some((kind, router)) => {
+            format!("traefik.{kind}.services.{router}.loadbalancer.server.port")
+        }
         None if first_version => "traefik.port".to_owned(),
         None => "traefik.http.services.NAME.loadbalancer.server.port".to_owned(),
     }))
@@ -283,9 +328,15 @@ pub fn proxy_flaw<'a>(
     if !is_routed(labels.clone()) || proxies.is_empty() {
         return None;
     }
-    let from = |major: u32| proxies.iter().all(|proxy| proxy.version.is_some_and(|version| version >= major));
+    let from = |major: u32| {
+        proxies
+            .iter()
+            .all(|proxy| proxy.version.is_some_and(|version| version >= major))
+    };
     let has = |prefix: &str| labels.clone().any(|(name, _)| name.starts_with(prefix));
-    let first = labels.clone().find(|(name, _)| name.ends_with("frontend.rule"));
+    let first = labels
+        .clone()
+        .find(|(name, _)| name.ends_with("frontend.rule"));
     if let Some((name, _)) = first
         && from(2)
         && !has("traefik.http.routers.")
@@ -299,15 +350,24 @@ pub fn proxy_flaw<'a>(
     {
         return Some(Flaw::BothProviders);
     }
-    let keeps_syntax = labels.clone().any(|(name, _)| name.to_ascii_lowercase().ends_with(".rulesyntax"));
-    let mut rules = labels.clone().filter(|(name, _)| name.contains(".routers.") && name.ends_with(".rule"));
+    let keeps_syntax = labels
+        .clone()
+        .any(|(name, _)| name.to_ascii_lowercase().ends_with(".rulesyntax"));
+    let mut rules = labels
+        .clone()
+        .filter(|(name, _)| name.contains(".routers.") && name.ends_with(".rule"));
     if from(3)
         && !keeps_syntax
-        && let Some((name, rule)) = rules.find_map(|(name, rule)| Some((name, for_version_3(rule)?)))
+        && let Some((name, rule)) =
+            rules.find_map(|(name, rule)| Some((name, for_version_3(rule)?)))
     {
         return Some(Flaw::OldRule(name.to_owned(), rule));
     }
-    let allowed = if proxies.iter().all(|proxy| proxy.sees_no_clients) { allow_list(labels) } else { None };
+    let allowed = if proxies.iter().all(|proxy| proxy.sees_no_clients) {
+        allow_list(labels)
+    } else {
+        None
+    };
     allowed.map(|(name, value)| Flaw::AllowList(format!("{name}={value}")))
 }
 
@@ -325,10 +385,14 @@ fn allow_list<'a>(
         let Some(before) = before else { return false };
         let middleware = before.rsplit('.').next().unwrap_or_default();
         let is_used = |(name, value): (&str, &str)| {
-            let mut names = value.split(',').map(|it| it.split('@').next().unwrap_or_default().trim());
-            name.ends_with(".middlewares") && names.any(|name| name.eq_ignore_ascii_case(middleware))
+            let mut names = value
+                .split(',')
+                .map(|it| it.split('@').next().unwrap_or_default().trim());
+            name.ends_with(".middlewares")
+                && names.any(|name| name.eq_ignore_ascii_case(middleware))
         };
-        let by_header = |(name, _): (&str, &str)| name.to_ascii_lowercase().contains("list.ipstrategy");
+        let by_header =
+            |(name, _): (&str, &str)| name.to_ascii_lowercase().contains("list.ipstrategy");
         let of_mesh = |range: &str| range.trim().starts_with("10.") || range.contains("/0");
         !value.split(',').any(of_mesh) && used.clone().any(is_used) && !used.clone().any(by_header)
     })
@@ -340,13 +404,24 @@ pub fn network_flaw<'a>(
     networks: &[String],
     proxies: &[Proxy],
 ) -> Option<Flaw> {
-    if !is_routed(labels.clone()) || proxies.is_empty() || networks.iter().any(|network| network == "host") {
+    if !is_routed(labels.clone())
+        || proxies.is_empty()
+        || networks.iter().any(|network| network == "host")
+    {
         return None;
     }
-    let reached =
-        |network: &String| proxies.iter().any(|proxy| proxy.networks.iter().any(|other| other == network));
+    let reached = |network: &String| {
+        proxies
+            .iter()
+            .any(|proxy| proxy.networks.iter().any(|other| other == network))
+    };
     let Some(common) = networks.iter().find(|network| reached(network)) else {
-        return Some(Flaw::Apart(proxies.iter().find_map(|proxy| proxy.networks.first())?.clone()));
+        return Some(Flaw::Apart(
+            proxies
+                .iter()
+                .find_map(|proxy| proxy.networks.first())?
+                .clone(),
+        ));
     };
     if networks.iter().all(reached) {
         return None;
@@ -358,10 +433,20 @@ pub fn network_flaw<'a>(
     let default = proxies.iter().find_map(|proxy| proxy.network.as_deref());
     match label.map(|(_, value)| value).or(default) {
         None => Some(Flaw::NoNetwork(new_label, common.clone())),
-        Some(chosen) if networks.iter().any(|network| network == chosen && reached(network)) => None,
+        Some(chosen)
+            if networks
+                .iter()
+                .any(|network| network == chosen && reached(network)) =>
+        {
+            None
+        }
         Some(chosen) => {
             let name = label.map_or(new_label, |(name, _)| name);
-            Some(Flaw::WrongNetwork(name.to_owned(), chosen.to_owned(), common.clone()))
+            Some(Flaw::WrongNetwork(
+                name.to_owned(),
+                chosen.to_owned(),
+                common.clone(),
+            ))
         }
     }
 }
@@ -382,8 +467,9 @@ fn asks_for_route(name: &str) -> bool {
 
 /// Whether labels ask for a route, and do not switch it off.
 pub fn is_routed<'a>(mut labels: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> bool {
-    let off =
-        labels.clone().any(|(name, value)| name == "traefik.enable" && value.eq_ignore_ascii_case("false"));
+    let off = labels
+        .clone()
+        .any(|(name, value)| name == "traefik.enable" && value.eq_ignore_ascii_case("false"));
     !off && labels.any(|(name, _)| asks_for_route(name))
 }
 
@@ -481,8 +567,12 @@ mod tests {
         );
         assert!(of(&["--docker", "--docker.swarmmode"]).is_some_and(|it| it.swarm));
         assert!(of(&["--providers.docker=true"]).is_some_and(|it| !it.swarm));
-        let with_blanks =
-            of(&["--providers.swarm.endpoint", "unix:///a.sock", "--providers.swarm.network", "edge"]);
+        let with_blanks = of(&[
+            "--providers.swarm.endpoint",
+            "unix:///a.sock",
+            "--providers.swarm.network",
+            "edge",
+        ]);
         assert!(with_blanks.is_some_and(|it| !it.remote && it.network.as_deref() == Some("edge")));
         assert_eq!(of(&["--providers.file.directory=/etc"]), None);
     }
@@ -493,37 +583,89 @@ mod tests {
             let words = [word.to_owned()];
             wrong_option(image, words.iter(), std::iter::empty()).map(|it| it.certain)
         };
-        assert_eq!(of("traefik:v3.1", "--providers.docker.swarmMode=true"), Some(true));
-        assert_eq!(of("traefik", "--providers.docker.swarmMode=true"), Some(false));
-        assert_eq!(of("traefik:v2.11", "--providers.docker.swarmMode=true"), None);
-        assert_eq!(of("traefik:v2.11", "--providers.swarm.network=proxy"), Some(true));
-        assert_eq!(of("traefik:v3", "--providers.swarm.endpoint=tcp://127.0.0.1:2377"), Some(true));
-        assert_eq!(of("traefik:v3", "--providers.swarm.endpoint=tcp://socket-proxy:2375"), None);
-        assert_eq!(of("traefik:v3", "--providers.swarm.endpoint=unix:///var/run/docker.sock"), None);
+        assert_eq!(
+            of("traefik:v3.1", "--providers.docker.swarmMode=true"),
+            Some(true)
+        );
+        assert_eq!(
+            of("traefik", "--providers.docker.swarmMode=true"),
+            Some(false)
+        );
+        assert_eq!(
+            of("traefik:v2.11", "--providers.docker.swarmMode=true"),
+            None
+        );
+        assert_eq!(
+            of("traefik:v2.11", "--providers.swarm.network=proxy"),
+            Some(true)
+        );
+        assert_eq!(
+            of(
+                "traefik:v3",
+                "--providers.swarm.endpoint=tcp://127.0.0.1:2377"
+            ),
+            Some(true)
+        );
+        assert_eq!(
+            of(
+                "traefik:v3",
+                "--providers.swarm.endpoint=tcp://socket-proxy:2375"
+            ),
+            None
+        );
+        assert_eq!(
+            of(
+                "traefik:v3",
+                "--providers.swarm.endpoint=unix:///var/run/docker.sock"
+            ),
+            None
+        );
     }
 
     #[test]
     fn a_route_needs_service_labels_and_a_port() {
         let none = || std::iter::empty();
         assert_eq!(flaw([ROUTER, PORT].into_iter(), none()), None);
-        assert_eq!(flaw([ROUTER].into_iter(), none()), Some(Flaw::NoPort(PORT.0.into())));
-        assert_eq!(flaw(none(), [ROUTER, PORT].into_iter()), Some(Flaw::OnContainers(ROUTER.0.into())));
-        assert_eq!(flaw([ROUTER, ("traefik.enable", "false")].into_iter(), none()), None);
+        assert_eq!(
+            flaw([ROUTER].into_iter(), none()),
+            Some(Flaw::NoPort(PORT.0.into()))
+        );
+        assert_eq!(
+            flaw(none(), [ROUTER, PORT].into_iter()),
+            Some(Flaw::OnContainers(ROUTER.0.into()))
+        );
+        assert_eq!(
+            flaw([ROUTER, ("traefik.enable", "false")].into_iter(), none()),
+            None
+        );
         assert_eq!(flaw([("traefik.enable", "true")].into_iter(), none()), None);
     }
 
     #[test]
     fn a_route_has_the_syntax_of_its_version() {
         let of = |version: u32, labels: &[(&'static str, &'static str)]| {
-            let proxy = Proxy { version: Some(version), sees_no_clients: true, ..Proxy::default() };
+            let proxy = Proxy {
+                version: Some(version),
+                sees_no_clients: true,
+                ..Proxy::default()
+            };
             proxy_flaw(labels.iter().copied(), &[proxy])
         };
         let two = ("traefik.http.routers.web.rule", "Host(`a`, `b`)");
-        assert!(matches!(of(3, &[two]), Some(Flaw::OldRule(_, rule)) if rule == "Host(`a`) || Host(`b`)"));
+        assert!(
+            matches!(of(3, &[two]), Some(Flaw::OldRule(_, rule)) if rule == "Host(`a`) || Host(`b`)")
+        );
         assert_eq!(of(2, &[two]), None);
-        assert!(matches!(of(2, &[("traefik.frontend.rule", "Host:a")]), Some(Flaw::FirstVersion(_))));
+        assert!(matches!(
+            of(2, &[("traefik.frontend.rule", "Host:a")]),
+            Some(Flaw::FirstVersion(_))
+        ));
         assert_eq!(of(1, &[("traefik.frontend.rule", "Host:a")]), None);
-        let both = [ROUTER, ("traefik.docker.network", "a"), ("traefik.swarm.network", "a")];
+        let both = [
+            ROUTER,
+            ("traefik.docker.network", "a"),
+            ("traefik.swarm.network", "a"),
+        ];
         assert_eq!(of(3, &both), Some(Flaw::BothProviders));
         assert_eq!(of(2, &both), None);
     }
@@ -531,33 +673,81 @@ mod tests {
     #[test]
     fn an_allow_list_needs_the_addresses_of_clients() {
         let used = ("traefik.http.routers.web.middlewares", "gzip@file, office");
-        let list = |range| ("traefik.http.middlewares.office.ipallowlist.sourcerange", range);
-        let of = |sees_no_clients: bool, labels: &[(&'static str, &'static str)]| {
-            proxy_flaw(labels.iter().copied(), &[Proxy { sees_no_clients, ..Proxy::default() }])
+        let list = |range| {
+            (
+                "traefik.http.middlewares.office.ipallowlist.sourcerange",
+                range,
+            )
         };
-        assert!(matches!(of(true, &[ROUTER, used, list("203.0.113.0/24")]), Some(Flaw::AllowList(_))));
+        let of = |sees_no_clients: bool, labels: &[(&'static str, &'static str)]| {
+            proxy_flaw(
+                labels.iter().copied(),
+                &[Proxy {
+                    sees_no_clients,
+                    ..Proxy::default()
+                }],
+            )
+        };
+        assert!(matches!(
+            of(true, &[ROUTER, used, list("203.0.113.0/24")]),
+            Some(Flaw::AllowList(_))
+        ));
         assert_eq!(of(false, &[ROUTER, used, list("203.0.113.0/24")]), None);
         assert_eq!(of(true, &[ROUTER, used, list("10.0.0.0/8")]), None);
-        assert_eq!(of(true, &[ROUTER, list("203.0.113.0/24")]), None, "no route uses it");
-        let depth = ("traefik.http.middlewares.office.ipallowlist.ipstrategy.depth", "1");
-        assert_eq!(of(true, &[ROUTER, used, depth, list("203.0.113.0/24")]), None);
+        assert_eq!(
+            of(true, &[ROUTER, list("203.0.113.0/24")]),
+            None,
+            "no route uses it"
+        );
+        let depth = (
+            "traefik.http.middlewares.office.ipallowlist.ipstrategy.depth",
+            "1",
+        );
+        assert_eq!(
+            of(true, &[ROUTER, used, depth, list("203.0.113.0/24")]),
+            None
+        );
     }
 
     #[test]
     fn a_service_on_several_networks_has_to_name_the_common_one() {
-        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
-        let proxy = Proxy { networks: names(&["proxy"]), ..Proxy::default() };
+        let names = |names: &[&str]| {
+            names
+                .iter()
+                .map(|name| (*name).to_owned())
+                .collect::<Vec<_>>()
+        };
+        let proxy = Proxy {
+            networks: names(&["proxy"]),
+            ..Proxy::default()
+        };
         let of = |labels: &[(&'static str, &'static str)], networks: &[&str]| {
-            network_flaw(labels.iter().copied(), &names(networks), std::slice::from_ref(&proxy))
+            network_flaw(
+                labels.iter().copied(),
+                &names(networks),
+                std::slice::from_ref(&proxy),
+            )
         };
         assert_eq!(of(&[ROUTER], &["proxy"]), None);
         assert_eq!(
             of(&[ROUTER], &["app", "proxy"]),
             Some(Flaw::NoNetwork("traefik.docker.network", "proxy".into()))
         );
-        let beside_swarm_label = of(&[ROUTER, ("traefik.swarm.lbswarm", "true")], &["app", "proxy"]);
-        assert_eq!(beside_swarm_label.unwrap().label().unwrap().0, "traefik.swarm.network");
-        assert_eq!(of(&[ROUTER, ("traefik.docker.network", "proxy")], &["app", "proxy"]), None);
+        let beside_swarm_label = of(
+            &[ROUTER, ("traefik.swarm.lbswarm", "true")],
+            &["app", "proxy"],
+        );
+        assert_eq!(
+            beside_swarm_label.unwrap().label().unwrap().0,
+            "traefik.swarm.network"
+        );
+        assert_eq!(
+            of(
+                &[ROUTER, ("traefik.docker.network", "proxy")],
+                &["app", "proxy"]
+            ),
+            None
+        );
         assert_eq!(of(&[ROUTER], &["app"]), Some(Flaw::Apart("proxy".into())));
     }
 }

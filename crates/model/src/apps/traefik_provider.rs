@@ -23,14 +23,29 @@ pub fn with_swarm_provider(proxy: &Service) -> Option<String> {
     let args = with_joined_values(&proxy.args);
     args.iter().find_map(|arg| below(arg))?;
     let moved = args.iter().filter_map(|arg| match below(arg) {
-        Some(rest) if !rest.starts_with('.') || rest.to_ascii_lowercase().starts_with(".swarmmode") => None,
+        Some(rest)
+            if !rest.starts_with('.') || rest.to_ascii_lowercase().starts_with(".swarmmode") =>
+        {
+            None
+        }
         Some(rest) => Some(format!("{wanted}{rest}")),
         None => Some(arg.clone()),
     });
-    let line = moved.chain([switch.to_owned()]).map(|arg| quote_word(&arg)).collect::<Vec<_>>().join(" ");
-    let is_placed = proxy.placement.constraints.iter().any(|it| it.contains("node.role"));
-    let placed =
-        if is_placed || !proxy.mounts_engine_socket() { "" } else { " --constraint-add node.role==manager" };
+    let line = moved
+        .chain([switch.to_owned()])
+        .map(|arg| quote_word(&arg))
+        .collect::<Vec<_>>()
+        .join(" ");
+    let is_placed = proxy
+        .placement
+        .constraints
+        .iter()
+        .any(|it| it.contains("node.role"));
+    let placed = if is_placed || !proxy.mounts_engine_socket() {
+        ""
+    } else {
+        " --constraint-add node.role==manager"
+    };
     Some(ServiceValue::Arguments.option(proxy, &line)? + placed)
 }
 
@@ -42,7 +57,11 @@ mod tests {
     fn the_settings_move_to_the_provider_of_the_version() {
         let of = |image: &str, args: &str| {
             let args = args.split(' ').map(str::to_owned).collect();
-            with_swarm_provider(&Service { image: image.into(), args, ..Service::default() })
+            with_swarm_provider(&Service {
+                image: image.into(),
+                args,
+                ..Service::default()
+            })
         };
         assert_eq!(
             of(

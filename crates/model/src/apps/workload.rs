@@ -20,7 +20,12 @@ pub fn java_heap<'a>(env: impl Iterator<Item = (&'a str, &'a str)>) -> Option<(&
             return None;
         }
         let whole = matches!(name, "NIFI_JVM_HEAP_MAX" | "MAX_HEAP_SIZE").then_some(value);
-        let option = || value.split_whitespace().rev().find_map(|word| word.strip_prefix("-Xmx"));
+        let option = || {
+            value
+                .split_whitespace()
+                .rev()
+                .find_map(|word| word.strip_prefix("-Xmx"))
+        };
         Some((name, java_size(whole.or_else(option)?)?))
     };
     env.filter_map(heap).max_by_key(|(_, bytes)| *bytes)
@@ -55,13 +60,18 @@ mod tests {
             java_heap([("NIFI_JVM_HEAP_MAX", "512m")].into_iter()),
             Some(("NIFI_JVM_HEAP_MAX", 512 << 20))
         );
-        assert_eq!(java_heap([("JAVA_OPTS", "-XX:MaxRAMPercentage=75")].into_iter()), None);
+        assert_eq!(
+            java_heap([("JAVA_OPTS", "-XX:MaxRAMPercentage=75")].into_iter()),
+            None
+        );
         assert_eq!(java_heap([("PATH", "-Xmx1g")].into_iter()), None);
     }
 
     #[test]
     fn an_image_is_known_by_its_own_name() {
-        assert!(is_stateful("registry.example.com:5000/team/postgres:16@sha256:00"));
+        assert!(is_stateful(
+            "registry.example.com:5000/team/postgres:16@sha256:00"
+        ));
         assert!(!is_stateful("prom/postgres-exporter:1") && !is_stateful(""));
     }
 }

@@ -4,7 +4,10 @@ use super::Condition::{self, *};
 
 /// The conditions from whose failure the findings of a check follow, besides the needs of those that it shows.
 pub(super) fn of(check: &str) -> impl Iterator<Item = Condition> {
-    EDGES.iter().filter(move |(id, ..)| *id == check).map(|(_, condition, _)| *condition)
+    EDGES
+        .iter()
+        .filter(move |(id, ..)| *id == check)
+        .map(|(_, condition, _)| *condition)
 }
 
 /// The edges that are written by hand: the id of a check, a condition, and the reason.

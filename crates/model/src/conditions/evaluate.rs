@@ -27,7 +27,9 @@ pub struct Evaluation<'m> {
 impl Evaluation<'_> {
     /// Their common state. Without any observation it is unknown.
     pub fn state(&self) -> State {
-        self.deciding.first().map_or(State::Unknown, |observation| observation.state)
+        self.deciding
+            .first()
+            .map_or(State::Unknown, |observation| observation.state)
     }
 
     /// Takes one more observation into account. A worse one overrules all better ones.
@@ -44,25 +46,40 @@ impl Evaluation<'_> {
 impl<'m> Model<'m> {
     /// The state of one condition for one subject.
     pub fn state(self, condition: Condition, subject: &Subject) -> State {
-        self.evaluate(&[condition], &|place| place == subject).state()
+        self.evaluate(&[condition], &|place| place == subject)
+            .state()
     }
 
     /// Evaluates conditions together, at all places that `is_asked` accepts.
-    pub fn evaluate(self, conditions: &[Condition], is_asked: &dyn Fn(&Subject) -> bool) -> Evaluation<'m> {
+    pub fn evaluate(
+        self,
+        conditions: &[Condition],
+        is_asked: &dyn Fn(&Subject) -> bool,
+    ) -> Evaluation<'m> {
         let mut evaluation = Evaluation::default();
-        let mut problems: Vec<&Finding> =
-            self.found.iter().filter(|found| found.severity > Severity::Info).collect();
+        let mut problems: Vec<&Finding> = self
+            .found
+            .iter()
+            .filter(|found| found.severity > Severity::Info)
+            .collect();
         problems.sort_by_key(|finding| Reverse(finding.severity));
         for finding in problems {
-            let Some(condition) = finding.broken().find(|broken| conditions.contains(broken)) else {
+            let Some(condition) = finding.broken().find(|broken| conditions.contains(broken))
+            else {
                 continue;
             };
             let nodes = finding.on_nodes.iter().cloned().map(Subject::Node);
-            let Some(place) = finding.places().cloned().chain(nodes).find(is_asked) else { continue };
+            let Some(place) = finding.places().cloned().chain(nodes).find(is_asked) else {
+                continue;
+            };
             evaluation.add(self.broken_by(finding, condition, place));
             evaluation.findings.push(finding);
         }
-        for observation in self.observed.iter().filter(|seen| conditions.contains(&seen.condition)) {
+        for observation in self
+            .observed
+            .iter()
+            .filter(|seen| conditions.contains(&seen.condition))
+        {
             // A check that could not complete might have found a fault anywhere, unless it is about the tasks of one service.
             let is_of_tasks = matches!(observation.subject, Subject::Service(_))
                 && observation.condition.layer() >= Layer::Task;
@@ -75,9 +92,18 @@ impl<'m> Model<'m> {
     }
 
     /// What a finding says about a condition. A warning says that the failure may not matter.
-    pub fn reported_by(self, finding: &Finding, condition: Condition, subject: Subject) -> Observation {
+    pub fn reported_by(
+        self,
+        finding: &Finding,
+        condition: Condition,
+        subject: Subject,
+    ) -> Observation {
         let seen = self.broken_by(finding, condition, subject);
-        if finding.severity == Severity::Error { seen } else { seen.in_doubt() }
+        if finding.severity == Severity::Error {
+            seen
+        } else {
+            seen.in_doubt()
+        }
     }
 
     fn broken_by(self, finding: &Finding, condition: Condition, subject: Subject) -> Observation {

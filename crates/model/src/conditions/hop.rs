@@ -29,21 +29,37 @@ pub struct Statement {
 impl<T: Into<String>> From<T> for Statement {
     fn from(text: T) -> Self {
         let holds = text.into();
-        Self { fails: holds.clone(), holds }
+        Self {
+            fails: holds.clone(),
+            holds,
+        }
     }
 }
 
 impl Hop {
     /// The words that fit its state.
     pub fn text(&self) -> &str {
-        if self.state == State::Broken { &self.failure } else { &self.what }
+        if self.state == State::Broken {
+            &self.failure
+        } else {
+            &self.what
+        }
     }
 
     /// The hop that shows one observation.
     pub fn new(what: impl Into<Statement>, observation: Observation) -> Self {
         let (state, detail) = (observation.state, observation.evidence.clone());
-        let Statement { holds: what, fails: failure } = what.into();
-        Self { state, what, failure, detail, observations: vec![observation] }
+        let Statement {
+            holds: what,
+            fails: failure,
+        } = what.into();
+        Self {
+            state,
+            what,
+            failure,
+            detail,
+            observations: vec![observation],
+        }
     }
 
     /// The hop that shows observations with the same state; `None` without any.
@@ -54,9 +70,22 @@ impl Hop {
         } else if first.basis == Basis::Probe {
             format!("all {} probes succeed", observations.len())
         } else {
-            observations.iter().map(|fact| fact.evidence.as_str()).collect::<Vec<_>>().join("; ")
+            observations
+                .iter()
+                .map(|fact| fact.evidence.as_str())
+                .collect::<Vec<_>>()
+                .join("; ")
         };
-        let Statement { holds: what, fails: failure } = what.into();
-        Some(Self { state: first.state, what, failure, detail, observations })
+        let Statement {
+            holds: what,
+            fails: failure,
+        } = what.into();
+        Some(Self {
+            state: first.state,
+            what,
+            failure,
+            detail,
+            observations,
+        })
     }
 }

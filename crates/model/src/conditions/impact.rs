@@ -28,21 +28,30 @@ pub(super) struct Impacts<'m> {
 
 impl<'m> Impacts<'m> {
     pub(super) fn new(ctx: &'m CheckContext<'m>) -> Self {
-        Self { ctx, services: OnceCell::new() }
+        Self {
+            ctx,
+            services: OnceCell::new(),
+        }
     }
 
     pub(super) fn of_finding(&self, finding: &Finding) -> Impact {
         match (&finding.subject, finding.role.layer()) {
             // A proxy serves sites, whatever way their requests take to it.
             _ if finding.broken().any(|condition| {
-                matches!(condition, Condition::Proxy | Condition::Loaded | Condition::Entrance)
+                matches!(
+                    condition,
+                    Condition::Proxy | Condition::Loaded | Condition::Entrance
+                )
             }) =>
             {
                 Impact::Site
             }
             (Subject::Service(name), _) => {
                 let services = self.services.get_or_init(|| used_services(self.ctx));
-                services.get(name.as_str()).copied().unwrap_or(Impact::Isolated)
+                services
+                    .get(name.as_str())
+                    .copied()
+                    .unwrap_or(Impact::Isolated)
             }
             // A worker reports its failing tasks without knowing their service.
             (_, Some(Layer::Task)) => Impact::Isolated,
@@ -53,13 +62,25 @@ impl<'m> Impacts<'m> {
 
 fn used_services<'m>(ctx: &CheckContext<'m>) -> BTreeMap<&'m str, Impact> {
     let mut servers_by_client = Dependencies::new(ctx).servers_by_client;
-    let mut impacts: BTreeMap<&str, Impact> =
-        servers_by_client.values().flatten().map(|server| (*server, Impact::Dependency)).collect();
+    let mut impacts: BTreeMap<&str, Impact> = servers_by_client
+        .values()
+        .flatten()
+        .map(|server| (*server, Impact::Dependency))
+        .collect();
     let services = ctx.snapshot.services.items().iter();
-    let entrances = services.filter(|service| !service.ports.is_empty() || service.traefik_port().is_some());
+    let entrances =
+        services.filter(|service| !service.ports.is_empty() || service.traefik_port().is_some());
     let mut reached: Vec<&str> = entrances.map(|service| service.name.as_str()).collect();
-    let containers = ctx.snapshot.hosts.iter().flat_map(|host| host.clients.items());
-    reached.extend(containers.filter(|plain| !plain.published.is_empty()).map(|plain| plain.name.as_str()));
+    let containers = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.clients.items());
+    reached.extend(
+        containers
+            .filter(|plain| !plain.published.is_empty())
+            .map(|plain| plain.name.as_str()),
+    );
     while let Some(name) = reached.pop() {
         impacts.insert(name, Impact::Site);
         reached.extend(servers_by_client.remove(name).unwrap_or_default());

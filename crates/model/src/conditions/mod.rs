@@ -34,11 +34,18 @@ pub struct Role {
 
 impl Role {
     /// The role of advice.
-    pub const NONE: Self = Self { shows: &[], explains: &[], may_rest_on: &[] };
+    pub const NONE: Self = Self {
+        shows: &[],
+        explains: &[],
+        may_rest_on: &[],
+    };
 
     /// The role of a symptom.
     pub const fn showing(shows: &'static [Condition]) -> Self {
-        Self { shows, ..Self::NONE }
+        Self {
+            shows,
+            ..Self::NONE
+        }
     }
 
     /// The conditions that a finding says are broken.
@@ -48,7 +55,11 @@ impl Role {
 
     /// Whether its findings can follow from those of `cause`, where nothing is known of the conditions between them.
     pub fn can_follow_from(self, cause: Self) -> bool {
-        if cause.explains.iter().any(|explained| self.shows.contains(explained)) {
+        if cause
+            .explains
+            .iter()
+            .any(|explained| self.shows.contains(explained))
+        {
             return true;
         }
         let mut is_needed = [false; Condition::ALL.len()];
@@ -60,7 +71,9 @@ impl Role {
                 }
             }
         }
-        cause.broken().any(|condition| is_needed[condition as usize])
+        cause
+            .broken()
+            .any(|condition| is_needed[condition as usize])
     }
 
     /// The layer of the lowest one.

@@ -35,12 +35,18 @@ pub struct Observation {
 impl Observation {
     /// The same, for one address, port or network of its subject.
     pub fn about(self, object: impl ToString) -> Self {
-        Self { object: Some(object.to_string()), ..self }
+        Self {
+            object: Some(object.to_string()),
+            ..self
+        }
     }
 
     /// The same where a failure is not known to matter.
     pub fn in_doubt(self) -> Self {
-        Self { state: self.state.min(State::Unknown), ..self }
+        Self {
+            state: self.state.min(State::Unknown),
+            ..self
+        }
     }
 }
 

@@ -27,19 +27,37 @@ pub struct Observer {
 impl Observer {
     /// An examined host.
     pub fn on(host: &Host) -> Self {
-        Self { vantage: host.name.clone(), at: host.taken }
+        Self {
+            vantage: host.name.clone(),
+            at: host.taken,
+        }
     }
 
     /// The host whose lists of nodes, services and tasks the snapshot has.
     pub fn of_swarm(snapshot: &Snapshot) -> Self {
-        snapshot.hosts.first().map_or_else(|| Self { vantage: "".into(), at: snapshot.taken }, Self::on)
+        snapshot.hosts.first().map_or_else(
+            || Self {
+                vantage: "".into(),
+                at: snapshot.taken,
+            },
+            Self::on,
+        )
     }
 
     /// What a fact says about a condition.
     pub fn reads(&self, condition: Condition, subject: Subject, reading: Reading) -> Observation {
         let (state, evidence) = reading.unwrap_or_else(|gap| (State::Unknown, gap.why.to_string()));
         let Self { vantage, at } = self.clone();
-        Observation { condition, subject, object: None, state, basis: Basis::Fact, evidence, vantage, at }
+        Observation {
+            condition,
+            subject,
+            object: None,
+            state,
+            basis: Basis::Fact,
+            evidence,
+            vantage,
+            at,
+        }
     }
 
     /// What one test of the path to another node says, if it was made and swarm needs what it tests.
@@ -59,9 +77,15 @@ impl Observer {
             tested::State::Refuted => State::Unknown,
             tested::State::Unknown | tested::State::None => return None,
         };
-        let link = Subject::Link { from: self.vantage.clone(), to: peer.clone() };
+        let link = Subject::Link {
+            from: self.vantage.clone(),
+            to: peer.clone(),
+        };
         let evidence = format!("{link}: {}", test.why);
-        Some(Observation { basis: Basis::Probe, ..self.reads(condition, link, Ok((state, evidence))) })
+        Some(Observation {
+            basis: Basis::Probe,
+            ..self.reads(condition, link, Ok((state, evidence)))
+        })
     }
 
     /// A condition of a node that was not examined.
@@ -76,12 +100,21 @@ impl Observer {
     /// The conditions that a check leaves unknown.
     pub fn misses(&self, check: &Findings<'_>) -> Vec<Observation> {
         let mut unknown = Vec::new();
-        for (subject, gap) in check.unknown.iter().filter(|(_, gap)| gap.why.is_inconclusive()).take(MAX_GAPS)
+        for (subject, gap) in check
+            .unknown
+            .iter()
+            .filter(|(_, gap)| gap.why.is_inconclusive())
+            .take(MAX_GAPS)
         {
-            let basis = Basis::Gap { needs_root: matches!(gap.why, GapReason::Denied { .. }) };
+            let basis = Basis::Gap {
+                needs_root: matches!(gap.why, GapReason::Denied { .. }),
+            };
             for condition in check.meta.role.broken() {
                 let reading = Ok((State::Unknown, format!("{} is incomplete", check.meta.id)));
-                unknown.push(Observation { basis, ..self.reads(condition, subject.clone(), reading) });
+                unknown.push(Observation {
+                    basis,
+                    ..self.reads(condition, subject.clone(), reading)
+                });
             }
         }
         unknown
@@ -91,11 +124,21 @@ impl Observer {
 /// What a host shows about itself.
 pub fn host(host: &Host) -> Vec<Observation> {
     let mut readings = vec![(Condition::DiskSpace, free_space(host))];
-    readings.extend(advertised_address(host).map(|held| (Condition::Address, Ok((State::Holds, held)))));
-    readings.push((Condition::Engine, host.ping.get().map(|_| (State::Holds, "its API answers".to_owned()))));
+    readings.extend(
+        advertised_address(host).map(|held| (Condition::Address, Ok((State::Holds, held)))),
+    );
+    readings.push((
+        Condition::Engine,
+        host.ping
+            .get()
+            .map(|_| (State::Holds, "its API answers".to_owned())),
+    ));
     readings.push((Condition::Membership, membership(host)));
     let observer = Observer::on(host);
-    readings.into_iter().map(|(condition, reading)| observer.reads(condition, host.into(), reading)).collect()
+    readings
+        .into_iter()
+        .map(|(condition, reading)| observer.reads(condition, host.into(), reading))
+        .collect()
 }
 
 /// What a member needs in its configuration and from the managers, as far as it is seen to have it.
@@ -104,9 +147,15 @@ pub(crate) fn set_up(host: &Host) -> Vec<Observation> {
     let mut networks = host.networks.peek().into_iter().flatten();
     let ingress = networks.find(|network| network.ingress && !network.endpoints.is_empty());
     let seen = [
-        (Condition::SwarmOptions, is_off.then(|| "live-restore is off".to_owned())),
+        (
+            Condition::SwarmOptions,
+            is_off.then(|| "live-restore is off".to_owned()),
+        ),
         (Condition::Address, advertised_address(host)),
-        (Condition::Ingress, ingress.map(|network| format!("it has an endpoint on {}", network.name))),
+        (
+            Condition::Ingress,
+            ingress.map(|network| format!("it has an endpoint on {}", network.name)),
+        ),
     ];
     let holds = |(condition, evidence): (Condition, Option<String>)| {
         Some(Observer::on(host).reads(condition, host.into(), Ok((State::Holds, evidence?))))
@@ -116,26 +165,47 @@ pub(crate) fn set_up(host: &Host) -> Vec<Observation> {
 
 fn free_space(host: &Host) -> Reading {
     let disk = host.disk.get()?;
-    Ok((State::Holds, format!("{} MiB are free in {}", disk.available_bytes >> 20, disk.path)))
+    Ok((
+        State::Holds,
+        format!(
+            "{} MiB are free in {}",
+            disk.available_bytes >> 20,
+            disk.path
+        ),
+    ))
 }
 
 fn advertised_address(host: &Host) -> Option<String> {
     let addr = host.info.get().ok()?.swarm.node_addr?;
-    let interface = host.interfaces.items().iter().find(|interface| interface.holds(addr))?;
+    let interface = host
+        .interfaces
+        .items()
+        .iter()
+        .find(|interface| interface.holds(addr))?;
     Some(format!("{} has {addr}", interface.name))
 }
 
 fn membership(host: &Host) -> Reading {
     let reported = &host.info.get()?.swarm.state;
-    let state = if *reported == LocalState::Active { State::Holds } else { State::Broken };
-    Ok((state, format!("its engine reports the state {}", reported.as_str())))
+    let state = if *reported == LocalState::Active {
+        State::Holds
+    } else {
+        State::Broken
+    };
+    Ok((
+        state,
+        format!("its engine reports the state {}", reported.as_str()),
+    ))
 }
 
 /// What the managers report about each node.
 pub fn node_list(snapshot: &Snapshot) -> Vec<Observation> {
     let (observer, nodes) = (Observer::of_swarm(snapshot), snapshot.nodes.items());
-    let ready: BTreeSet<&NodeName> =
-        nodes.iter().filter(|node| node.state == NodeState::Ready).map(|node| &node.name).collect();
+    let ready: BTreeSet<&NodeName> = nodes
+        .iter()
+        .filter(|node| node.state == NodeState::Ready)
+        .map(|node| &node.name)
+        .collect();
     let mut observations = Vec::new();
     for node in nodes {
         let state = match node.state {

@@ -25,7 +25,9 @@ impl Cause {
 
     /// The severity of the worst of them: a warning that stops the engine is an error.
     pub fn severity(&self) -> Severity {
-        self.findings().map(|finding| finding.severity).fold(Severity::Info, Ord::max)
+        self.findings()
+            .map(|finding| finding.severity)
+            .fold(Severity::Info, Ord::max)
     }
 }
 
@@ -70,26 +72,37 @@ impl Model<'_> {
     /// `counts` is false for each finding that the user ignores: its consequences go to the next cause, or stand alone. Equal
     /// causes keep the order of `checks`.
     pub fn root_causes(self, counts: &[bool], checks: &[&Meta]) -> Vec<Cause> {
-        let positions: BTreeMap<&str, usize> =
-            checks.iter().enumerate().map(|(position, check)| (check.id.as_ref(), position)).collect();
+        let positions: BTreeMap<&str, usize> = checks
+            .iter()
+            .enumerate()
+            .map(|(position, check)| (check.id.as_ref(), position))
+            .collect();
         let position_of = |finding: &Finding| positions.get(finding.check.as_ref()).copied();
 
         let spread = Spread::new(self);
         let mut parents = vec![None; self.found.len()];
         for (index, finding) in self.found.iter().enumerate() {
-            let named =
-                position_of(finding).and_then(|check| spread.named(finding, &checks[check].caused_by));
-            let makes_no_circle = |cause: &usize| lineage(*cause, &parents).all(|above| above != index);
-            let parent = named.into_iter().chain(spread.causes(finding)).find(makes_no_circle);
+            let named = position_of(finding)
+                .and_then(|check| spread.named(finding, &checks[check].caused_by));
+            let makes_no_circle =
+                |cause: &usize| lineage(*cause, &parents).all(|above| above != index);
+            let parent = named
+                .into_iter()
+                .chain(spread.causes(finding))
+                .find(makes_no_circle);
             parents[index] = parent.or_else(|| spread.other_end(finding).filter(makes_no_circle));
         }
 
         let mut by_root: BTreeMap<usize, Cause> = BTreeMap::new();
         for index in (0..self.found.len()).filter(|index| counts[*index]) {
-            let root = lineage(index, &parents).filter(|above| counts[*above]).last().unwrap_or(index);
-            let cause = by_root
-                .entry(root)
-                .or_insert_with(|| Cause { finding: self.found[root].clone(), consequences: Vec::new() });
+            let root = lineage(index, &parents)
+                .filter(|above| counts[*above])
+                .last()
+                .unwrap_or(index);
+            let cause = by_root.entry(root).or_insert_with(|| Cause {
+                finding: self.found[root].clone(),
+                consequences: Vec::new(),
+            });
             if root != index {
                 let mut consequence = self.found[index].clone();
                 // The remedy of the cause is the remedy of its consequences.
@@ -100,14 +113,25 @@ impl Model<'_> {
 
         let tie_break = |finding: &Finding| {
             let weight = Reverse((finding.severity, finding.confidence));
-            (weight, position_of(finding), finding.subject.clone(), finding.summary.clone())
+            (
+                weight,
+                position_of(finding),
+                finding.subject.clone(),
+                finding.summary.clone(),
+            )
         };
         let impacts = Impacts::new(self.ctx);
         let mut causes: Vec<Cause> = by_root.into_values().collect();
         if causes.len() > 1 {
-            causes.sort_by_cached_key(|cause| (self.priority(cause, &impacts), tie_break(&cause.finding)));
+            causes.sort_by_cached_key(|cause| {
+                (self.priority(cause, &impacts), tie_break(&cause.finding))
+            });
         }
-        for Cause { finding, consequences } in &mut causes {
+        for Cause {
+            finding,
+            consequences,
+        } in &mut causes
+        {
             consequences.sort_by_cached_key(tie_break);
             finding.reveal_suspicion();
             finding.unsettled = self.unknown_need(finding);
@@ -126,10 +150,18 @@ impl Model<'_> {
         let impacts = Impacts::new(self.ctx);
         for (rank, cause) in (1..).zip(causes) {
             let priority = self.priority(cause, &impacts);
-            let Finding { check, subject, confidence, .. } = &cause.finding;
+            let Finding {
+                check,
+                subject,
+                confidence,
+                ..
+            } = &cause.finding;
             debug!(severity = ?cause.severity(), impact = ?priority.impact, ?confidence, "cause {rank} is {check} on {subject}");
             for consequence in &cause.consequences {
-                debug!("cause {rank} explains {} on {}", consequence.check, consequence.subject);
+                debug!(
+                    "cause {rank} explains {} on {}",
+                    consequence.check, consequence.subject
+                );
             }
             if let Some(next) = causes.get(rank) {
                 let reason = priority.advantage_over(&self.priority(next, &impacts));
@@ -160,7 +192,13 @@ impl Model<'_> {
         if has_reason || root.severity < Severity::Error {
             return None;
         }
-        let needs: Vec<Condition> = root.role.shows.iter().flat_map(|shown| shown.needs()).copied().collect();
+        let needs: Vec<Condition> = root
+            .role
+            .shows
+            .iter()
+            .flat_map(|shown| shown.needs())
+            .copied()
+            .collect();
         if let Subject::Node(node) = &root.subject
             && needs.contains(&Condition::Engine)
             && !self.ctx.is_examined(node)

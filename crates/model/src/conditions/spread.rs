@@ -42,10 +42,17 @@ impl<'a> Spread<'a> {
             has_several_hosts: snapshot.hosts.len() > 1,
         };
         for (at, finding) in found.iter().enumerate() {
-            spread.by_check.entry(finding.check.as_ref()).or_default().push((at, finding));
+            spread
+                .by_check
+                .entry(finding.check.as_ref())
+                .or_default()
+                .push((at, finding));
             for condition in finding.broken() {
                 let checks = spread.broken.entry(condition).or_default();
-                checks.entry(finding.check.as_ref()).or_default().push((at, finding));
+                checks
+                    .entry(finding.check.as_ref())
+                    .or_default()
+                    .push((at, finding));
             }
         }
         spread
@@ -56,14 +63,21 @@ impl<'a> Spread<'a> {
     pub(super) fn causes(&self, effect: &Finding) -> Vec<usize> {
         let mut causes = Vec::new();
         let works = |need| self.working.contains(&(&effect.subject, need));
-        for (condition, distance) in below(&effect.check, effect.role.shows, &effect.rests_on, &works) {
+        for (condition, distance) in
+            below(&effect.check, effect.role.shows, &effect.rests_on, &works)
+        {
             let checks = self.broken.get(&condition).into_iter().flatten();
             let others = checks.filter(|(check, _)| **check != effect.check);
             for &(at, cause) in others.flat_map(|(_, findings)| findings) {
                 // Two findings that only show the same condition do not explain each other.
                 let is_reason = distance > 0 || cause.role.explains.contains(&condition);
-                let is_effect = cause.role.shows.iter().any(|shown| effect.role.explains.contains(shown));
-                let is_near = distance <= self.range(cause, effect) && cause.meets(effect, condition);
+                let is_effect = cause
+                    .role
+                    .shows
+                    .iter()
+                    .any(|shown| effect.role.explains.contains(shown));
+                let is_near =
+                    distance <= self.range(cause, effect) && cause.meets(effect, condition);
                 if is_reason && !is_effect && is_near {
                     let elsewhere = !cause.subject.overlaps(&effect.subject);
                     causes.push((elsewhere, distance, Reverse(cause.severity), at));
@@ -72,9 +86,15 @@ impl<'a> Spread<'a> {
         }
         causes.sort();
         let by_condition = causes.into_iter().map(|(.., at)| at);
-        let of_needed = effect.needs.as_ref().and_then(|needed| self.error_of(needed, effect));
+        let of_needed = effect
+            .needs
+            .as_ref()
+            .and_then(|needed| self.error_of(needed, effect));
         if effect.shows(Condition::Request) {
-            let of_route = effect.leads_to.iter().filter_map(|backend| self.error_of(backend, effect));
+            let of_route = effect
+                .leads_to
+                .iter()
+                .filter_map(|backend| self.error_of(backend, effect));
             return of_needed
                 .into_iter()
                 .chain(of_route)
@@ -82,7 +102,10 @@ impl<'a> Spread<'a> {
                 .chain(self.error_behind(effect))
                 .collect();
         }
-        by_condition.chain(of_needed).chain(self.own_request(effect)).collect()
+        by_condition
+            .chain(of_needed)
+            .chain(self.own_request(effect))
+            .collect()
     }
 
     /// The error of a workload that a finding needs.
@@ -97,9 +120,15 @@ impl<'a> Spread<'a> {
                 cause.stops(needed)
             }
         };
-        let errors = self.found.iter().enumerate().filter(|(_, cause)| fits(cause));
+        let errors = self
+            .found
+            .iter()
+            .enumerate()
+            .filter(|(_, cause)| fits(cause));
         // One that needs nothing further comes first: services may need each other in a ring.
-        errors.min_by_key(|(_, cause)| (Reverse(cause.severity), cause.needs.is_some())).map(|(at, _)| at)
+        errors
+            .min_by_key(|(_, cause)| (Reverse(cause.severity), cause.needs.is_some()))
+            .map(|(at, _)| at)
     }
 
     /// The error of a server on which an application depends that fails a request.
@@ -110,8 +139,13 @@ impl<'a> Spread<'a> {
         let Some(Subject::Service(application)) = &effect.needs else {
             return None;
         };
-        let servers = self.dependencies.get_or_init(|| Dependencies::new(self.ctx)).behind(application);
-        servers.into_iter().find_map(|server| self.error_of(&Subject::Service(server.to_owned()), effect))
+        let servers = self
+            .dependencies
+            .get_or_init(|| Dependencies::new(self.ctx))
+            .behind(application);
+        servers
+            .into_iter()
+            .find_map(|server| self.error_of(&Subject::Service(server.to_owned()), effect))
     }
 
     /// The doctor's own request, where an access log shows others to fail at the same workload. It was followed further.
@@ -120,21 +154,28 @@ impl<'a> Spread<'a> {
             return None;
         }
         let mut requests = self.broken.get(&Condition::Request)?.values().flatten();
-        let same = requests
-            .find(|(_, request)| request.severity >= effect.severity && request.subject == effect.subject);
+        let same = requests.find(|(_, request)| {
+            request.severity >= effect.severity && request.subject == effect.subject
+        });
         same.map(|(at, _)| *at)
     }
 
     /// The cause among the findings of the checks that a rule of a user names.
     pub(super) fn named(&self, effect: &Finding, checks: &[Str]) -> Option<usize> {
-        let mut of_checks = checks.iter().filter_map(|check| self.by_check.get(check.as_ref())).flatten();
-        of_checks.find(|(_, cause)| cause.reaches(effect)).map(|(at, _)| *at)
+        let mut of_checks = checks
+            .iter()
+            .filter_map(|check| self.by_check.get(check.as_ref()))
+            .flatten();
+        of_checks
+            .find(|(_, cause)| cause.reaches(effect))
+            .map(|(at, _)| *at)
     }
 
     /// The same broken paths as another node reports them: the finding about most paths, and of these the first.
     pub(super) fn other_end(&self, finding: &Finding) -> Option<usize> {
-        let (node, peers) =
-            finding.ends().filter(|(_, peers)| self.has_several_hosts && !peers.is_empty())?;
+        let (node, peers) = finding
+            .ends()
+            .filter(|(_, peers)| self.has_several_hosts && !peers.is_empty())?;
         let mut reports = Vec::new();
         for (at, other) in self.by_check.get(&*finding.check)? {
             if let Some((reporter, its_peers)) = other.ends()
@@ -150,7 +191,9 @@ impl<'a> Spread<'a> {
             .map(|(_, reporter, _)| *reporter)
             .collect();
         let are_peers_cut_off = peers.iter().all(|peer| cut_off.contains(peer));
-        let rank = |reporter, its_peers: &[NodeName]| (!its_peers.is_empty(), its_peers.len() == 1, reporter);
+        let rank = |reporter, its_peers: &[NodeName]| {
+            (!its_peers.is_empty(), its_peers.len() == 1, reporter)
+        };
 
         let (mut best, mut best_rank) = (None, rank(node, peers));
         for (at, reporter, its_peers) in reports {
@@ -185,11 +228,21 @@ impl<'a> Spread<'a> {
 /// The conditions that all probes of a subject show to hold.
 fn working(model: Model<'_>) -> BTreeSet<(&Subject, Condition)> {
     let mut worst = BTreeMap::new();
-    for seen in model.observed.iter().filter(|seen| seen.basis == Basis::Probe) {
-        let state = worst.entry((&seen.subject, seen.condition)).or_insert(seen.state);
+    for seen in model
+        .observed
+        .iter()
+        .filter(|seen| seen.basis == Basis::Probe)
+    {
+        let state = worst
+            .entry((&seen.subject, seen.condition))
+            .or_insert(seen.state);
         *state = seen.state.max(*state);
     }
-    worst.into_iter().filter(|(_, state)| *state == State::Holds).map(|(key, _)| key).collect()
+    worst
+        .into_iter()
+        .filter(|(_, state)| *state == State::Holds)
+        .map(|(key, _)| key)
+        .collect()
 }
 
 /// The conditions whose failure may lead to a finding of a check, each with the number of needs between them. A need that
@@ -202,7 +255,11 @@ fn below(
 ) -> BTreeMap<Condition, usize> {
     let mut distances = BTreeMap::new();
     let rests_on = edges::of(check).chain(rests_on.iter().copied());
-    let mut next: VecDeque<_> = shown.iter().map(|it| (*it, 0)).chain(rests_on.map(|it| (it, 1))).collect();
+    let mut next: VecDeque<_> = shown
+        .iter()
+        .map(|it| (*it, 0))
+        .chain(rests_on.map(|it| (it, 1)))
+        .collect();
     while let Some((condition, distance)) = next.pop_front() {
         if distances.contains_key(&condition) {
             continue;
@@ -224,13 +281,22 @@ impl Condition {
 
 /// The checks from whose findings those of this check may follow directly.
 pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -> Vec<&str> {
-    let below = below(&check.id, check.role.shows, check.role.may_rest_on, &|_| false);
+    let below = below(&check.id, check.role.shows, check.role.may_rest_on, &|_| {
+        false
+    });
     let is_cause = |other: &&Meta| {
-        let shown = other.role.shows.iter().any(|it| below.get(it).is_some_and(|distance| *distance > 0));
-        other.id != check.id && (shown || other.role.explains.iter().any(|it| below.contains_key(it)))
+        let shown = other
+            .role
+            .shows
+            .iter()
+            .any(|it| below.get(it).is_some_and(|distance| *distance > 0));
+        other.id != check.id
+            && (shown || other.role.explains.iter().any(|it| below.contains_key(it)))
     };
     let named = check.caused_by.iter().map(AsRef::as_ref);
-    named.chain(all.filter(is_cause).map(|other| other.id.as_ref())).collect()
+    named
+        .chain(all.filter(is_cause).map(|other| other.id.as_ref()))
+        .collect()
 }
 
 /// The condition that a flow between nodes belongs to.
@@ -246,7 +312,9 @@ fn port_of(flow: Flow) -> Condition {
 impl Finding {
     /// The conditions that it says are broken.
     pub fn broken(&self) -> impl Iterator<Item = Condition> {
-        self.role.broken().filter(|condition| self.breaks(*condition))
+        self.role
+            .broken()
+            .filter(|condition| self.breaks(*condition))
     }
 
     /// Whether it breaks this condition of its check. A finding about some flows leaves the other ports open.
@@ -275,7 +343,8 @@ impl Finding {
             return false;
         }
         if self.leads_to.is_empty() {
-            return self.stops(workload) || self.shows(Condition::Loaded) && self.subject == *workload;
+            return self.stops(workload)
+                || self.shows(Condition::Loaded) && self.subject == *workload;
         }
         self.leads_to.contains(workload)
             && (self.severity == Severity::Error || self.shows(Condition::Loaded))
@@ -285,7 +354,14 @@ impl Finding {
     pub fn ends(&self) -> Option<(&NodeName, &[NodeName])> {
         match &self.subject {
             // Each node has its own reason, such as a firewall rule, whatever the paths are.
-            Subject::Node(node) => Some((node, if self.role.shows.is_empty() { &[] } else { &self.peers })),
+            Subject::Node(node) => Some((
+                node,
+                if self.role.shows.is_empty() {
+                    &[]
+                } else {
+                    &self.peers
+                },
+            )),
             Subject::Link { from, to } => Some((from, std::slice::from_ref(to))),
             _ => None,
         }
@@ -293,7 +369,9 @@ impl Finding {
 
     /// Whether it is about one of these flows. None stands for all.
     fn has_any(&self, flows: &[Flow]) -> bool {
-        self.flows.is_empty() || flows.is_empty() || flows.iter().any(|flow| self.flows.contains(flow))
+        self.flows.is_empty()
+            || flows.is_empty()
+            || flows.iter().any(|flow| self.flows.contains(flow))
     }
 
     /// Whether both are about a common node, network or service, and a path of the other one is among its own.
@@ -301,19 +379,30 @@ impl Finding {
         let is_own = |one, another| {
             self.subject == Subject::Node(NodeName::clone(one)) && self.peers.contains(another)
         };
-        let is_other_path =
-            matches!(&other.subject, Subject::Link { from, to } if !is_own(from, to) && !is_own(to, from));
+        let is_other_path = matches!(&other.subject, Subject::Link { from, to } if !is_own(from, to) && !is_own(to, from));
         (self.peers.is_empty() || !is_other_path)
-            && self.places().any(|it| other.places().any(|its| it.overlaps(its)))
+            && self
+                .places()
+                .any(|it| other.places().any(|its| it.overlaps(its)))
     }
 
     /// Whether both are about the same nodes, network or service, and the same flow.
     fn meets(&self, effect: &Self, condition: Condition) -> bool {
-        let flows_of =
-            |port| Vec::from_iter(effect.flows.iter().copied().filter(|flow| port_of(*flow) == port));
+        let flows_of = |port| {
+            Vec::from_iter(
+                effect
+                    .flows
+                    .iter()
+                    .copied()
+                    .filter(|flow| port_of(*flow) == port),
+            )
+        };
         // Without its datagrams gossip goes on over TCP, so the nodes keep each other's forwarding entries.
-        let goes_on = condition == Condition::GossipPort && !self.has_any(&[Flow::tcp(GOSSIP_PORT)]);
-        if !self.has_any(&flows_of(condition)) || goes_on && !flows_of(Condition::DataPort).is_empty() {
+        let goes_on =
+            condition == Condition::GossipPort && !self.has_any(&[Flow::tcp(GOSSIP_PORT)]);
+        if !self.has_any(&flows_of(condition))
+            || goes_on && !flows_of(Condition::DataPort).is_empty()
+        {
             return false;
         }
         if matches!(condition, Condition::ForwardRules | Condition::Entrance)

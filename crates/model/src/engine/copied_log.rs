@@ -7,7 +7,8 @@ use swarm_facts::{Gap, GapReason, Host};
 
 /// Whether an answer of the engine is missing because the host is a copy.
 pub fn is_copy(host: &Host, gap: &Gap) -> bool {
-    matches!(gap.why, GapReason::NotApplicable { .. }) || host.log.get().is_ok_and(|log| log.ends.is_some())
+    matches!(gap.why, GapReason::NotApplicable { .. })
+        || host.log.get().is_ok_and(|log| log.ends.is_some())
 }
 
 /// Whether the host may be a manager: its engine says so, or it is a copy, of which only the log is known.
@@ -21,9 +22,17 @@ pub fn may_be_manager(host: &Host) -> Result<bool, Gap> {
 
 /// The line with which the swarm component ended last, and its error, unless the node has begun a session since.
 pub fn component_error(log: &Log) -> Option<(&Line, &str)> {
-    let lines = since_start(log).iter().rev().filter(|line| line.program == Program::Engine);
+    let lines = since_start(log)
+        .iter()
+        .rev()
+        .filter(|line| line.program == Program::Engine);
     let mut ended = lines.take_while(|line| !shows(Kind::SessionBegins, &line.message));
-    ended.find_map(|line| Some((line, line.message.strip_prefix("cluster exited with error: ")?)))
+    ended.find_map(|line| {
+        Some((
+            line,
+            line.message.strip_prefix("cluster exited with error: ")?,
+        ))
+    })
 }
 
 /// Whether the swarm component waits for the unlock key (moby `daemon/cluster/errors.go`).
@@ -34,9 +43,15 @@ pub fn is_locked(error: &str) -> bool {
 /// The ID with which the agent of a node last connected to the managers, since the engine started. Engines before 17.06 do not
 /// log it.
 pub fn agent_id(log: &Log) -> Option<&str> {
-    let of_agent = |line: &&Line| line.fields.get("module").is_some_and(|module| module == "node/agent");
+    let of_agent = |line: &&Line| {
+        line.fields
+            .get("module")
+            .is_some_and(|module| module == "node/agent")
+    };
     let mut lines = since_start(log).iter().rev().filter(of_agent);
-    lines.find_map(|line| line.fields.get("node.id")).map(String::as_str)
+    lines
+        .find_map(|line| line.fields.get("node.id"))
+        .map(String::as_str)
 }
 
 /// Whether the engine served its API since its last start.

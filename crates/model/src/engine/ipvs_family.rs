@@ -8,5 +8,8 @@ const UNKNOWN_FAMILY: &str = "Could not get ipvs family information from the ker
 
 /// The last line since the start of the engine with which it reports that.
 pub fn unknown_family(log: &Log) -> Option<&Line> {
-    since_start(log).iter().rev().find(|line| line.message.starts_with(UNKNOWN_FAMILY))
+    since_start(log)
+        .iter()
+        .rev()
+        .find(|line| line.message.starts_with(UNKNOWN_FAMILY))
 }

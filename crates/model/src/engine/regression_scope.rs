@@ -20,33 +20,56 @@ pub struct Concern {
 
 impl Concern {
     /// Whether a member of a swarm runs a version with the regression, and meets its condition.
-    pub fn of(row: &'static Regression, host: &Host, snapshot: &Snapshot) -> Result<Option<Self>, Gap> {
+    pub fn of(
+        row: &'static Regression,
+        host: &Host,
+        snapshot: &Snapshot,
+    ) -> Result<Option<Self>, Gap> {
         let info = host.info.get()?;
         if info.swarm.state != LocalState::Active {
             return Ok(None);
         }
-        let Some(concern) = affected(row, host, snapshot)? else { return Ok(None) };
+        let Some(concern) = affected(row, host, snapshot)? else {
+            return Ok(None);
+        };
         Ok(applies(row, host, info, snapshot)?.then_some(concern))
     }
 
     fn new<T>(row: &'static Regression, seen: &swarm_facts::Sourced<T>, version: String) -> Self {
-        Self { row, evidence: Evidence::value(seen, &version), version }
+        Self {
+            row,
+            evidence: Evidence::value(seen, &version),
+            version,
+        }
     }
 
     /// The summary of a finding about nothing but the regression.
     fn summary(&self) -> String {
-        format!("{} has a known regression: {}", self.version, self.row.effect)
+        format!(
+            "{} has a known regression: {}",
+            self.version, self.row.effect
+        )
     }
 
     /// The evidence for a finding that shows its effect.
     pub fn as_explanation(&self) -> Evidence {
-        let Regression { effect, source, fixed_in, .. } = self.row;
+        let Regression {
+            effect,
+            source,
+            fixed_in,
+            ..
+        } = self.row;
         let fixed = fixed_in
             .as_ref()
-            .map_or("no fixed release is known".to_owned(), |version| format!("fixed in {version}"));
+            .map_or("no fixed release is known".to_owned(), |version| {
+                format!("fixed in {version}")
+            });
         let mut evidence = self.evidence.clone();
         if let Evidence::Value { shown, .. } = &mut evidence {
-            *shown = format!("{}: known regression, {fixed} ({source}): {effect}", self.version);
+            *shown = format!(
+                "{}: known regression, {fixed} ({source}): {effect}",
+                self.version
+            );
         }
         evidence
     }
@@ -56,7 +79,9 @@ impl Concern {
         let row = self.row;
         let fixed_in = row.fixed_in.as_deref().unwrap_or("a release that fixes it");
         let site = match row.condition {
-            Condition::EncryptedOverlayOfMixedVersions => Target::Described("each node with such a version"),
+            Condition::EncryptedOverlayOfMixedVersions => {
+                Target::Described("each node with such a version")
+            }
             _ => Target::from(&host.name),
         };
         remedy!("shared/upgrade-engine", site, fixed_in, source = row.source)
@@ -86,20 +111,34 @@ pub fn report_concerns(
 }
 
 /// The version that has the regression, if this host runs it, or a node that this host then cannot reach.
-fn affected(row: &'static Regression, host: &Host, snapshot: &Snapshot) -> Result<Option<Concern>, Gap> {
+fn affected(
+    row: &'static Regression,
+    host: &Host,
+    snapshot: &Snapshot,
+) -> Result<Option<Concern>, Gap> {
     let version = host.version.get()?;
     let os = host.os.get()?;
     if has_engine(row, &version.engine) {
-        return Ok(Some(Concern::new(row, version, format!("engine {}", version.engine))));
+        return Ok(Some(Concern::new(
+            row,
+            version,
+            format!("engine {}", version.engine),
+        )));
     }
     if row.condition == Condition::EncryptedOverlayOfMixedVersions {
         return affected_peer(row, host, snapshot);
     }
-    Ok(row.has_kernel(&os.kernel).then(|| Concern::new(row, os, format!("kernel {}", os.kernel))))
+    Ok(row
+        .has_kernel(&os.kernel)
+        .then(|| Concern::new(row, os, format!("kernel {}", os.kernel))))
 }
 
 /// The version of another node that has the regression, where this host has an encrypted overlay.
-fn affected_peer(row: &'static Regression, host: &Host, snapshot: &Snapshot) -> Result<Option<Concern>, Gap> {
+fn affected_peer(
+    row: &'static Regression,
+    host: &Host,
+    snapshot: &Snapshot,
+) -> Result<Option<Concern>, Gap> {
     if !host.networks.get()?.iter().any(|network| network.encrypted) {
         return Ok(None);
     }
@@ -110,12 +149,20 @@ fn affected_peer(row: &'static Regression, host: &Host, snapshot: &Snapshot) -> 
         Err(gap) => return Err(gap),
     };
     let node = ready(nodes).find(|node| has_engine(row, &node.engine));
-    Ok(node.map(|node| Concern::new(row, nodes, format!("engine {} of {}", node.engine, node.name))))
+    Ok(node.map(|node| {
+        Concern::new(
+            row,
+            nodes,
+            format!("engine {} of {}", node.engine, node.name),
+        )
+    }))
 }
 
 /// The nodes whose version is the present one: the entry of a node that is down may be stale.
 fn ready(nodes: &[Node]) -> impl Iterator<Item = &Node> {
-    nodes.iter().filter(|node| node.state == NodeState::Ready && EngineVersion::parse(&node.engine).is_some())
+    nodes.iter().filter(|node| {
+        node.state == NodeState::Ready && EngineVersion::parse(&node.engine).is_some()
+    })
 }
 
 fn has_engine(row: &Regression, version: &str) -> bool {
@@ -124,14 +171,18 @@ fn has_engine(row: &Regression, version: &str) -> bool {
 
 /// Whether the condition of a regression holds here.
 fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> Result<bool, Gap> {
-    let encrypted =
-        || -> Result<bool, Gap> { Ok(host.networks.get()?.iter().any(|network| network.encrypted)) };
+    let encrypted = || -> Result<bool, Gap> {
+        Ok(host.networks.get()?.iter().any(|network| network.encrypted))
+    };
     Ok(match row.condition {
         Condition::Always => true,
         Condition::SeveralNodes => !info.swarm.control_available || info.swarm.node_count > 1,
         Condition::PublishedPort => {
             let services = snapshot.services.get()?;
-            services.iter().flat_map(|service| &service.ports).any(|port| port.ingress)
+            services
+                .iter()
+                .flat_map(|service| &service.ports)
+                .any(|port| port.ingress)
         }
         Condition::PublishedUdpPort => {
             let services = snapshot.services.get()?;
@@ -142,7 +193,11 @@ fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> R
         Condition::EncryptedOverlayOfMixedVersions => {
             encrypted()? && {
                 let nodes = snapshot.nodes.get()?;
-                ready(nodes).map(|node| has_engine(row, &node.engine)).collect::<BTreeSet<_>>().len() > 1
+                ready(nodes)
+                    .map(|node| has_engine(row, &node.engine))
+                    .collect::<BTreeSet<_>>()
+                    .len()
+                    > 1
             }
         }
         Condition::EncryptedOverlayOnCustomPort => {
@@ -154,26 +209,34 @@ fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> R
         }),
         Condition::EqualSubnets => {
             let networks = host.networks.get()?;
-            let overlays = networks.iter().filter(|network| network.driver == "overlay");
+            let overlays = networks
+                .iter()
+                .filter(|network| network.driver == "overlay");
             let mut subnets: Vec<&String> = overlays.flat_map(|network| &network.subnets).collect();
             subnets.sort();
             subnets.windows(2).any(|pair| pair.first() == pair.last())
         }
         Condition::SeveralManagers => info.swarm.control_available && info.swarm.managers.len() > 1,
         Condition::Autolock => snapshot.cluster.get()?.autolock,
-        Condition::Alias => {
-            snapshot.services.get()?.iter().any(|service| !service.network_aliases.is_empty())
-        }
-        Condition::PlacementPreference => {
-            snapshot.services.get()?.iter().any(|service| !service.placement.spread_over.is_empty())
-        }
+        Condition::Alias => snapshot
+            .services
+            .get()?
+            .iter()
+            .any(|service| !service.network_aliases.is_empty()),
+        Condition::PlacementPreference => snapshot
+            .services
+            .get()?
+            .iter()
+            .any(|service| !service.placement.spread_over.is_empty()),
         Condition::RegistryImage => !snapshot.services.get()?.is_empty(),
         Condition::ProxyForManagers => {
             let proxy = &info.proxy;
             let set = !proxy.http.is_empty() || !proxy.https.is_empty();
             let bypassed = |addr: &str| proxy.bypass.split(',').any(|entry| entry.trim() == addr);
             let managers = info.swarm.managers.iter();
-            set && managers.map(|manager| manager.addr.ip().to_string()).any(|addr| !bypassed(&addr))
+            set && managers
+                .map(|manager| manager.addr.ip().to_string())
+                .any(|addr| !bypassed(&addr))
         }
         // Only a crash shows it.
         Condition::Panic => false,

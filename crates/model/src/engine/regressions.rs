@@ -18,10 +18,16 @@ struct KernelRange {
 impl KernelRange {
     /// Whether a release, such as `5.4.0-1073-azure`, is in the range.
     fn contains(&self, release: &str) -> bool {
-        let Some(rest) = release.strip_prefix(&self.prefix) else { return false };
-        let end = rest.find(|char: char| !char.is_ascii_digit()).unwrap_or(rest.len());
+        let Some(rest) = release.strip_prefix(&self.prefix) else {
+            return false;
+        };
+        let end = rest
+            .find(|char: char| !char.is_ascii_digit())
+            .unwrap_or(rest.len());
         let (number, rest) = rest.split_at(end);
-        number.parse().is_ok_and(|number: u32| (self.first..=self.last).contains(&number))
+        number
+            .parse()
+            .is_ok_and(|number: u32| (self.first..=self.last).contains(&number))
             && rest.starts_with(&self.suffix)
     }
 }
@@ -69,7 +75,10 @@ pub enum Condition {
 impl Condition {
     /// Whether the effect is certain as soon as the nodes talk to each other.
     pub fn is_certain(self) -> bool {
-        matches!(self, Self::ProxyForManagers | Self::EncryptedOverlayOfMixedVersions)
+        matches!(
+            self,
+            Self::ProxyForManagers | Self::EncryptedOverlayOfMixedVersions
+        )
     }
 
     /// Whether so few swarms meet the condition that the regression is the probable cause of the effect in one that does.
@@ -118,7 +127,9 @@ pub static REGRESSIONS: LazyLock<Vec<Regression>> = LazyLock::new(|| {
 impl Regression {
     /// Whether an engine of this version has it.
     pub(crate) fn has_engine(&self, version: EngineVersion) -> bool {
-        self.engines.iter().any(|(first, fixed)| (*first..*fixed).contains(&version))
+        self.engines
+            .iter()
+            .any(|(first, fixed)| (*first..*fixed).contains(&version))
     }
 
     /// Whether a kernel of this release has it.
@@ -133,8 +144,10 @@ pub fn fixed_panic(
     version: Option<&EngineVersion>,
 ) -> Option<(&'static Regression, &'static str)> {
     let row = REGRESSIONS.iter().find(|row| {
-        let has_frame =
-            row.frame.as_ref().is_some_and(|part| frames.iter().any(|frame| frame.contains(part)));
+        let has_frame = row
+            .frame
+            .as_ref()
+            .is_some_and(|part| frames.iter().any(|frame| frame.contains(part)));
         has_frame && version.is_none_or(|version| row.has_engine(*version))
     })?;
     Some((row, row.fixed_in.as_deref()?))
@@ -154,21 +167,48 @@ mod tests {
             ("19.03.15".into(), "29.2.1".into())
         );
         assert!(of("18.09.1") < of("18.09.2") && of("28.5.2") < of("29.0.0"));
-        assert_eq!((EngineVersion::parse("dev"), EngineVersion::parse("")), (None, None));
+        assert_eq!(
+            (EngineVersion::parse("dev"), EngineVersion::parse("")),
+            (None, None)
+        );
     }
 
     #[test]
     fn every_row_has_valid_ranges_and_a_source() {
         for row in REGRESSIONS.iter() {
-            assert!(row.source.starts_with("https://github.com/moby/"), "{}", row.source);
-            assert_eq!(REGRESSIONS.iter().filter(|other| other.id == row.id).count(), 1, "{}", row.id);
-            assert_eq!(row.condition == Condition::Panic, row.frame.is_some(), "{}", row.id);
+            assert!(
+                row.source.starts_with("https://github.com/moby/"),
+                "{}",
+                row.source
+            );
+            assert_eq!(
+                REGRESSIONS
+                    .iter()
+                    .filter(|other| other.id == row.id)
+                    .count(),
+                1,
+                "{}",
+                row.id
+            );
+            assert_eq!(
+                row.condition == Condition::Panic,
+                row.frame.is_some(),
+                "{}",
+                row.id
+            );
             assert_ne!(row.engines.is_empty(), row.kernels.is_empty(), "{}", row.id);
             for id in &row.seen_by {
-                assert!(swarm_checks::built_in().any(|check| check.meta.id == *id), "no check {id}");
+                assert!(
+                    swarm_checks::built_in().any(|check| check.meta.id == *id),
+                    "no check {id}"
+                );
             }
             for (first, fixed) in &row.engines {
-                assert!(row.has_engine(*first) && !row.has_engine(*fixed), "{}", row.id);
+                assert!(
+                    row.has_engine(*first) && !row.has_engine(*fixed),
+                    "{}",
+                    row.id
+                );
             }
         }
     }
@@ -177,18 +217,30 @@ mod tests {
     fn a_panic_is_known_by_its_function_and_not_by_its_package() {
         let fixed = |frame: &str| {
             let frame = format!("github.com/moby/moby/v2/daemon/libnetwork.{frame}");
-            fixed_panic(&["net.(*UDPConn).Close(0x0)", &frame], Some(&EngineVersion(29, 1, 0)))
-                .map(|(_, version)| version)
+            fixed_panic(
+                &["net.(*UDPConn).Close(0x0)", &frame],
+                Some(&EngineVersion(29, 1, 0)),
+            )
+            .map(|(_, version)| version)
         };
         assert_eq!(fixed("closeIngressPortsProxy({0xc0, 0x1})"), Some("29.7.0"));
-        assert_eq!(fixed("(*Controller).getLBIndex(0xc0)"), Some("29.2.1 or 25.0.15"));
+        assert_eq!(
+            fixed("(*Controller).getLBIndex(0xc0)"),
+            Some("29.2.1 or 25.0.15")
+        );
         assert_eq!(fixed("(*Endpoint).sbLeave(0xc0)"), None);
     }
 
     #[test]
     fn a_kernel_is_known_by_its_number_and_its_variant() {
         let kernel = |release: &str| REGRESSIONS.iter().any(|row| row.has_kernel(release));
-        assert!(kernel("5.4.0-1073-azure") && kernel("5.4.0-105-generic") && kernel("5.10.103-1-amd64"));
-        assert!(!kernel("5.4.0-1072-azure") && !kernel("5.4.0-113-generic") && !kernel("6.1.0-18-amd64"));
+        assert!(
+            kernel("5.4.0-1073-azure") && kernel("5.4.0-105-generic") && kernel("5.10.103-1-amd64")
+        );
+        assert!(
+            !kernel("5.4.0-1072-azure")
+                && !kernel("5.4.0-113-generic")
+                && !kernel("6.1.0-18-amd64")
+        );
     }
 }

@@ -11,15 +11,25 @@ const NEWEST: &str = TESTED[TESTED.len() - 1];
 
 /// A note for the report if a node of the swarm has a newer engine.
 pub fn newer_engine_note(snapshot: &Snapshot) -> Option<String> {
-    let examined = snapshot.hosts.iter().filter_map(|host| host.version.peek()).map(|it| it.engine.as_str());
-    let listed = snapshot.nodes.peek().into_iter().flatten().map(|node| node.engine.as_str());
+    let examined = snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.version.peek())
+        .map(|it| it.engine.as_str());
+    let listed = snapshot
+        .nodes
+        .peek()
+        .into_iter()
+        .flatten()
+        .map(|node| node.engine.as_str());
     note(&examined.chain(listed).collect())
 }
 
 /// Whether the engine of an examined node is newer than all of them.
 pub fn is_newer_than_tested(node: &NodeName, snapshot: &Snapshot) -> bool {
     let host = snapshot.hosts.iter().find(|host| host.name == *node);
-    host.and_then(|host| host.version.peek()).is_some_and(|version| rank(&version.engine) > rank(NEWEST))
+    host.and_then(|host| host.version.peek())
+        .is_some_and(|version| rank(&version.engine) > rank(NEWEST))
 }
 
 fn note(engines: &BTreeSet<&str>) -> Option<String> {
@@ -40,19 +50,30 @@ mod tests {
 
     #[test]
     fn only_an_engine_after_the_newest_tested_one_gets_a_note() {
-        for engine in TESTED.into_iter().chain(["19.03.15", "20.10.24+dfsg1", "29.7.3", "master", ""]) {
+        for engine in
+            TESTED
+                .into_iter()
+                .chain(["19.03.15", "20.10.24+dfsg1", "29.7.3", "master", ""])
+        {
             assert_eq!(note(&[engine].into()), None, "{engine}");
         }
         for engine in ["29.8.0", "29.8.1-dev", "29.10.0", "30.0.0-rc.1"] {
             let said = note(&["29.7.2", engine].into()).unwrap();
-            assert!(said.starts_with(&format!("engine {engine} is newer")), "{said}");
+            assert!(
+                said.starts_with(&format!("engine {engine} is newer")),
+                "{said}"
+            );
         }
     }
 
     #[test]
     fn the_manual_lists_the_tested_engines() {
         let manual = include_str!("../../../../docs/install.md");
-        assert!(TESTED.iter().all(|engine| manual.contains(&format!("| {engine} |"))));
+        assert!(
+            TESTED
+                .iter()
+                .all(|engine| manual.contains(&format!("| {engine} |")))
+        );
         assert!(TESTED.is_sorted_by_key(|engine| rank(engine)));
     }
 }

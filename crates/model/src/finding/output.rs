@@ -17,7 +17,11 @@ pub struct Findings<'a> {
 impl<'a> Findings<'a> {
     /// Creates an empty result.
     pub fn new(meta: &'a Meta) -> Self {
-        Self { meta, found: Vec::new(), unknown: Vec::new() }
+        Self {
+            meta,
+            found: Vec::new(),
+            unknown: Vec::new(),
+        }
     }
 
     /// Adds a finding with its first piece of evidence, and returns it for further details.
@@ -73,7 +77,10 @@ impl<'a> Findings<'a> {
         evidence: impl IntoIterator<Item = Evidence>,
     ) -> Option<&mut Finding> {
         let mut evidence = evidence.into_iter();
-        Some(self.report(subject, summary, evidence.next()?).with_all(evidence))
+        Some(
+            self.report(subject, summary, evidence.next()?)
+                .with_all(evidence),
+        )
     }
 
     /// Records that `subject` could not be judged. Use it in loops, where `?` would give up on the rest.

@@ -46,7 +46,10 @@ subjects! {
 impl Subject {
     /// The path from a host to another node.
     pub fn link(from: &swarm_facts::Host, to: NodeName) -> Self {
-        Self::Link { from: from.name.clone(), to }
+        Self::Link {
+            from: from.name.clone(),
+            to,
+        }
     }
 
     /// A service or a plain container.
@@ -70,13 +73,16 @@ impl Subject {
     pub fn overlaps(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Cluster, _) | (_, Self::Cluster) => true,
-            (Self::Node(node), Self::Link { from, to }) | (Self::Link { from, to }, Self::Node(node)) => {
-                node == from || node == to
-            }
+            (Self::Node(node), Self::Link { from, to })
+            | (Self::Link { from, to }, Self::Node(node)) => node == from || node == to,
             // A path has no direction here: both ends report it, each from its own side.
-            (Self::Link { from, to }, Self::Link { from: other_from, to: other_to }) => {
-                (from, to) == (other_from, other_to) || (from, to) == (other_to, other_from)
-            }
+            (
+                Self::Link { from, to },
+                Self::Link {
+                    from: other_from,
+                    to: other_to,
+                },
+            ) => (from, to) == (other_from, other_to) || (from, to) == (other_to, other_from),
             _ => self == other,
         }
     }
@@ -94,17 +100,26 @@ pub struct Flow {
 impl Flow {
     /// A TCP port.
     pub fn tcp(port: u16) -> Self {
-        Self { protocol: Protocol::Tcp, port }
+        Self {
+            protocol: Protocol::Tcp,
+            port,
+        }
     }
 
     /// A UDP port.
     pub fn udp(port: u16) -> Self {
-        Self { protocol: Protocol::Udp, port }
+        Self {
+            protocol: Protocol::Udp,
+            port,
+        }
     }
 
     /// IP protocol 50.
     pub fn esp() -> Self {
-        Self { protocol: Protocol::Esp, port: 0 }
+        Self {
+            protocol: Protocol::Esp,
+            port: 0,
+        }
     }
 }
 

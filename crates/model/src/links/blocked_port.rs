@@ -18,22 +18,38 @@ pub fn report(
     finish: impl Fn(Remedy) -> Remedy,
     out: &mut Findings<'_>,
 ) {
-    let Ok(probes) = host.probes.get() else { return };
+    let Ok(probes) = host.probes.get() else {
+        return;
+    };
     let (here, port) = (&host.name, Flow::tcp(number));
     let all = blocked.len() > 1 && blocked.len() == probed;
     for (&(reach, outcome), group) in grouped(blocked, all) {
         let to = ctx.name_of_peer(reach.peer);
         let (subject, peers) = ends(host, &to, all);
-        let manager = if reach.peer.manager_port == Some(number) { "manager " } else { "" };
+        let manager = if reach.peer.manager_port == Some(number) {
+            "manager "
+        } else {
+            ""
+        };
         let summary = if all {
             format!("{port} of {peers} is unreachable from {here}")
         } else {
-            format!("{port} from {here} to {manager}{to} is {}", describe_outcome(outcome))
+            format!(
+                "{port} from {here} to {manager}{to} is {}",
+                describe_outcome(outcome)
+            )
         };
-        let evidence = group.iter().take(2).map(|(reach, _)| Evidence::value(probes, reach.describe()));
-        let Some(finding) = out.report_all(subject, summary, evidence) else { continue };
+        let evidence = group
+            .iter()
+            .take(2)
+            .map(|(reach, _)| Evidence::value(probes, reach.describe()));
+        let Some(finding) = out.report_all(subject, summary, evidence) else {
+            continue;
+        };
         // Where the rules of this node were read, `host/firewall-drops-swarm` reports those that block the port.
-        let is_kept = group.iter().any(|(_, outcome)| matches!(outcome, Outcome::NotSent { .. }));
+        let is_kept = group
+            .iter()
+            .any(|(_, outcome)| matches!(outcome, Outcome::NotSent { .. }));
         let is_here = is_kept || all && host.firewall.get().is_err();
         let remedy = match (is_here, all) {
             (true, _) => open_port(here.clone(), port, Direction::Out, host),
@@ -43,8 +59,14 @@ pub fn report(
         if all && is_here {
             finding.suspect(format!("the firewall of {here} is the first suspect"));
         }
-        let confidence =
-            if !all && reach.is_blocked(outcome) { Confidence::High } else { Confidence::Medium };
-        finding.about(port).confidence(confidence).remedy(finish(remedy));
+        let confidence = if !all && reach.is_blocked(outcome) {
+            Confidence::High
+        } else {
+            Confidence::Medium
+        };
+        finding
+            .about(port)
+            .confidence(confidence)
+            .remedy(finish(remedy));
     }
 }

@@ -5,7 +5,9 @@ use swarm_facts::{Host, NodeName};
 
 /// The paths of each finding, with the first of them: all together if the problem is on `all` paths, else each alone.
 pub fn grouped<T>(paths: &[T], all: bool) -> impl Iterator<Item = (&T, &[T])> {
-    paths.chunks(if all { usize::MAX } else { 1 }).filter_map(|group| Some((group.first()?, group)))
+    paths
+        .chunks(if all { usize::MAX } else { 1 })
+        .filter_map(|group| Some((group.first()?, group)))
 }
 
 /// The subject of such a finding, and its other end in words.

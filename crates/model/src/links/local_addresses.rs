@@ -11,7 +11,10 @@ pub fn local_holder(host: &Host, addr: IpAddr) -> Option<String> {
         return Some("loopback".to_owned());
     }
     let interfaces = host.interfaces.get().ok()?;
-    interfaces.iter().find(|interface| interface.holds(addr)).map(|interface| interface.name.clone())
+    interfaces
+        .iter()
+        .find(|interface| interface.holds(addr))
+        .map(|interface| interface.name.clone())
 }
 
 /// Whether an interface has `addr` in the network of the address that this node advertises, beside it or on `lo`: there it is the
@@ -20,8 +23,14 @@ pub fn is_beside_own(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     let own = host.info.get()?.swarm.node_addr.filter(|own| *own != addr);
     let is_own = |address: &Address| Some(address.addr) == own && address.covers(addr);
     let interfaces = host.interfaces.get()?;
-    let uplink = interfaces.iter().find(|one| one.addresses.iter().any(is_own));
-    let on_loopback = || interfaces.iter().any(|one| one.name == "lo" && one.holds(addr));
+    let uplink = interfaces
+        .iter()
+        .find(|one| one.addresses.iter().any(is_own));
+    let on_loopback = || {
+        interfaces
+            .iter()
+            .any(|one| one.name == "lo" && one.holds(addr))
+    };
     Ok(uplink.is_some_and(|one| one.holds(addr) || on_loopback()))
 }
 
@@ -32,7 +41,9 @@ pub fn is_hidden_by_bridge(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     let interfaces = host.interfaces.get()?;
     let on_its_network = |address: &Address| Some(address.addr) == own && address.covers(addr);
     let mut uplinks = interfaces.iter().filter(|one| !is_docker_bridge(one));
-    Ok(interfaces.iter().any(|one| is_docker_bridge(one) && one.holds(addr))
+    Ok(interfaces
+        .iter()
+        .any(|one| is_docker_bridge(one) && one.holds(addr))
         && uplinks.any(|one| one.addresses.iter().any(on_its_network)))
 }
 
@@ -60,7 +71,11 @@ pub fn uplink_address(interfaces: &[Interface]) -> Option<(&str, &Address)> {
 /// The address of an interface that other hosts can reach, IPv4 before IPv6.
 pub fn routable_address(interface: &Interface) -> Option<&Address> {
     let routable = |address: &&Address| is_routable(address.addr);
-    let v4 = interface.addresses.iter().filter(routable).find(|address| address.addr.is_ipv4());
+    let v4 = interface
+        .addresses
+        .iter()
+        .filter(routable)
+        .find(|address| address.addr.is_ipv4());
     v4.or_else(|| interface.addresses.iter().find(routable))
 }
 
@@ -68,7 +83,9 @@ pub fn routable_address(interface: &Interface) -> Option<&Address> {
 /// with `--advertise-addr` saves no local address.
 pub fn private_side_of(advertised: IpAddr, interfaces: &[Interface]) -> Option<IpAddr> {
     let (_, uplink) = uplink_address(interfaces)?;
-    let held = interfaces.iter().any(|interface| interface.holds(advertised));
+    let held = interfaces
+        .iter()
+        .any(|interface| interface.holds(advertised));
     (!held && is_private(uplink.addr) && is_routable(advertised) && !is_private(advertised))
         .then_some(uplink.addr)
 }
@@ -76,7 +93,9 @@ pub fn private_side_of(advertised: IpAddr, interfaces: &[Interface]) -> Option<I
 /// Whether the address is for use inside a site (RFC 1918, RFC 4193) or behind the NAT of a provider (RFC 6598).
 pub fn is_private(addr: IpAddr) -> bool {
     match addr {
-        IpAddr::V4(addr) => addr.is_private() || (addr.octets()[0] == 100 && addr.octets()[1] & 0xc0 == 64),
+        IpAddr::V4(addr) => {
+            addr.is_private() || (addr.octets()[0] == 100 && addr.octets()[1] & 0xc0 == 64)
+        }
         IpAddr::V6(addr) => addr.segments()[0] & 0xfe00 == 0xfc00,
     }
 }
@@ -88,7 +107,9 @@ pub const OUTSIDE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(198, 51, 100, 1))
 pub fn is_public(addr: IpAddr) -> bool {
     match addr {
         IpAddr::V4(v4) => is_routable(addr) && !is_private(addr) && !v4.is_documentation(),
-        IpAddr::V6(addr) => addr.segments()[0] & 0xe000 == 0x2000 && addr.segments()[..2] != [0x2001, 0x0db8],
+        IpAddr::V6(addr) => {
+            addr.segments()[0] & 0xe000 == 0x2000 && addr.segments()[..2] != [0x2001, 0x0db8]
+        }
     }
 }
 
@@ -112,7 +133,9 @@ fn uplinks(interfaces: &[Interface]) -> impl Iterator<Item = &Interface> {
 /// Whether an interface leads out of the host, and is not made by the engine.
 fn leads_out(interface: &Interface) -> bool {
     interface.name != "lo"
-        && !["docker", "veth", "br-"].iter().any(|prefix| interface.name.starts_with(prefix))
+        && !["docker", "veth", "br-"]
+            .iter()
+            .any(|prefix| interface.name.starts_with(prefix))
         && !matches!(interface.kind.as_str(), "bridge" | "vxlan" | "dummy")
 }
 
@@ -122,24 +145,45 @@ mod tests {
     use swarm_facts::host::{Address, Interface};
 
     fn interface(name: &str, kind: &str, addresses: &[&str]) -> Interface {
-        let addresses = addresses.iter().map(|text| text.parse::<Address>().unwrap()).collect();
-        Interface { name: name.into(), kind: kind.into(), up: true, addresses, ..Interface::default() }
+        let addresses = addresses
+            .iter()
+            .map(|text| text.parse::<Address>().unwrap())
+            .collect();
+        Interface {
+            name: name.into(),
+            kind: kind.into(),
+            up: true,
+            addresses,
+            ..Interface::default()
+        }
     }
 
     #[test]
     fn a_link_local_address_is_never_the_address_for_other_nodes() {
-        let lost =
-            [interface("eth0", "", &["fe80::1/64"]), interface("docker0", "bridge", &["172.17.0.1/16"])];
+        let lost = [
+            interface("eth0", "", &["fe80::1/64"]),
+            interface("docker0", "bridge", &["172.17.0.1/16"]),
+        ];
         assert!(uplink_address(&lost).is_none());
         assert_eq!(uplink_without_address(&lost).unwrap().name, "eth0");
-        let both = [interface("eth0", "", &["fe80::1/64", "2001:db8::2/64", "192.0.2.2/24"])];
-        assert_eq!(uplink_address(&both).unwrap().1.addr.to_string(), "192.0.2.2");
+        let both = [interface(
+            "eth0",
+            "",
+            &["fe80::1/64", "2001:db8::2/64", "192.0.2.2/24"],
+        )];
+        assert_eq!(
+            uplink_address(&both).unwrap().1.addr.to_string(),
+            "192.0.2.2"
+        );
         assert!(uplink_without_address(&both).is_none());
     }
 
     #[test]
     fn of_two_interfaces_without_an_address_neither_is_named() {
-        let two = [interface("eth0", "", &["169.254.7.7/16"]), interface("eth1", "", &[])];
+        let two = [
+            interface("eth0", "", &["169.254.7.7/16"]),
+            interface("eth1", "", &[]),
+        ];
         assert!(uplink_address(&two).is_none() && uplink_without_address(&two).is_none());
     }
 }

@@ -24,7 +24,11 @@ pub fn open_port(node: NodeName, port: Flow, direction: Direction, seen: &Host) 
     let open = || {
         // Without gossip no overlay is probed, and a firewall that lacks this port usually lacks the other two.
         let is_gossip = port == Flow::tcp(GOSSIP_PORT);
-        let ports = if is_gossip { node_ports(seen.data_path_port()).to_vec() } else { vec![port] };
+        let ports = if is_gossip {
+            node_ports(seen.data_path_port()).to_vec()
+        } else {
+            vec![port]
+        };
         step!("shared/open-in-firewall-and-cloud", &node)
             .running(ports.into_iter().flat_map(|port| allow(port, seen)))
     };
@@ -33,10 +37,16 @@ pub fn open_port(node: NodeName, port: Flow, direction: Direction, seen: &Host) 
         Direction::In => vec![open()],
         // A host that is yet to join has no list of nodes to go by.
         Direction::InOnPeer if seen.own_id().is_none() => {
-            vec![run_on_peer(node.clone()), step!("shared/open-in-firewall-and-cloud", &node).instead()]
+            vec![
+                run_on_peer(node.clone()),
+                step!("shared/open-in-firewall-and-cloud", &node).instead(),
+            ]
         }
         Direction::InOnPeer => {
-            vec![run_on_peer(node.clone()), step!("shared/fix-peer-over-ssh", seen, peer = node, port)]
+            vec![
+                run_on_peer(node.clone()),
+                step!("shared/fix-peer-over-ssh", seen, peer = node, port),
+            ]
         }
     };
     remedy!("shared/open-firewall", Target::AnyManager, port, node).then(steps)
@@ -44,7 +54,11 @@ pub fn open_port(node: NodeName, port: Flow, direction: Direction, seen: &Host) 
 
 /// The ports on which the nodes of a swarm reach each other, besides that of the managers.
 pub(crate) fn node_ports(data_path: u16) -> [Flow; 3] {
-    [Flow::tcp(GOSSIP_PORT), Flow::udp(GOSSIP_PORT), Flow::udp(data_path)]
+    [
+        Flow::tcp(GOSSIP_PORT),
+        Flow::udp(GOSSIP_PORT),
+        Flow::udp(data_path),
+    ]
 }
 
 /// A program that manages the firewall of a host, and closes every port that it was not told to open.
@@ -55,8 +69,17 @@ pub(crate) enum Frontend {
 
 impl Frontend {
     pub(crate) fn find(host: &Host) -> Option<Self> {
-        let tables = || host.firewall.get().into_iter().flat_map(|rules| &rules.value.tables);
-        let has_chain = |start: &str| tables().flat_map(|it| &it.chains).any(|it| it.name.starts_with(start));
+        let tables = || {
+            host.firewall
+                .get()
+                .into_iter()
+                .flat_map(|rules| &rules.value.tables)
+        };
+        let has_chain = |start: &str| {
+            tables()
+                .flat_map(|it| &it.chains)
+                .any(|it| it.name.starts_with(start))
+        };
         if tables().any(|table| table.name.starts_with("firewalld")) || has_chain("IN_public") {
             return Some(Self::Firewalld);
         }
@@ -71,12 +94,21 @@ pub fn allow(port: Flow, like: &Host) -> Vec<String> {
         // Without a reload, which deletes Docker's rules on engines before 25.0.13.
         Some(Frontend::Firewalld) => {
             let rule = sender.rich_rule(port, false);
-            ["", " --permanent"].map(|when| format!("firewall-cmd{when} --add-rich-rule='{rule}'")).to_vec()
+            ["", " --permanent"]
+                .map(|when| format!("firewall-cmd{when} --add-rich-rule='{rule}'"))
+                .to_vec()
         }
         Some(Frontend::Ufw) => vec![format!("ufw allow {}", sender.ufw_match(port))],
         None => {
-            let program = if sender.is_ipv6() { "ip6tables" } else { "iptables" };
-            vec![format!("{program} -I INPUT -s {sender} {}", iptables_accept(port))]
+            let program = if sender.is_ipv6() {
+                "ip6tables"
+            } else {
+                "iptables"
+            };
+            vec![format!(
+                "{program} -I INPUT -s {sender} {}",
+                iptables_accept(port)
+            )]
         }
     };
     let senders = Sender::known_to(like);
@@ -88,7 +120,12 @@ pub fn allow(port: Flow, like: &Host) -> Vec<String> {
 
 /// Opens a port where packets leave this node and none returns from any other: on the other nodes, or between them.
 pub fn open_on_the_way(here: &NodeName, port: impl ToString) -> Remedy {
-    remedy!("shared/open-port-everywhere", Target::EachOtherNode, port, here)
+    remedy!(
+        "shared/open-port-everywhere",
+        Target::EachOtherNode,
+        port,
+        here
+    )
 }
 
 /// The first step where another node is the suspect: a run on that node sees its firewall rules.

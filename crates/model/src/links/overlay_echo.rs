@@ -37,26 +37,47 @@ pub struct OverlayEcho<'a> {
 pub fn by_node(overlays: &[Overlay]) -> Vec<NodeEchoes<'_>> {
     let mut nodes: BTreeMap<IpAddr, Vec<OverlayEcho<'_>>> = BTreeMap::new();
     for overlay in overlays {
-        let Ok(plane) = &overlay.data_plane else { continue };
+        let Ok(plane) = &overlay.data_plane else {
+            continue;
+        };
         for peer in &plane.peers {
-            nodes.entry(peer.node).or_default().push(OverlayEcho { overlay, plane, peer });
+            nodes.entry(peer.node).or_default().push(OverlayEcho {
+                overlay,
+                plane,
+                peer,
+            });
         }
     }
-    nodes.into_iter().map(|(node, echoes)| NodeEchoes { node, echoes }).collect()
+    nodes
+        .into_iter()
+        .map(|(node, echoes)| NodeEchoes { node, echoes })
+        .collect()
 }
 
 /// The overlays of a host. Those that could not be read, and nodes that were not probed, leave it inconclusive.
-pub fn probed_overlays<'a>(host: &'a Host, out: &mut Findings<'_>) -> Result<&'a Sourced<Vec<Overlay>>, Gap> {
+pub fn probed_overlays<'a>(
+    host: &'a Host,
+    out: &mut Findings<'_>,
+) -> Result<&'a Sourced<Vec<Overlay>>, Gap> {
     let overlays = host.overlays.get()?;
     for overlay in overlays.iter() {
         let why = match &overlay.data_plane {
             Err(why) => why.clone(),
             Ok(DataPlane { not_probed: 0, .. }) => continue,
             Ok(DataPlane { not_probed, .. }) => GapReason::NotAsked {
-                reason: format!("{not_probed} more nodes on {} were not probed", overlay.name),
+                reason: format!(
+                    "{not_probed} more nodes on {} were not probed",
+                    overlay.name
+                ),
             },
         };
-        out.inconclusive(host, Gap { source: overlays.source.clone(), why });
+        out.inconclusive(
+            host,
+            Gap {
+                source: overlays.source.clone(),
+                why,
+            },
+        );
     }
     Ok(overlays)
 }
@@ -64,7 +85,9 @@ pub fn probed_overlays<'a>(host: &'a Host, out: &mut Findings<'_>) -> Result<&'a
 impl<'a> NodeEchoes<'a> {
     /// The echoes over encrypted overlays, or over the others.
     pub fn over(&self, encrypted: bool) -> impl Iterator<Item = &OverlayEcho<'a>> {
-        self.echoes.iter().filter(move |echo| echo.overlay.encrypted == encrypted)
+        self.echoes
+            .iter()
+            .filter(move |echo| echo.overlay.encrypted == encrypted)
     }
 
     /// Whether the node answered over any encrypted overlay, or over any other.
@@ -79,7 +102,10 @@ impl<'a> NodeEchoes<'a> {
 
     /// Whether the node answered on the underlay. It is only probed there if it is silent on an overlay.
     pub fn answers_on_underlay(&self) -> bool {
-        self.echoes.iter().filter_map(|echo| echo.peer.underlay.as_ref()).any(Echo::answered)
+        self.echoes
+            .iter()
+            .filter_map(|echo| echo.peer.underlay.as_ref())
+            .any(Echo::answered)
     }
 
     /// How far the echoes got; `None` if no packets were captured.
@@ -98,7 +124,10 @@ impl OverlayEcho<'_> {
     /// Whether echoes get no answer: all of them, the large ones, or a part.
     pub fn is_lossy(&self, thresholds: Thresholds) -> bool {
         let lost = |echo: &Echo| matches!(echo, Echo::Lost);
-        let burst = self.peer.burst.is_some_and(|burst| thresholds.is_lossy(burst));
+        let burst = self
+            .peer
+            .burst
+            .is_some_and(|burst| thresholds.is_lossy(burst));
         lost(&self.peer.small) || lost(&self.peer.full) || burst
     }
 
@@ -109,10 +138,18 @@ impl OverlayEcho<'_> {
 
     /// The echoes with their results, on one line.
     pub fn describe(&self) -> String {
-        let Self { overlay, plane, peer } = self;
+        let Self {
+            overlay,
+            plane,
+            peer,
+        } = self;
         // These two are sent a second time if the first is lost.
         let [small, full] = [&peer.small, &peer.full].map(|echo| describe_echo(echo, "lost twice"));
-        let captured = |Capture { sent, received, answers }| {
+        let captured = |Capture {
+                            sent,
+                            received,
+                            answers,
+                        }| {
             if overlay.encrypted {
                 format!("{sent} ESP packets sent, {received} received")
             } else {
@@ -121,21 +158,41 @@ impl OverlayEcho<'_> {
         };
         let (name, port, node) = (&overlay.name, self.port(), peer.node);
         let parts = [
-            Some(format!("small echo {small}, echo of {} bytes {full}", plane.mtu)),
-            peer.tcp.as_ref().map(|tcp| format!("TCP {}", describe_tcp(tcp))),
+            Some(format!(
+                "small echo {small}, echo of {} bytes {full}",
+                plane.mtu
+            )),
+            peer.tcp
+                .as_ref()
+                .map(|tcp| format!("TCP {}", describe_tcp(tcp))),
             peer.burst.map(|burst| format!("burst: {burst}")),
-            peer.underlay.as_ref().map(|it| format!("underlay echo to {node} {}", describe_echo(it, "lost"))),
-            peer.capture.map(|capture| format!("captured: {}", captured(capture))),
-            peer.packets.map(|packets| format!("{packets} packets sent")),
+            peer.underlay
+                .as_ref()
+                .map(|it| format!("underlay echo to {node} {}", describe_echo(it, "lost"))),
+            peer.capture
+                .map(|capture| format!("captured: {}", captured(capture))),
+            peer.packets
+                .map(|packets| format!("{packets} packets sent")),
         ];
         let parts = Vec::from_iter(parts.into_iter().flatten()).join("; ");
-        format!("{name} (VNI {}, {port}) to {} on {node}: {parts}", plane.vni, peer.endpoint)
+        format!(
+            "{name} (VNI {}, {port}) to {} on {node}: {parts}",
+            plane.vni, peer.endpoint
+        )
     }
 
     /// The echoes of sizes between small and full; `None` if none was sent.
     pub fn describe_sizes(&self) -> Option<String> {
         let one = |sized: &SizedEcho| {
-            format!("{} {}", sized.size, if sized.echo.answered() { "answered" } else { "lost" })
+            format!(
+                "{} {}",
+                sized.size,
+                if sized.echo.answered() {
+                    "answered"
+                } else {
+                    "lost"
+                }
+            )
         };
         let all: Vec<_> = self.peer.sizes.iter().map(one).collect();
         (!all.is_empty()).then(|| format!("sizes between: {}", all.join(", ")))
@@ -195,24 +252,39 @@ impl<'a> Joins<'a> {
         join_grace: SignedDuration,
         rejoin_grace: SignedDuration,
     ) -> Self {
-        let mut joins = Self { log, by_addr: BTreeMap::new(), refuted: None };
+        let mut joins = Self {
+            log,
+            by_addr: BTreeMap::new(),
+            refuted: None,
+        };
         let (mut left, mut unreached) = (BTreeSet::new(), Vec::new());
         for Line { at, message, .. } in &log.lines {
-            let Some(ago) = at.map(|at| now.as_second() - at.as_second()) else { continue };
+            let Some(ago) = at.map(|at| now.as_second() - at.as_second()) else {
+                continue;
+            };
             if member_without_udp(message).is_some()
                 || super::gossip::gossip_members::suspect(message).is_some()
             {
                 unreached.push(ago);
             }
             let cut_off = || {
-                unreached.iter().filter(|then| **then - ago <= CUT_OFF_WINDOW.as_secs()).count()
+                unreached
+                    .iter()
+                    .filter(|then| **then - ago <= CUT_OFF_WINDOW.as_secs())
+                    .count()
                     >= MIN_FAILED_PROBES
             };
             if ago <= rejoin_grace.as_secs() && shows(Kind::Refutation, message) && cut_off() {
                 joins.refuted = Some(ago);
             }
-            let Some(Event { addr, joined, .. }) = gossip_members::event(message) else { continue };
-            let grace = if left.contains(&addr) { rejoin_grace } else { join_grace };
+            let Some(Event { addr, joined, .. }) = gossip_members::event(message) else {
+                continue;
+            };
+            let grace = if left.contains(&addr) {
+                rejoin_grace
+            } else {
+                join_grace
+            };
             if !joined {
                 left.insert(addr);
             } else if ago <= grace.as_secs() {
@@ -226,8 +298,13 @@ impl<'a> Joins<'a> {
     /// leaves the question open, so that `--wait` runs again.
     pub fn too_early(&self, node: Option<IpAddr>) -> Option<Gap> {
         let joined = node.map_or(self.by_addr.values().min(), |node| self.by_addr.get(&node));
-        let what = format!("the node joined gossip {} s ago", joined.copied().or(self.refuted)?);
-        Some(self.log.starting(format!("{what} and its overlay entries may still be on the way; run again")))
+        let what = format!(
+            "the node joined gossip {} s ago",
+            joined.copied().or(self.refuted)?
+        );
+        Some(self.log.starting(format!(
+            "{what} and its overlay entries may still be on the way; run again"
+        )))
     }
 }
 
@@ -250,22 +327,36 @@ pub fn data_path_addr(host: &Host) -> Result<Option<IpAddr>, Gap> {
 pub fn accepted_source(host: &Host) -> Result<Option<(IpAddr, Evidence)>, Gap> {
     if let Some(addr) = data_path_addr(host)? {
         let state = host.swarm_state.get()?;
-        return Ok(Some((addr, Evidence::value(state, format!("DataPathAddr: {addr}")))));
+        return Ok(Some((
+            addr,
+            Evidence::value(state, format!("DataPathAddr: {addr}")),
+        )));
     }
     let info = host.info.get()?;
-    Ok(info.swarm.node_addr.map(|addr| (addr, Evidence::value(info, format!("Swarm.NodeAddr: {addr}")))))
+    Ok(info.swarm.node_addr.map(|addr| {
+        (
+            addr,
+            Evidence::value(info, format!("Swarm.NodeAddr: {addr}")),
+        )
+    }))
 }
 
 /// The interface by which VXLAN packets leave this node.
 pub fn underlay(host: &Host) -> Result<Option<&swarm_facts::host::Interface>, Gap> {
     let interfaces = host.interfaces.get()?;
-    let Some((own, _)) = accepted_source(host)? else { return Ok(None) };
-    Ok(interfaces.value.iter().find(|interface| interface.holds(own)))
+    let Some((own, _)) = accepted_source(host)? else {
+        return Ok(None);
+    };
+    Ok(interfaces
+        .value
+        .iter()
+        .find(|interface| interface.holds(own)))
 }
 
 /// Whether an address is on the network by which VXLAN packets leave this node.
 pub fn is_on_underlay(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
-    Ok(underlay(host)?.is_some_and(|interface| interface.addresses.iter().any(|own| own.covers(addr))))
+    Ok(underlay(host)?
+        .is_some_and(|interface| interface.addresses.iter().any(|own| own.covers(addr))))
 }
 
 /// The nodes, of those with a `known` advertised address, that gossip lists on an overlay and for which it has no forwarding entry.
@@ -276,7 +367,12 @@ pub fn without_entry(
     known: impl Fn(IpAddr) -> bool,
 ) -> Vec<IpAddr> {
     let network = networks.iter().find(|network| network.id == overlay.id);
-    let listed =
-        network.and_then(|network| network.peers.as_ref()).into_iter().flatten().map(|peer| peer.addr);
-    listed.filter(|addr| known(*addr) && plane.peers.iter().all(|peer| peer.node != *addr)).collect()
+    let listed = network
+        .and_then(|network| network.peers.as_ref())
+        .into_iter()
+        .flatten()
+        .map(|peer| peer.addr);
+    listed
+        .filter(|addr| known(*addr) && plane.peers.iter().all(|peer| peer.node != *addr))
+        .collect()
 }

@@ -33,23 +33,39 @@ impl fmt::Display for Sender {
 impl Sender {
     /// The private subnet in which one of these interfaces reaches the node, else the node alone.
     pub fn of(node: IpAddr, interfaces: &[Interface]) -> Self {
-        let uplinks = interfaces.iter().filter(|interface| !is_docker_bridge(interface));
-        let subnets = uplinks.flat_map(|interface| &interface.addresses).filter(|own| own.covers(node));
+        let uplinks = interfaces
+            .iter()
+            .filter(|interface| !is_docker_bridge(interface));
+        let subnets = uplinks
+            .flat_map(|interface| &interface.addresses)
+            .filter(|own| own.covers(node));
         // The widest private ranges are 10.0.0.0/8 and fd00::/8.
         let prefixes = 8..if node.is_ipv4() { 32 } else { 128 };
-        let is_private =
-            |own: &&Address| prefixes.contains(&own.prefix) && !is_public(node) && !is_public(own.network());
+        let is_private = |own: &&Address| {
+            prefixes.contains(&own.prefix) && !is_public(node) && !is_public(own.network())
+        };
         let narrowest = subnets.filter(is_private).max_by_key(|own| own.prefix);
-        narrowest.map_or(Self::Node(node), |own| Self::Subnet(own.network(), own.prefix))
+        narrowest.map_or(Self::Node(node), |own| {
+            Self::Subnet(own.network(), own.prefix)
+        })
     }
 
     /// A host and the nodes that it knows. Only a remedy depends on these facts, so they are no needs of a check.
     pub fn known_to(host: &Host) -> BTreeSet<Self> {
         let interfaces = host.interfaces.peek().map_or(&[][..], Vec::as_slice);
-        let mut nodes: Vec<IpAddr> =
-            host.probes.peek().into_iter().flatten().map(|probe| probe.peer.addr).collect();
-        let planes =
-            host.overlays.peek().into_iter().flatten().filter_map(|overlay| overlay.data_plane.as_ref().ok());
+        let mut nodes: Vec<IpAddr> = host
+            .probes
+            .peek()
+            .into_iter()
+            .flatten()
+            .map(|probe| probe.peer.addr)
+            .collect();
+        let planes = host
+            .overlays
+            .peek()
+            .into_iter()
+            .flatten()
+            .filter_map(|overlay| overlay.data_plane.as_ref().ok());
         nodes.extend(planes.flat_map(|plane| &plane.peers).map(|peer| peer.node));
         if let Some(Resolution::Resolved(manager)) = host.join.peek().map(|join| &join.found) {
             nodes.push(manager.addr.ip());
@@ -57,9 +73,18 @@ impl Sender {
         let sender = |node: IpAddr| is_routable(node).then(|| Self::of(node, interfaces));
         let mut senders: BTreeSet<Self> = nodes.into_iter().filter_map(sender).collect();
         let has_subnet = |senders: &BTreeSet<Self>| senders.iter().any(Self::is_subnet);
-        let uplink =
-            if has_subnet(&senders) { None } else { uplink_address(interfaces).map(|(_, own)| own.addr) };
-        senders.extend(host.info.peek().and_then(|info| info.swarm.node_addr).or(uplink).and_then(sender));
+        let uplink = if has_subnet(&senders) {
+            None
+        } else {
+            uplink_address(interfaces).map(|(_, own)| own.addr)
+        };
+        senders.extend(
+            host.info
+                .peek()
+                .and_then(|info| info.swarm.node_addr)
+                .or(uplink)
+                .and_then(sender),
+        );
         // A single address is only one end of a connection.
         if senders.len() < 2 && !has_subnet(&senders) {
             return BTreeSet::from([Self::Unknown]);
@@ -74,7 +99,10 @@ impl Sender {
 
     /// Whether a rule for it belongs to IPv6.
     pub fn is_ipv6(self) -> bool {
-        matches!(self, Self::Subnet(IpAddr::V6(_), _) | Self::Node(IpAddr::V6(_)))
+        matches!(
+            self,
+            Self::Subnet(IpAddr::V6(_), _) | Self::Node(IpAddr::V6(_))
+        )
     }
 
     /// The rich rule of firewalld that accepts its packets; with `first`, before all rules that deny.

@@ -15,12 +15,19 @@ pub struct Path<'a> {
 
 /// The paths to all nodes that were probed.
 pub fn paths<'a>(host: &'a Host) -> Result<Vec<Path<'a>>, Gap> {
-    let nodes = host.overlays.get().map(|overlays| by_node(overlays)).unwrap_or_default();
+    let nodes = host
+        .overlays
+        .get()
+        .map(|overlays| by_node(overlays))
+        .unwrap_or_default();
     let path = |reach: Reach<'a>| {
         let node = reach.peer.addr;
         let at = nodes.binary_search_by_key(&node, |it| it.node);
         let echoes = at.map(|at| nodes[at].echoes.clone()).unwrap_or_default();
-        Path { reach, echoes: NodeEchoes { node, echoes } }
+        Path {
+            reach,
+            echoes: NodeEchoes { node, echoes },
+        }
     };
     Ok(by_peer(host.probes.get()?).into_iter().map(path).collect())
 }
@@ -28,8 +35,12 @@ pub fn paths<'a>(host: &'a Host) -> Result<Vec<Path<'a>>, Gap> {
 impl Path<'_> {
     /// The burst over the first overlay that has one, with the name of that overlay, and the one on the underlay.
     pub fn bursts(&self) -> impl Iterator<Item = (Option<&str>, Burst)> {
-        let over =
-            self.echoes.echoes.iter().find_map(|echo| Some((Some(&*echo.overlay.name), echo.peer.burst?)));
-        over.into_iter().chain(self.reach.burst().map(|burst| (None, burst)))
+        let over = self
+            .echoes
+            .echoes
+            .iter()
+            .find_map(|echo| Some((Some(&*echo.overlay.name), echo.peer.burst?)));
+        over.into_iter()
+            .chain(self.reach.burst().map(|burst| (None, burst)))
     }
 }

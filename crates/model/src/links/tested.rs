@@ -71,7 +71,9 @@ impl Layer {
     /// All of them, from the lowest up.
     pub const ALL: [Self; 9] = {
         use Layer::*;
-        [Icmp, Manager, GossipTcp, GossipUdp, Vxlan, Loss, Mtu, Esp, Clock]
+        [
+            Icmp, Manager, GossipTcp, GossipUdp, Vxlan, Loss, Mtu, Esp, Clock,
+        ]
     };
 }
 

@@ -74,33 +74,55 @@ impl Identity {
 
     /// Its old and its present address, if they differ.
     pub fn moved(&self) -> Option<(IpAddr, IpAddr)> {
-        self.joined.zip(self.present).filter(|(joined, present)| joined != present)
+        self.joined
+            .zip(self.present)
+            .filter(|(joined, present)| joined != present)
     }
 }
 
 /// The interface that has the address with which the host joined, or else its first uplink.
 fn uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
     let interfaces = host.interfaces.peek()?;
-    for interface in interfaces.iter().filter(|interface| !is_docker_bridge(interface)) {
-        if let Some(address) = interface.addresses.iter().find(|own| Some(own.addr) == joined) {
-            return Some(Uplink { device: interface.name.clone(), address: *address });
+    for interface in interfaces
+        .iter()
+        .filter(|interface| !is_docker_bridge(interface))
+    {
+        if let Some(address) = interface
+            .addresses
+            .iter()
+            .find(|own| Some(own.addr) == joined)
+        {
+            return Some(Uplink {
+                device: interface.name.clone(),
+                address: *address,
+            });
         }
     }
-    uplink_address(interfaces)
-        .map(|(device, address)| Uplink { device: device.to_owned(), address: *address })
+    uplink_address(interfaces).map(|(device, address)| Uplink {
+        device: device.to_owned(),
+        address: *address,
+    })
 }
 
 /// The nodes that a snapshot names: those in its node list, or else the managers that its first host remembers.
 pub fn known_to(snapshot: &Snapshot) -> Vec<Identity> {
-    let Some(host) = snapshot.hosts.first() else { return Vec::new() };
+    let Some(host) = snapshot.hosts.first() else {
+        return Vec::new();
+    };
     let probes = host.probes.peek().into_iter().flatten();
     // A manager shows its certificate at whatever address it has now.
-    let certified: Vec<_> =
-        probes.filter_map(|probe| Some((probe.answered_by.as_ref()?, probe.peer.addr))).collect();
+    let certified: Vec<_> = probes
+        .filter_map(|probe| Some((probe.answered_by.as_ref()?, probe.peer.addr)))
+        .collect();
     let mut known = Vec::new();
     let mut add = |name: Option<NodeName>, id: &NodeId, joined: Option<IpAddr>, is_manager| {
-        let present = certified.iter().find(|(shown, _)| *shown == id).map(|(_, addr)| *addr);
-        let Some(name) = name.or_else(|| Some(NodeName(present.or(joined)?.to_string()))) else { return };
+        let present = certified
+            .iter()
+            .find(|(shown, _)| *shown == id)
+            .map(|(_, addr)| *addr);
+        let Some(name) = name.or_else(|| Some(NodeName(present.or(joined)?.to_string()))) else {
+            return;
+        };
         let membership = Membership::Unconfirmed;
         known.push(Identity {
             name,
@@ -114,15 +136,33 @@ pub fn known_to(snapshot: &Snapshot) -> Vec<Identity> {
     };
     if let Some(nodes) = snapshot.nodes.peek() {
         for node in nodes {
-            let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
-            add(Some(node.name.clone()), &node.id, raft_addr.or(node.addr), node.manager.is_some());
+            let raft_addr = node
+                .manager
+                .as_ref()
+                .and_then(|manager| manager.addr)
+                .map(|addr| addr.ip());
+            add(
+                Some(node.name.clone()),
+                &node.id,
+                raft_addr.or(node.addr),
+                node.manager.is_some(),
+            );
         }
     } else {
-        let reported = host.info.peek().into_iter().flat_map(|info| &info.swarm.managers);
+        let reported = host
+            .info
+            .peek()
+            .into_iter()
+            .flat_map(|info| &info.swarm.managers);
         for manager in reported.chain(host.remembered_managers.peek().into_iter().flatten()) {
             let addr = manager.addr.ip();
-            let line = host.hosts_file.peek().and_then(|file| file.0.iter().find(|line| line.addr == addr));
-            let name = line.and_then(|line| line.names.first()).map(|name| NodeName(name.to_string()));
+            let line = host
+                .hosts_file
+                .peek()
+                .and_then(|file| file.0.iter().find(|line| line.addr == addr));
+            let name = line
+                .and_then(|line| line.names.first())
+                .map(|name| NodeName(name.to_string()));
             add(name, &manager.node_id, Some(addr), true);
         }
     }
@@ -141,12 +181,17 @@ impl Roster {
         known.sort_by_key(|node| node.present.is_none());
         known.retain(|node| ids.insert(node.id.clone()));
         let mut nodes = [examined, known].concat();
-        nodes.sort_by(|one, other| (!one.is_manager, &one.name).cmp(&(!other.is_manager, &other.name)));
+        nodes.sort_by(|one, other| {
+            (!one.is_manager, &one.name).cmp(&(!other.is_manager, &other.name))
+        });
         Self(nodes)
     }
 
     pub fn of_snapshot(snapshot: &Snapshot) -> Self {
-        Self::new(snapshot.hosts.iter().map(Identity::of_host).collect(), known_to(snapshot))
+        Self::new(
+            snapshot.hosts.iter().map(Identity::of_host).collect(),
+            known_to(snapshot),
+        )
     }
 
     pub fn nodes(&self) -> &[Identity] {
@@ -155,13 +200,22 @@ impl Roster {
 
     /// The nodes that have the address of a manager or of a moved node, or whose own address such a node has.
     pub fn swapped(&self) -> Vec<&Identity> {
-        let moved: Vec<&Identity> = self.0.iter().filter(|node| node.moved().is_some()).collect();
-        let took = |taker: &Identity, owner: &Identity| taker.id != owner.id && taker.present == owner.joined;
+        let moved: Vec<&Identity> = self
+            .0
+            .iter()
+            .filter(|node| node.moved().is_some())
+            .collect();
+        let took = |taker: &Identity, owner: &Identity| {
+            taker.id != owner.id && taker.present == owner.joined
+        };
         let is_involved = |node: &&Identity| {
             // A manager that is found at its own address has lost nothing.
             let displaced =
                 |other: &Identity| other.is_manager && other.present.is_none() && took(node, other);
-            moved.iter().any(|other| took(node, other) || took(other, node)) || self.0.iter().any(displaced)
+            moved
+                .iter()
+                .any(|other| took(node, other) || took(other, node))
+                || self.0.iter().any(displaced)
         };
         moved.iter().copied().filter(is_involved).collect()
     }
@@ -169,16 +223,27 @@ impl Roster {
     /// The host at this address, if it was examined and is in no swarm.
     pub fn outsider_at(&self, addr: IpAddr) -> Option<&Identity> {
         // The node that joined with this address may live on at another one.
-        if self.0.iter().any(|node| node.joined == Some(addr) && node.present.is_some()) {
+        if self
+            .0
+            .iter()
+            .any(|node| node.joined == Some(addr) && node.present.is_some())
+        {
             return None;
         }
-        self.0.iter().find(|node| node.membership == Membership::Outside && node.present == Some(addr))
+        self.0
+            .iter()
+            .find(|node| node.membership == Membership::Outside && node.present == Some(addr))
     }
 
     /// Of several examined hosts with this ID, one that lacks the address of the node while another has it.
     pub fn clone_of(&self, id: &str) -> Option<&Identity> {
-        let mut twins = self.0.iter().filter(|node| node.id.as_ref().is_some_and(|own| own.as_str() == id));
-        twins.clone().find(|node| node.present.is_some() && node.present == node.joined)?;
+        let mut twins = self
+            .0
+            .iter()
+            .filter(|node| node.id.as_ref().is_some_and(|own| own.as_str() == id));
+        twins
+            .clone()
+            .find(|node| node.present.is_some() && node.present == node.joined)?;
         twins.find(|node| node.moved().is_some())
     }
 
@@ -187,15 +252,24 @@ impl Roster {
         /// Swarm does not record the prefix length, so these are tried, the most common first.
         const PREFIXES: [u8; 5] = [24, 23, 22, 20, 16];
         let joined: Vec<IpAddr> = self.0.iter().filter_map(|node| node.joined).collect();
-        let [addr @ IpAddr::V4(_), _, ..] = joined[..] else { return None };
+        let [addr @ IpAddr::V4(_), _, ..] = joined[..] else {
+            return None;
+        };
         let mut networks = PREFIXES.into_iter().map(|prefix| Address { addr, prefix });
         let network = networks.find(|network| joined.iter().all(|addr| network.covers(*addr)))?;
-        let uplinks: Vec<&Uplink> = self.0.iter().filter_map(|node| node.uplink.as_ref()).collect();
+        let uplinks: Vec<&Uplink> = self
+            .0
+            .iter()
+            .filter_map(|node| node.uplink.as_ref())
+            .collect();
         // The old addresses can work again only among hosts that still share a link.
         let link = uplinks.first()?.address;
         let have_moved_together =
             !link.overlaps(&network) && uplinks.iter().all(|own| link.covers(own.address.addr));
-        have_moved_together.then_some(Address { addr: network.network(), ..network })
+        have_moved_together.then_some(Address {
+            addr: network.network(),
+            ..network
+        })
     }
 }
 
@@ -204,13 +278,19 @@ mod tests {
     use super::*;
 
     fn manager(name: &str, id: &str, joined: &str, present: &str) -> Identity {
-        let address = Address { addr: present.parse().unwrap(), prefix: 24 };
+        let address = Address {
+            addr: present.parse().unwrap(),
+            prefix: 24,
+        };
         Identity {
             name: name.into(),
             id: Some(id.into()),
             joined: joined.parse().ok(),
             present: Some(address.addr),
-            uplink: Some(Uplink { device: "eth0".into(), address }),
+            uplink: Some(Uplink {
+                device: "eth0".into(),
+                address,
+            }),
             is_manager: true,
             membership: Membership::Member,
         }
@@ -218,8 +298,10 @@ mod tests {
 
     #[test]
     fn the_clone_is_the_twin_without_the_address() {
-        let twins =
-            vec![manager("copy", "a", "10.0.0.1", "10.0.0.9"), manager("first", "a", "10.0.0.1", "10.0.0.1")];
+        let twins = vec![
+            manager("copy", "a", "10.0.0.1", "10.0.0.9"),
+            manager("first", "a", "10.0.0.1", "10.0.0.1"),
+        ];
         assert_eq!(
             Roster::new(twins[..1].to_vec(), Vec::new()).clone_of("a"),
             None,
@@ -232,21 +314,38 @@ mod tests {
 
     #[test]
     fn a_stranger_at_the_address_of_a_moved_manager_is_not_that_manager() {
-        let stranger =
-            Identity { id: None, membership: Membership::Outside, ..manager("new", "", "", "10.0.0.1") };
+        let stranger = Identity {
+            id: None,
+            membership: Membership::Outside,
+            ..manager("new", "", "", "10.0.0.1")
+        };
         let addr = stranger.present.unwrap();
-        assert!(Roster::new(vec![stranger.clone()], Vec::new()).outsider_at(addr).is_some());
-        let roster = Roster::new(vec![stranger, manager("old", "a", "10.0.0.1", "10.0.0.9")], Vec::new());
+        assert!(
+            Roster::new(vec![stranger.clone()], Vec::new())
+                .outsider_at(addr)
+                .is_some()
+        );
+        let roster = Roster::new(
+            vec![stranger, manager("old", "a", "10.0.0.1", "10.0.0.9")],
+            Vec::new(),
+        );
         assert_eq!(roster.outsider_at(addr), None);
     }
 
     #[test]
     fn a_network_is_lost_only_if_all_nodes_have_left_it_for_the_same_one() {
         let lost = |present| {
-            let nodes =
-                vec![manager("one", "a", "10.0.0.1", "10.9.0.1"), manager("two", "b", "10.0.1.2", present)];
-            Roster::new(nodes, Vec::new()).lost_network().map(|network| network.prefix)
+            let nodes = vec![
+                manager("one", "a", "10.0.0.1", "10.9.0.1"),
+                manager("two", "b", "10.0.1.2", present),
+            ];
+            Roster::new(nodes, Vec::new())
+                .lost_network()
+                .map(|network| network.prefix)
         };
-        assert_eq!(["10.9.0.2", "10.0.1.2", "10.8.0.2"].map(lost), [Some(23), None, None]);
+        assert_eq!(
+            ["10.9.0.2", "10.0.1.2", "10.8.0.2"].map(lost),
+            [Some(23), None, None]
+        );
     }
 }

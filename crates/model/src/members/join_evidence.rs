@@ -14,24 +14,31 @@ pub fn add_evidence(join: &JoinProgress<'_>, log: &Sourced<Log>, finding: &mut F
         finding.with(Evidence::log(log, line));
     }
     if let Some((_, words)) = join.missing {
-        finding.with(Evidence::absent(log, format!("no line \"{words}\" after that")));
+        finding.with(Evidence::absent(
+            log,
+            format!("no line \"{words}\" after that"),
+        ));
     }
 }
 
 /// How far the join got, in one sentence.
 pub fn progress(join: &JoinProgress<'_>) -> &'static str {
     use Step::{
-        AgentStarted, CertificateReceived, CertificateRequested, GossipStarted, ManagerSelected, Started,
-        VxlanConfigured,
+        AgentStarted, CertificateReceived, CertificateRequested, GossipStarted, ManagerSelected,
+        Started, VxlanConfigured,
     };
     let reached = join.reached.map(|(step, _)| step);
     match (reached, join.missing.map(|(step, _)| step)) {
         (None | Some(Started), Some(_)) => "the node started to join but received no certificate",
-        (Some(CertificateRequested), Some(_)) => "the node requested its certificate and no manager answered",
+        (Some(CertificateRequested), Some(_)) => {
+            "the node requested its certificate and no manager answered"
+        }
         (Some(CertificateReceived | ManagerSelected | VxlanConfigured), Some(AgentStarted)) => {
             "the node received its certificate but gossip did not start"
         }
-        (_, Some(GossipStarted)) => "the node received the gossip keys and does not listen for gossip",
+        (_, Some(GossipStarted)) => {
+            "the node received the gossip keys and does not listen for gossip"
+        }
         (_, Some(_)) => "the node found a manager and received no assignment",
         (_, None) => "the node joined and could not create its ingress network",
     }

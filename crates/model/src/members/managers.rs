@@ -72,7 +72,10 @@ impl Standing {
             Self::Hangs => (
                 Effect::RestartsEngine,
                 "run swarm-doctor. Resume dockerd if it is suspended, or restart it if it hangs",
-                vec!["kill -CONT $(pidof dockerd)".into(), EngineAction::Restart.into()],
+                vec![
+                    "kill -CONT $(pidof dockerd)".into(),
+                    EngineAction::Restart.into(),
+                ],
             ),
             Self::PortShut => (
                 Effect::Configures,
@@ -101,19 +104,34 @@ impl Managers {
     pub fn seen_from(host: &Host, own: usize) -> Result<Self, Gap> {
         let probes = host.probes.get()?;
         let mut others = Vec::new();
-        let tcp = |port| Attempt::Connect { protocol: Protocol::Tcp, port };
+        let tcp = |port| Attempt::Connect {
+            protocol: Protocol::Tcp,
+            port,
+        };
         for probe in probes.iter() {
-            let Some(port) = probe.peer.manager_port.filter(|&port| tcp(port) == probe.attempt) else {
+            let Some(port) = probe
+                .peer
+                .manager_port
+                .filter(|&port| tcp(port) == probe.attempt)
+            else {
                 continue;
             };
             tested(probes, (probe.peer.addr, port).into(), &probe.outcome)?;
-            let of_peer: Vec<_> = probes.iter().filter(|other| other.peer == probe.peer).collect();
-            let gossip = of_peer.iter().find(|other| other.attempt == tcp(GOSSIP_PORT));
+            let of_peer: Vec<_> = probes
+                .iter()
+                .filter(|other| other.peer == probe.peer)
+                .collect();
+            let gossip = of_peer
+                .iter()
+                .find(|other| other.attempt == tcp(GOSSIP_PORT));
             let gossips = gossip.is_some_and(|gossip| gossip.outcome == Outcome::Open);
-            let host_answers =
-                of_peer.iter().any(|p| matches!(p.outcome, Outcome::Open | Outcome::Refused { .. }));
+            let host_answers = of_peer
+                .iter()
+                .any(|p| matches!(p.outcome, Outcome::Open | Outcome::Refused { .. }));
             let standing = match &probe.outcome {
-                Outcome::Open if gossips && lost_from_gossip(host, probe.peer.addr) => Standing::Hangs,
+                Outcome::Open if gossips && lost_from_gossip(host, probe.peer.addr) => {
+                    Standing::Hangs
+                }
                 Outcome::Open => Standing::Answers,
                 _ if gossips => Standing::PortShut,
                 _ if host_answers => Standing::EngineOff,
@@ -126,7 +144,11 @@ impl Managers {
                 standing,
             });
         }
-        Ok(Self { others, old_entries: old_entries(host), own })
+        Ok(Self {
+            others,
+            old_entries: old_entries(host),
+            own,
+        })
     }
 
     /// The number of all managers.
@@ -141,17 +163,26 @@ impl Managers {
 
     /// The number of managers that answer, this node included where it is one.
     pub fn present(&self) -> usize {
-        self.own + self.others.iter().filter(|other| other.standing == Standing::Answers).count()
+        self.own
+            + self
+                .others
+                .iter()
+                .filter(|other| other.standing == Standing::Answers)
+                .count()
     }
 
     /// The managers that do not answer.
     pub fn silent(&self) -> impl Iterator<Item = &Manager> {
-        self.others.iter().filter(|other| other.standing != Standing::Answers)
+        self.others
+            .iter()
+            .filter(|other| other.standing != Standing::Answers)
     }
 
     /// The number of unreachable managers whose host is up.
     pub fn recoverable(&self) -> usize {
-        self.silent().filter(|other| other.standing != Standing::Silent).count()
+        self.silent()
+            .filter(|other| other.standing != Standing::Silent)
+            .count()
     }
 
     /// `1 of 3 managers answer and 2 are needed, with no answer from node2, node3`.
@@ -167,7 +198,10 @@ impl Managers {
             count += &format!(", with no answer from {}", silent.join(", "));
         }
         if !self.old_entries.is_empty() {
-            count += &format!("; raft still counts an earlier manager at {}", join_names(&self.old_entries));
+            count += &format!(
+                "; raft still counts an earlier manager at {}",
+                join_names(&self.old_entries)
+            );
         }
         count
     }
@@ -184,18 +218,31 @@ impl Managers {
 }
 
 pub(crate) fn old_entries(host: &Host) -> Vec<IpAddr> {
-    let listed = host.info.peek().into_iter().flat_map(|info| &info.swarm.managers);
-    let known =
-        listed.filter(|manager| !manager.node_id.as_str().is_empty() && !manager.addr.ip().is_unspecified());
+    let listed = host
+        .info
+        .peek()
+        .into_iter()
+        .flat_map(|info| &info.swarm.managers);
+    let known = listed.filter(|manager| {
+        !manager.node_id.as_str().is_empty() && !manager.addr.ip().is_unspecified()
+    });
     let members = BTreeMap::from_iter(known.map(|manager| (&manager.node_id, manager.addr)));
     let mut seen = BTreeSet::new();
-    members.into_values().filter(|addr| !seen.insert(*addr)).map(|addr| addr.ip()).collect()
+    members
+        .into_values()
+        .filter(|addr| !seen.insert(*addr))
+        .map(|addr| addr.ip())
+        .collect()
 }
 
 /// Whether the gossip cluster, which works otherwise, no longer lists an address among its peers.
 fn lost_from_gossip(host: &Host, addr: IpAddr) -> bool {
-    let Ok(networks) = host.networks.get() else { return false };
-    let mut peers =
-        networks.iter().filter(|network| network.ingress).filter_map(|network| network.peers.as_ref());
+    let Ok(networks) = host.networks.get() else {
+        return false;
+    };
+    let mut peers = networks
+        .iter()
+        .filter(|network| network.ingress)
+        .filter_map(|network| network.peers.as_ref());
     peers.any(|peers| !peers.is_empty() && !peers.iter().any(|peer| peer.addr == addr))
 }

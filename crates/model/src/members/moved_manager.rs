@@ -25,7 +25,11 @@ pub fn moved_managers<'a>(host: &Host, nodes: &'a [Node]) -> Vec<MovedManager<'a
         let raft = unreachable_at(node)?;
         let session = session_address(node).filter(|addr| *addr != raft.ip())?;
         let ready = node.state == NodeState::Ready;
-        (ready && !answers(host, raft.ip())).then_some(MovedManager { node, raft, session })
+        (ready && !answers(host, raft.ip())).then_some(MovedManager {
+            node,
+            raft,
+            session,
+        })
     };
     nodes.iter().filter_map(moved).collect()
 }
@@ -34,27 +38,40 @@ pub fn moved_managers<'a>(host: &Host, nodes: &'a [Node]) -> Vec<MovedManager<'a
 pub fn supplanted(host: &Host) -> Option<IpAddr> {
     let (swarm, interfaces) = (&host.info.get().ok()?.swarm, host.interfaces.get().ok()?);
     let holds = |addr: IpAddr| {
-        interfaces.iter().any(|interface| interface.holds(addr) && !is_docker_bridge(interface))
+        interfaces
+            .iter()
+            .any(|interface| interface.holds(addr) && !is_docker_bridge(interface))
     };
     swarm.node_addr.filter(|own| !holds(*own))?;
-    let others = swarm.managers.iter().filter(|manager| manager.node_id != swarm.node_id);
-    others.map(|it| it.addr.ip()).find(|addr| is_routable(*addr) && holds(*addr))
+    let others = swarm
+        .managers
+        .iter()
+        .filter(|manager| manager.node_id != swarm.node_id);
+    others
+        .map(|it| it.addr.ip())
+        .find(|addr| is_routable(*addr) && holds(*addr))
 }
 
 /// The address at which raft dials a manager that does not answer.
 fn unreachable_at(node: &Node) -> Option<SocketAddr> {
-    let manager = node.manager.as_ref().filter(|manager| !manager.leader && !manager.reachable)?;
+    let manager = node
+        .manager
+        .as_ref()
+        .filter(|manager| !manager.leader && !manager.reachable)?;
     manager.addr
 }
 
 /// The source address of its session. Engines 17.09 to 18.x write 0.0.0.0 for every manager (moby#35437).
 fn session_address(node: &Node) -> Option<IpAddr> {
-    node.addr.filter(|addr| !addr.is_unspecified() && !addr.is_loopback())
+    node.addr
+        .filter(|addr| !addr.is_unspecified() && !addr.is_loopback())
 }
 
 /// Whether a host answers at the address: an open port, a refused connection or an ICMP echo reply.
 fn answers(host: &Host, addr: IpAddr) -> bool {
-    let Ok(probes) = host.probes.get() else { return false };
+    let Ok(probes) = host.probes.get() else {
+        return false;
+    };
     probes.iter().any(|probe| {
         probe.peer.addr == addr && matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. })
     })
@@ -62,10 +79,15 @@ fn answers(host: &Host, addr: IpAddr) -> bool {
 
 /// The one address that is connected to this host's manager port and belongs to no node of the list, where exactly one
 /// manager is unreachable and nothing answers at its address. A hint and no more: a monitoring program connects as well.
-pub fn unlisted_caller(host: &Host, ctx: &CheckContext<'_>) -> Result<Option<Sourced<IpAddr>>, Gap> {
+pub fn unlisted_caller(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+) -> Result<Option<Sourced<IpAddr>>, Gap> {
     let nodes = ctx.snapshot.nodes.get()?;
     let lost: Vec<SocketAddr> = nodes.iter().filter_map(unreachable_at).collect();
-    let [raft] = lost.as_slice() else { return Ok(None) };
+    let [raft] = lost.as_slice() else {
+        return Ok(None);
+    };
     if answers(host, raft.ip()) {
         return Ok(None);
     }
@@ -74,11 +96,19 @@ pub fn unlisted_caller(host: &Host, ctx: &CheckContext<'_>) -> Result<Option<Sou
         callers => callers?,
     };
     let interfaces = host.interfaces.get()?;
-    let own = |addr: IpAddr| addr.is_loopback() || interfaces.iter().any(|interface| interface.holds(addr));
+    let own = |addr: IpAddr| {
+        addr.is_loopback() || interfaces.iter().any(|interface| interface.holds(addr))
+    };
     let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
-    let unlisted: Vec<_> = callers.iter().filter(|addr| !listed.contains(addr) && !own(**addr)).collect();
+    let unlisted: Vec<_> = callers
+        .iter()
+        .filter(|addr| !listed.contains(addr) && !own(**addr))
+        .collect();
     Ok(match unlisted.as_slice() {
-        [one] => Some(Sourced { value: **one, source: callers.source.clone() }),
+        [one] => Some(Sourced {
+            value: **one,
+            source: callers.source.clone(),
+        }),
         _ => None,
     })
 }

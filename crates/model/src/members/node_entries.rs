@@ -23,7 +23,9 @@ pub fn is_former_self(manager: &RemoteManager, host: &Host) -> Result<bool, Gap>
     let (info, interfaces) = (host.info.get()?, host.interfaces.get()?);
     let swarm = &info.swarm;
     let addr = manager.addr.ip();
-    let bridged = interfaces.iter().any(|interface| interface.holds(addr) && is_docker_bridge(interface));
+    let bridged = interfaces
+        .iter()
+        .any(|interface| interface.holds(addr) && is_docker_bridge(interface));
     Ok(swarm.state == LocalState::Active
         && !swarm.control_available
         && swarm.node_addr == Some(addr)

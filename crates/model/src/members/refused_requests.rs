@@ -17,10 +17,18 @@ pub struct RefusedRequest<'a> {
 
 /// The refused requests, oldest first. Engines log only answers of status 500 and above.
 pub fn refused_requests(log: &Sourced<Log>) -> impl DoubleEndedIterator<Item = RefusedRequest<'_>> {
-    log.lines.iter().filter(|line| line.program == Program::Engine).filter_map(|line| {
-        let (request, reason) = request_and_reason(line)?;
-        Some(RefusedRequest { line, at: line.at?, request, reason })
-    })
+    log.lines
+        .iter()
+        .filter(|line| line.program == Program::Engine)
+        .filter_map(|line| {
+            let (request, reason) = request_and_reason(line)?;
+            Some(RefusedRequest {
+                line,
+                at: line.at?,
+                request,
+                reason,
+            })
+        })
 }
 
 /// The request that a line reports as refused, without the API version, and the reason.
@@ -28,17 +36,26 @@ pub fn refused_requests(log: &Sourced<Log>) -> impl DoubleEndedIterator<Item = R
 /// Engines up to 29.2 write `Handler for POST /v1.41/swarm/join returned error: <reason>`. 29.4 and later write the route, such
 /// as `/services/{id}/update`, and have the path and the reason in fields.
 pub fn request_and_reason(line: &Line) -> Option<(String, &str)> {
-    let (request, rest) = line.message.strip_prefix("Handler for ")?.split_once(" returned error")?;
+    let (request, rest) = line
+        .message
+        .strip_prefix("Handler for ")?
+        .split_once(" returned error")?;
     let (method, route) = request.split_once(' ')?;
     let field = |name: &str| line.fields.get(name).map(String::as_str);
-    let path = field("request-url").and_then(|url| url.split('?').next()).unwrap_or(route);
+    let path = field("request-url")
+        .and_then(|url| url.split('?').next())
+        .unwrap_or(route);
     let inline = rest.strip_prefix(": ").filter(|reason| !reason.is_empty());
-    let reason = inline.or_else(|| field("error")).or_else(|| field("error-response"))?;
+    let reason = inline
+        .or_else(|| field("error"))
+        .or_else(|| field("error-response"))?;
     Some((without_version(method, path), reason))
 }
 
 fn without_version(method: &str, path: &str) -> String {
-    let rest = path.strip_prefix("/v").and_then(|path| path.split_once('/'));
+    let rest = path
+        .strip_prefix("/v")
+        .and_then(|path| path.split_once('/'));
     match rest {
         Some((version, rest)) if version.starts_with(|c: char| c.is_ascii_digit()) => {
             format!("{method} /{rest}")

@@ -53,7 +53,10 @@ impl StateFile {
 
     /// Whether the engine re-creates it when it is missing.
     pub(crate) fn is_rebuilt(self) -> bool {
-        matches!(self, Self::Tasks | Self::Networks | Self::Volumes | Self::BuildCache | Self::Containerd)
+        matches!(
+            self,
+            Self::Tasks | Self::Networks | Self::Volumes | Self::BuildCache | Self::Containerd
+        )
     }
 }
 
@@ -72,14 +75,26 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
     ];
     for (kind, file) in signs {
         if let Some(found) = match_signature(kind, error) {
-            return Ok(Some((file, found.with("file", file.path()).with("why", innermost).cause())));
+            return Ok(Some((
+                file,
+                found
+                    .with("file", file.path())
+                    .with("why", innermost)
+                    .cause(),
+            )));
         }
     }
     if !shows(Kind::OtherRootCa, error) {
         return Ok(None);
     }
     // On a first join the error means the wrong manager, and no file is lost.
-    if host.swarm_state.get()?.value.as_ref().is_none_or(|state| state.join_in_progress) {
+    if host
+        .swarm_state
+        .get()?
+        .value
+        .as_ref()
+        .is_none_or(|state| state.join_in_progress)
+    {
         return Ok(None);
     }
     let why = "this node and the managers have different root CAs: its certificate is from another swarm, or was lost and replaced";
@@ -89,8 +104,11 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
 /// The last error about a state file of an engine that does not start.
 pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line)> {
     // The error does not name which of the two files it read.
-    let json =
-        if malformed(&host.remembered_managers) { StateFile::Managers } else { StateFile::DockerState };
+    let json = if malformed(&host.remembered_managers) {
+        StateFile::Managers
+    } else {
+        StateFile::DockerState
+    };
     let signs = [
         (Kind::StateJsonInvalid, json),
         (Kind::NetworkDatabaseDamaged, StateFile::Networks),
@@ -98,16 +116,22 @@ pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line
         (Kind::VolumeDatabaseInvalid, StateFile::Volumes),
         (Kind::BuildCacheInvalid, StateFile::BuildCache),
     ];
-    let by_engine =
-        |line: &&Line| line.program == Program::Engine && !(Level::Trace..=Level::Info).contains(&line.level);
-    since_start(log).iter().rev().filter(by_engine).find_map(|line| {
-        let (_, file) = signs.iter().find(|(kind, _)| shows(*kind, &line.message))?;
-        Some((*file, line))
-    })
+    let by_engine = |line: &&Line| {
+        line.program == Program::Engine && !(Level::Trace..=Level::Info).contains(&line.level)
+    };
+    since_start(log)
+        .iter()
+        .rev()
+        .filter(by_engine)
+        .find_map(|line| {
+            let (_, file) = signs.iter().find(|(kind, _)| shows(*kind, &line.message))?;
+            Some((*file, line))
+        })
 }
 
 fn malformed<T>(fact: &Fact<T>) -> bool {
-    fact.get().is_err_and(|gap| matches!(gap.why, GapReason::Malformed { .. }))
+    fact.get()
+        .is_err_and(|gap| matches!(gap.why, GapReason::Malformed { .. }))
 }
 
 /// Whether the Go runtime ended a program because threads or memory ran out. Its stack traces are those of any of its goroutines.
@@ -120,7 +144,9 @@ pub fn is_exhaustion(line: &Line) -> bool {
 /// Source: Go `runtime/mheap.go`; bbolt `freelist.go`, which takes the number of free pages from the file.
 fn asks_impossible_size(line: &Line) -> bool {
     const TEBIBYTE: u64 = 1 << 40;
-    let rest = line.message.strip_prefix("runtime: out of memory: cannot allocate ");
+    let rest = line
+        .message
+        .strip_prefix("runtime: out of memory: cannot allocate ");
     rest.and_then(|rest| rest.split_once("-byte")?.0.parse::<u64>().ok())
         .is_some_and(|bytes| bytes >= TEBIBYTE)
 }
@@ -130,8 +156,10 @@ pub fn crash(log: &Log) -> Option<(StateFile, &Line)> {
     let life = since_start(log);
     // A containerd that systemd starts has its own log and its own data.
     let is_crash = |line: &Line| {
-        let first = line.message.starts_with("panic: ") || line.message.starts_with("fatal error: ");
-        line.program == Program::Engine && (first && !is_exhaustion(line) || asks_impossible_size(line))
+        let first =
+            line.message.starts_with("panic: ") || line.message.starts_with("fatal error: ");
+        line.program == Program::Engine
+            && (first && !is_exhaustion(line) || asks_impossible_size(line))
     };
     let at = life.iter().rposition(is_crash)?;
     let (first, rest) = life.get(at..)?.split_first()?;
@@ -163,6 +191,9 @@ pub fn crash(log: &Log) -> Option<(StateFile, &Line)> {
         return None;
     };
     // A panic raised through the logger has its message in the line before.
-    let before = at.checked_sub(1).and_then(|at| life.get(at)).filter(|line| line.level == Level::Panic);
+    let before = at
+        .checked_sub(1)
+        .and_then(|at| life.get(at))
+        .filter(|line| line.level == Level::Panic);
     Some((file, before.unwrap_or(first)))
 }

@@ -23,19 +23,45 @@ pub struct Demand<'a> {
 impl<'a> Demand<'a> {
     /// `None` if the network has no IPv4 subnet.
     pub fn of(network: &'a Network, services: &'a [Service], nodes: u64) -> Option<Self> {
-        let capacity = network.subnets.iter().filter_map(|subnet| capacity(subnet)).sum();
-        network.subnets.iter().find_map(|subnet| self::capacity(subnet))?;
-        let services: Vec<_> = services.iter().filter(|service| uses(service, network)).collect();
-        let tasks = services.iter().map(|service| service.replicas.unwrap_or(nodes)).sum();
+        let capacity = network
+            .subnets
+            .iter()
+            .filter_map(|subnet| capacity(subnet))
+            .sum();
+        network
+            .subnets
+            .iter()
+            .find_map(|subnet| self::capacity(subnet))?;
+        let services: Vec<_> = services
+            .iter()
+            .filter(|service| uses(service, network))
+            .collect();
+        let tasks = services
+            .iter()
+            .map(|service| service.replicas.unwrap_or(nodes))
+            .sum();
         let vips = services.iter().filter(|service| !service.dnsrr).count() as u64;
         // Every node has a load balancer on the ingress network.
-        let balancers = if network.ingress { nodes } else { nodes.min(tasks) };
-        Some(Self { network, services, capacity, tasks, vips, nodes: balancers })
+        let balancers = if network.ingress {
+            nodes
+        } else {
+            nodes.min(tasks)
+        };
+        Some(Self {
+            network,
+            services,
+            capacity,
+            tasks,
+            vips,
+            nodes: balancers,
+        })
     }
 
     /// The addresses that are needed in total.
     pub fn needed(&self) -> u64 {
-        self.tasks.saturating_add(self.vips).saturating_add(self.nodes)
+        self.tasks
+            .saturating_add(self.vips)
+            .saturating_add(self.nodes)
     }
 
     /// Whether more addresses are needed than there are.
@@ -73,9 +99,17 @@ pub fn capacity(subnet: &str) -> Option<u64> {
 
 /// Whether the tasks of a service get an address on the network.
 pub fn uses(service: &Service, network: &Network) -> bool {
-    let asks = service.networks.iter().any(|name| *name == network.name || *name == network.id.0);
+    let asks = service
+        .networks
+        .iter()
+        .any(|name| *name == network.name || *name == network.id.0);
     // A service that got no VIP has no assigned ports either.
-    asks || network.ingress && service.ports.iter().chain(&service.wanted_ports).any(|port| port.ingress)
+    asks || network.ingress
+        && service
+            .ports
+            .iter()
+            .chain(&service.wanted_ports)
+            .any(|port| port.ingress)
 }
 
 #[cfg(test)]

@@ -11,11 +11,21 @@ pub fn at_rest<'a>(
     networks: &'a [Network],
 ) -> impl Iterator<Item = (&'a Sandbox, &'a Network)> {
     let steady = sandboxes.iter().filter(|sandbox| !sandbox.changing);
-    steady.filter_map(|sandbox| Some((sandbox, networks.iter().find(|network| sandbox.serves(network))?)))
+    steady.filter_map(|sandbox| {
+        Some((
+            sandbox,
+            networks.iter().find(|network| sandbox.serves(network))?,
+        ))
+    })
 }
 
 /// Whether no task accepts a published port, while the task that refused it serves another one.
 pub fn is_unused(sandbox: &Sandbox, refused: &Connect) -> bool {
-    let open = || sandbox.connects.iter().filter(|connect| connect.outcome == Outcome::Open);
+    let open = || {
+        sandbox
+            .connects
+            .iter()
+            .filter(|connect| connect.outcome == Outcome::Open)
+    };
     open().all(|it| it.port != refused.port) && open().any(|it| it.addr == refused.addr)
 }

@@ -14,13 +14,25 @@ const SET_UP_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 /// The bridge with its IPv4 address; `None` where it is missing, down or without one, which other checks report.
 pub fn working(host: &Host) -> Result<Option<(&Interface, Address)>, Gap> {
-    let bridge = host.interfaces.get()?.iter().find(|interface| interface.name == GATEWAY && interface.up);
-    Ok(bridge.and_then(|bridge| Some((bridge, *bridge.addresses.iter().find(|own| own.addr.is_ipv4())?))))
+    let bridge = host
+        .interfaces
+        .get()?
+        .iter()
+        .find(|interface| interface.name == GATEWAY && interface.up);
+    Ok(bridge.and_then(|bridge| {
+        Some((
+            bridge,
+            *bridge.addresses.iter().find(|own| own.addr.is_ipv4())?,
+        ))
+    }))
 }
 
 /// The subnet of its network that contains the address.
 pub fn gateway_subnet_of(addr: IpAddr, networks: &[Network]) -> Option<Address> {
-    networks.iter().find(|network| network.name == GATEWAY)?.subnet_of(addr)
+    networks
+        .iter()
+        .find(|network| network.name == GATEWAY)?
+        .subnet_of(addr)
 }
 
 /// A gap while the engine may still configure a network that it has just created.
@@ -32,6 +44,10 @@ pub fn ensure_set_up(
     if network.created.is_none() || ctx.age_of(network.created) >= SET_UP_GRACE {
         return Ok(());
     }
-    let what = format!("{} was created less than {} s ago", network.name, SET_UP_GRACE.as_secs());
+    let what = format!(
+        "{} was created less than {} s ago",
+        network.name,
+        SET_UP_GRACE.as_secs()
+    );
     Err(networks.undecidable(what))
 }

@@ -35,14 +35,23 @@ impl PortInMesh<'_> {
     /// The port as the specification of its service has it.
     pub fn specified(&self) -> PublishedPort {
         let protocol = Some(self.protocol);
-        PublishedPort { protocol, published: self.published, target: self.target, ingress: true }
+        PublishedPort {
+            protocol,
+            published: self.published,
+            target: self.target,
+            ingress: true,
+        }
     }
 
     /// Whether the load balancer of the node has no rule for it. The engine writes that rule after it has published the port.
     pub fn is_unpublished(&self, host: &Host) -> bool {
-        let Some(sandbox) = ingress_sandbox(host) else { return false };
+        let Some(sandbox) = ingress_sandbox(host) else {
+            return false;
+        };
         match &sandbox.rules {
-            Some(rules) => !rules.marked_ports.contains(&(self.published, self.protocol)),
+            Some(rules) => !rules
+                .marked_ports
+                .contains(&(self.published, self.protocol)),
             None => sandbox.backends.as_ref().is_some_and(Vec::is_empty),
         }
     }
@@ -53,13 +62,17 @@ impl PortInMesh<'_> {
             return None;
         }
         let is_needed = |listener: &Listener| {
-            all.iter().filter(|port| port.service == self.service).any(|port| {
-                port.published == listener.port
-                    && (port.protocol == listener.protocol || port.certainty == Certainty::Assumed)
-            })
+            all.iter()
+                .filter(|port| port.service == self.service)
+                .any(|port| {
+                    port.published == listener.port
+                        && (port.protocol == listener.protocol
+                            || port.certainty == Certainty::Assumed)
+                })
         };
         let mut listeners = host.listeners.peek()?.iter();
-        listeners.find(|listener| PortHolder::of(listener) != PortHolder::Engine && is_needed(listener))
+        listeners
+            .find(|listener| PortHolder::of(listener) != PortHolder::Engine && is_needed(listener))
     }
 }
 
@@ -68,21 +81,29 @@ impl fmt::Display for PortInMesh<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.certainty {
             Certainty::Assumed => write!(f, "{}", self.published),
-            Certainty::Known | Certainty::Shared => write!(f, "{}/{}", self.published, self.protocol),
+            Certainty::Known | Certainty::Shared => {
+                write!(f, "{}/{}", self.published, self.protocol)
+            }
         }
     }
 }
 
 /// Whether a client has just sent a request over IPv6 to the socket with which dockerd reserves a port. dockerd never reads it.
 pub fn has_hanging_request(listener: &Listener) -> bool {
-    listener.unread_seconds.is_some_and(|age| i64::from(age) < crate::freshness::CONTINUOUS.as_secs())
+    listener
+        .unread_seconds
+        .is_some_and(|age| i64::from(age) < crate::freshness::CONTINUOUS.as_secs())
         && PortHolder::of(listener) == PortHolder::Engine
 }
 
 /// The ports that a node has to serve, sorted. A manager has the protocols in `services`; a worker shows them in the rules of its load
 /// balancer and in the sockets of its engine.
 pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortInMesh<'a>>, Gap> {
-    let ingress = host.networks.get()?.iter().filter(|network| network.ingress);
+    let ingress = host
+        .networks
+        .get()?
+        .iter()
+        .filter(|network| network.ingress);
     let mut by_number: BTreeMap<u16, Vec<&MeshPort>> = BTreeMap::new();
     for record in ingress.flat_map(|network| &network.ports) {
         by_number.entry(record.published).or_default().push(record);
@@ -96,7 +117,10 @@ pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortIn
         for record in records {
             let in_specification = protocols_in_specification(record, services);
             let (protocols, certainty) = if !in_specification.is_empty() {
-                (in_specification.into_iter().flatten().collect(), Certainty::Known)
+                (
+                    in_specification.into_iter().flatten().collect(),
+                    Certainty::Known,
+                )
             } else if on_node.is_empty() && !has_sctp {
                 (vec![Protocol::Tcp], Certainty::Assumed)
             } else if is_unambiguous {
@@ -105,7 +129,13 @@ pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortIn
                 (on_node.clone(), Certainty::Shared)
             };
             let (service, target) = (record.service.as_str(), record.target);
-            let port = |protocol| PortInMesh { service, published, target, protocol, certainty };
+            let port = |protocol| PortInMesh {
+                service,
+                published,
+                target,
+                protocol,
+                certainty,
+            };
             ports.extend(protocols.into_iter().map(port));
         }
     }
@@ -114,8 +144,15 @@ pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortIn
 
 /// The load balancer of the routing mesh.
 pub fn ingress_sandbox(host: &Host) -> Option<&Sandbox> {
-    let ingress = host.networks.peek()?.iter().find(|network| network.ingress)?;
-    host.sandboxes.peek()?.iter().find(|sandbox| sandbox.serves(ingress))
+    let ingress = host
+        .networks
+        .peek()?
+        .iter()
+        .find(|network| network.ingress)?;
+    host.sandboxes
+        .peek()?
+        .iter()
+        .find(|sandbox| sandbox.serves(ingress))
 }
 
 /// What has a socket on a published port.
@@ -140,10 +177,14 @@ impl PortHolder {
 
 /// `None` stands for SCTP.
 fn protocols_in_specification(record: &MeshPort, services: &[Service]) -> Vec<Option<Protocol>> {
-    let service = services.iter().find(|service| service.name == record.service);
+    let service = services
+        .iter()
+        .find(|service| service.name == record.service);
     let ports = service.into_iter().flat_map(|service| &service.ports);
     ports
-        .filter(|port| port.ingress && (port.published, port.target) == (record.published, record.target))
+        .filter(|port| {
+            port.ingress && (port.published, port.target) == (record.published, record.target)
+        })
         .map(|port| port.protocol)
         .collect()
 }
@@ -151,8 +192,9 @@ fn protocols_in_specification(record: &MeshPort, services: &[Service]) -> Vec<Op
 /// The protocols for which the node has set up a port number that is published `times` times.
 fn protocols_on_node(host: &Host, published: u16, times: usize) -> Vec<Protocol> {
     let rules = ingress_sandbox(host).and_then(|sandbox| sandbox.rules.as_ref());
-    let is_marked =
-        |protocol: &Protocol| rules.is_some_and(|rules| rules.marked_ports.contains(&(published, *protocol)));
+    let is_marked = |protocol: &Protocol| {
+        rules.is_some_and(|rules| rules.marked_ports.contains(&(published, *protocol)))
+    };
     let marked: Vec<Protocol> = PROTOCOLS.into_iter().filter(is_marked).collect();
     // A socket is weaker evidence: it may belong to a port in host mode.
     if marked.len() >= times {
@@ -165,5 +207,8 @@ fn protocols_on_node(host: &Host, published: u16, times: usize) -> Vec<Protocol>
                 && PortHolder::of(listener) != PortHolder::Other
         })
     };
-    PROTOCOLS.into_iter().filter(|protocol| is_marked(protocol) || is_held(protocol)).collect()
+    PROTOCOLS
+        .into_iter()
+        .filter(|protocol| is_marked(protocol) || is_held(protocol))
+        .collect()
 }

@@ -11,15 +11,24 @@ use swarm_facts::link::Outcome;
 use swarm_facts::network::Network;
 
 fn host_of<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Host> {
-    ctx.snapshot.hosts.iter().find(|host| trace.client_service.node().is(&host.name))
+    ctx.snapshot
+        .hosts
+        .iter()
+        .find(|host| trace.client_service.node().is(&host.name))
 }
 
 /// Returns `None` if the address leads elsewhere, or a container has it.
-pub(super) fn shadowing<'a>(trace: &Trace<'a, '_>, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
+pub(super) fn shadowing<'a>(
+    trace: &Trace<'a, '_>,
+    ctx: &CheckContext<'a>,
+) -> Option<PathFailure<'a>> {
     let (host, probe) = (host_of(trace, ctx)?, trace.connects().next()?);
     let is_of_container = host.clients.items().iter().any(|client| {
         client.outer_address == Some(probe.addr)
-            || client.attachments.iter().any(|own| own.addr == Some(probe.addr))
+            || client
+                .attachments
+                .iter()
+                .any(|own| own.addr == Some(probe.addr))
     });
     if is_of_container
         || trace.dependency.origin == Origin::Output
@@ -49,10 +58,19 @@ pub(super) fn move_bridge(
     }
     let host = host_of(trace, ctx)?;
     let routed = host.routes.items().iter().filter(|route| route.prefix > 1);
-    let taken = Vec::from_iter(routed.map(|route| Address { addr: route.network, prefix: route.prefix }));
+    let taken = Vec::from_iter(routed.map(|route| Address {
+        addr: route.network,
+        prefix: route.prefix,
+    }));
     let subnet = free_subnet(host.networks.items(), &taken, 24);
     if network.name != "bridge" {
-        return Some(remedy!("paths/move-bridge", host, network = network.name, subnet, addr));
+        return Some(remedy!(
+            "paths/move-bridge",
+            host,
+            network = network.name,
+            subnet,
+            addr
+        ));
     }
     let bip = subnet.replace(".0/", ".1/");
     let edit = Step::EditJson {

@@ -31,7 +31,10 @@ impl<'a> ClientService<'a> {
     /// Whether its settings or the labels of other services give it backends.
     pub fn is_proxy(&self) -> bool {
         self.dependencies.iter().any(|known| {
-            matches!(known.origin, Origin::Label | Origin::LoadedRoute | Origin::File { proxy: Some(_), .. })
+            matches!(
+                known.origin,
+                Origin::Label | Origin::LoadedRoute | Origin::File { proxy: Some(_), .. }
+            )
         })
     }
 
@@ -47,8 +50,12 @@ impl<'a> ClientService<'a> {
             .routes
             .iter()
             .filter(|route| path.starts_with(&route.path) || route.path.starts_with(path));
-        let mut hosts = routes.flat_map(|route| &route.backends).map(|backend| backend.host.as_str());
-        hosts.next().filter(|first| hosts.all(|other| other == *first))
+        let mut hosts = routes
+            .flat_map(|route| &route.backends)
+            .map(|backend| backend.host.as_str());
+        hosts
+            .next()
+            .filter(|first| hosts.all(|other| other == *first))
     }
 
     /// The TCP ports that it publishes, each with the port inside.
@@ -58,18 +65,28 @@ impl<'a> ClientService<'a> {
             .iter()
             .flat_map(|service| &service.ports)
             .filter(|port| port.protocol == Some(Protocol::Tcp));
-        let of_container = self.log_source.iter().flat_map(|(client, _)| client.published.clone());
-        of_service.map(|port| (port.published, port.target)).chain(of_container).collect()
+        let of_container = self
+            .log_source
+            .iter()
+            .flat_map(|(client, _)| client.published.clone());
+        of_service
+            .map(|port| (port.published, port.target))
+            .chain(of_container)
+            .collect()
     }
 
     /// The dependency that says most about a host. Where a setting has the address, a remedy can change it.
     pub fn dependency(&self, host: &str, port: Option<u16>) -> Option<&Dependency> {
-        let same = self
-            .dependencies
-            .iter()
-            .filter(|known| known.host.eq_ignore_ascii_case(host) && (known.port == port || port.is_none()));
-        same.rev()
-            .max_by_key(|known| (known.probe.is_some(), known.port.is_some(), known.origin != Origin::Asked))
+        let same = self.dependencies.iter().filter(|known| {
+            known.host.eq_ignore_ascii_case(host) && (known.port == port || port.is_none())
+        });
+        same.rev().max_by_key(|known| {
+            (
+                known.probe.is_some(),
+                known.port.is_some(),
+                known.origin != Origin::Asked,
+            )
+        })
     }
 
     /// Where its dependencies were read.
@@ -79,16 +96,26 @@ impl<'a> ClientService<'a> {
 
     /// Something about it that is not known.
     pub fn gap(&self, why: GapReason) -> Gap {
-        Gap { source: self.source.clone(), why }
+        Gap {
+            source: self.source.clone(),
+            why,
+        }
     }
 
     /// A container that the node `seen_from` examined.
-    fn new(client: &'a Client, seen_from: &'a NodeName, source: &Source, ctx: &CheckContext<'a>) -> Self {
+    fn new(
+        client: &'a Client,
+        seen_from: &'a NodeName,
+        source: &Source,
+        ctx: &CheckContext<'a>,
+    ) -> Self {
         let task = client.elsewhere.as_ref().and_then(|task| ctx.task(task));
         let node = task.and_then(|task| ctx.node(task.node.as_ref()?).ok()?);
         let mut client_service = Self {
             name: client.label(),
-            service: ctx.services_called(&client.service).find(|it| it.name == client.service),
+            service: ctx
+                .services_called(&client.service)
+                .find(|it| it.name == client.service),
             container: client.elsewhere.is_none().then_some((client, seen_from)),
             log_source: Some((client, node.map_or(seen_from, |node| &node.name))),
             dependencies: client.dependencies.clone(),
@@ -96,9 +123,15 @@ impl<'a> ClientService<'a> {
             source: source.clone(),
         };
         // A program that needs no port may have recovered without a word.
-        if ctx.age_of(client.silent_since) > MAX_FAILURE_AGE && !client_service.fails_to_listen(ctx) {
-            client_service.dependencies.retain(|dependency| dependency.origin != Origin::Output);
-            client_service.dependencies.iter_mut().for_each(|dependency| dependency.failure = None);
+        if ctx.age_of(client.silent_since) > MAX_FAILURE_AGE && !client_service.fails_to_listen(ctx)
+        {
+            client_service
+                .dependencies
+                .retain(|dependency| dependency.origin != Origin::Output);
+            client_service
+                .dependencies
+                .iter_mut()
+                .for_each(|dependency| dependency.failure = None);
         }
         client_service
     }
@@ -106,20 +139,33 @@ impl<'a> ClientService<'a> {
     /// Whether it listens on no port, although one is published, routed to, or named by another container. Without root the sockets
     /// of all containers look so.
     pub fn fails_to_listen(&self, ctx: &CheckContext<'a>) -> bool {
-        let Some((client, _)) = self.container.filter(|(it, _)| sockets(&it.listeners).next().is_none())
+        let Some((client, _)) = self
+            .container
+            .filter(|(it, _)| sockets(&it.listeners).next().is_none())
         else {
             return false;
         };
         let is_it = |dependency: &Dependency| {
             let name = dependency.host.trim_start_matches("tasks.");
             (name == self.name || self.service.is_some_and(|service| service.is_called(name)))
-                && dependency.port.is_some_and(|port| client.listeners.iter().all(|own| own.port != port))
+                && dependency
+                    .port
+                    .is_some_and(|port| client.listeners.iter().all(|own| own.port != port))
         };
-        let all = ctx.snapshot.hosts.iter().filter_map(|host| host.clients.get().ok());
-        let mut others = all.flat_map(|it| &it.value).filter(|it| it.label() != self.name);
+        let all = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.clients.get().ok());
+        let mut others = all
+            .flat_map(|it| &it.value)
+            .filter(|it| it.label() != self.name);
         let is_offered = |service: &Service| {
             service.traefik_port().is_some()
-                || service.ports.iter().any(|port| port.protocol == Some(Protocol::Tcp))
+                || service
+                    .ports
+                    .iter()
+                    .any(|port| port.protocol == Some(Protocol::Tcp))
         };
         self.service.is_some_and(is_offered) || others.any(|it| it.dependencies.iter().any(is_it))
     }
@@ -140,7 +186,11 @@ impl<'a> ClientService<'a> {
     /// A service as well as it was seen.
     pub fn of_service(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
         let specified = || {
-            Some(Self::specified(service, service.named_servers(), &ctx.snapshot.services.get().ok()?.source))
+            Some(Self::specified(
+                service,
+                service.named_servers(),
+                &ctx.snapshot.services.get().ok()?.source,
+            ))
         };
         Self::called(&service.name, ctx).or_else(specified)
     }
@@ -152,47 +202,71 @@ impl<'a> ClientService<'a> {
 
     /// The same through a container that has logged an error about the request.
     pub fn failing_replica(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
-        Self::find(|client| client.label() == name && !client.meanwhile.is_empty(), ctx)
+        Self::find(
+            |client| client.label() == name && !client.meanwhile.is_empty(),
+            ctx,
+        )
     }
 
     /// The workload of the first container that fits.
     pub fn find(fits: impl Fn(&Client) -> bool, ctx: &CheckContext<'a>) -> Option<Self> {
-        let hosts = ctx.snapshot.hosts.iter().filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
-        let all = hosts
-            .flat_map(|(node, clients)| clients.iter().map(move |client| (client, node, &clients.source)));
-        let (client, node, source) =
-            all.filter(|(client, ..)| fits(client)).min_by_key(|(it, ..)| it.elsewhere.is_some())?;
+        let hosts = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
+        let all = hosts.flat_map(|(node, clients)| {
+            clients
+                .iter()
+                .map(move |client| (client, node, &clients.source))
+        });
+        let (client, node, source) = all
+            .filter(|(client, ..)| fits(client))
+            .min_by_key(|(it, ..)| it.elsewhere.is_some())?;
         Some(Self::new(client, node, source, ctx))
     }
 
     /// Whether it is a container outside any service.
     pub fn is_plain(&self) -> bool {
-        self.container.is_some_and(|(client, _)| client.service.is_empty())
+        self.container
+            .is_some_and(|(client, _)| client.service.is_empty())
     }
 
     /// Where the files of its container are.
     pub fn node(&self) -> Target {
-        self.log_source.map_or(Target::AnyManager, |(_, node)| node.into())
+        self.log_source
+            .map_or(Target::AnyManager, |(_, node)| node.into())
     }
 
     /// The ids of its networks.
     pub fn networks(&self) -> Vec<&'a str> {
         match (self.container, self.service) {
-            (Some((client, _)), _) => {
-                client.attachments.iter().map(|attachment| attachment.network.as_str()).collect()
-            }
-            (None, service) => service.iter().flat_map(|it| &it.networks).map(String::as_str).collect(),
+            (Some((client, _)), _) => client
+                .attachments
+                .iter()
+                .map(|attachment| attachment.network.as_str())
+                .collect(),
+            (None, service) => service
+                .iter()
+                .flat_map(|it| &it.networks)
+                .map(String::as_str)
+                .collect(),
         }
     }
 
     /// Whether it has the network of its node, where no service name resolves.
     pub fn is_on_host(&self, ctx: &CheckContext<'_>) -> bool {
-        self.networks().iter().any(|id| network_name(id, ctx) == "host")
+        self.networks()
+            .iter()
+            .any(|id| network_name(id, ctx) == "host")
     }
 
     /// Evidence from where its dependencies were read.
     pub fn evidence(&self, shown: String) -> Evidence {
-        Evidence::Value { source: self.source.clone(), shown }
+        Evidence::Value {
+            source: self.source.clone(),
+            shown,
+        }
     }
 }
 
@@ -202,11 +276,21 @@ pub fn client_services<'a>(
     mut unseen: impl FnMut(Subject, Gap),
 ) -> Vec<ClientService<'a>> {
     let mut client_services = from_containers(ctx, &mut unseen);
-    let examined: BTreeSet<&str> = client_services.iter().map(|client_service| client_service.name).collect();
+    let examined: BTreeSet<&str> = client_services
+        .iter()
+        .map(|client_service| client_service.name)
+        .collect();
     if let Ok(services) = ctx.snapshot.services.get() {
         for (service, servers) in ctx.named_servers() {
-            if service.replicas != Some(0) && !service.job && !examined.contains(service.name.as_str()) {
-                client_services.push(ClientService::specified(service, servers.clone(), &services.source));
+            if service.replicas != Some(0)
+                && !service.job
+                && !examined.contains(service.name.as_str())
+            {
+                client_services.push(ClientService::specified(
+                    service,
+                    servers.clone(),
+                    &services.source,
+                ));
             }
         }
     }
@@ -215,9 +299,15 @@ pub fn client_services<'a>(
         && let Some(name) = client_service_meant(&asked.client, &client_services, ctx)
             .map(|client_service| client_service.name)
     {
-        for client_service in client_services.iter_mut().filter(|client_service| client_service.name == name)
+        for client_service in client_services
+            .iter_mut()
+            .filter(|client_service| client_service.name == name)
         {
-            client_service.dependencies.push(Dependency::new(&asked.host, asked.port, Origin::Asked));
+            client_service.dependencies.push(Dependency::new(
+                &asked.host,
+                asked.port,
+                Origin::Asked,
+            ));
         }
     }
     client_services
@@ -230,9 +320,14 @@ fn from_containers<'a>(
 ) -> Vec<ClientService<'a>> {
     let mut client_services = Vec::new();
     for host in &ctx.snapshot.hosts {
-        let Ok(clients) = host.clients.get().map_err(|gap| unseen(host.into(), gap)) else { continue };
+        let Ok(clients) = host.clients.get().map_err(|gap| unseen(host.into(), gap)) else {
+            continue;
+        };
         for client in &clients.value {
-            let gap = |why| Gap { source: clients.source.clone(), why };
+            let gap = |why| Gap {
+                source: clients.source.clone(),
+                why,
+            };
             if let Some(why) = client.unseen.clone() {
                 unseen(host.into(), gap(why));
                 continue;
@@ -244,19 +339,30 @@ fn from_containers<'a>(
     client_services.sort_by_key(|client_service| {
         (
             client_service.container.is_none(),
-            client_service.log_source.is_none_or(|(client, _)| client.meanwhile.is_empty()),
+            client_service
+                .log_source
+                .is_none_or(|(client, _)| client.meanwhile.is_empty()),
         )
     });
     let mut examined = BTreeSet::new();
-    client_services
-        .retain(|client_service| examined.insert(client_service.name) || client_service.container.is_some());
+    client_services.retain(|client_service| {
+        examined.insert(client_service.name) || client_service.container.is_some()
+    });
     for client_service in &client_services {
-        let Some((client, _)) = client_service.log_source else { continue };
-        let of_output = client.unread_output.as_ref().map(|why| why.for_log_of(client_service.name));
+        let Some((client, _)) = client_service.log_source else {
+            continue;
+        };
+        let of_output = client
+            .unread_output
+            .as_ref()
+            .map(|why| why.for_log_of(client_service.name));
         for why in of_output.into_iter().chain(client.unread_inside.clone()) {
             unseen(
                 Subject::Service(client_service.name.to_owned()),
-                Gap { source: client_service.source.clone(), why },
+                Gap {
+                    source: client_service.source.clone(),
+                    why,
+                },
             );
         }
     }
@@ -265,11 +371,17 @@ fn from_containers<'a>(
 
 /// Marks the services whose container has just failed, and adds the connections that its last lines complain of.
 fn note_exits<'a>(client_services: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
-    let all_apps = ctx.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
+    let all_apps = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.apps.get().ok());
     for exited in all_apps.flat_map(|apps| &apps.exited) {
         // A program that ignores SIGTERM is killed when an update replaces its task.
         if exited.exit_code == 0
-            || ctx.task(&exited.task).is_some_and(|task| task.state == TaskState::Shutdown)
+            || ctx
+                .task(&exited.task)
+                .is_some_and(|task| task.state == TaskState::Shutdown)
         {
             continue;
         }
@@ -279,8 +391,14 @@ fn note_exits<'a>(client_services: &mut [ClientService<'a>], ctx: &CheckContext<
                 && !has_recovered(service, ctx)
             {
                 client_service.exits = true;
-                let lines = exited.lines.iter().rev().map(|text| Line { at: None, text });
-                add_failures(&mut client_service.dependencies, lines, |host| addresses_behind(host, ctx));
+                let lines = exited
+                    .lines
+                    .iter()
+                    .rev()
+                    .map(|text| Line { at: None, text });
+                add_failures(&mut client_service.dependencies, lines, |host| {
+                    addresses_behind(host, ctx)
+                });
             }
         }
     }
@@ -311,7 +429,9 @@ pub fn client_service_meant<'a, 'c>(
     let called = |name: &str| {
         client_services.iter().find(|client_service| {
             client_service.name == name
-                || client_service.container.is_some_and(|(client, _)| client.name == name)
+                || client_service
+                    .container
+                    .is_some_and(|(client, _)| client.name == name)
         })
     };
     if let Some(client_service) = called(typed) {
@@ -322,19 +442,29 @@ pub fn client_service_meant<'a, 'c>(
     }
     // A worker has no list of services.
     let suffix = format!("_{typed}");
-    let mut possible = client_services
-        .iter()
-        .filter(|client_service| !client_service.is_plain() && client_service.name.ends_with(&suffix));
-    possible.next().filter(|first| possible.all(|other| other.name == first.name))
+    let mut possible = client_services.iter().filter(|client_service| {
+        !client_service.is_plain() && client_service.name.ends_with(&suffix)
+    });
+    possible
+        .next()
+        .filter(|first| possible.all(|other| other.name == first.name))
 }
 
 /// The time after which a running task shows that its service starts.
 const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
 
 /// The plain container with this name that has stopped, with its node.
-pub fn stopped_container<'a>(name: &str, ctx: &CheckContext<'a>) -> Option<(&'a Host, &'a StoppedContainer)> {
-    ctx.snapshot
-        .hosts
-        .iter()
-        .find_map(|host| Some((host, host.stopped.items().iter().find(|stopped| stopped.name == name)?)))
+pub fn stopped_container<'a>(
+    name: &str,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a Host, &'a StoppedContainer)> {
+    ctx.snapshot.hosts.iter().find_map(|host| {
+        Some((
+            host,
+            host.stopped
+                .items()
+                .iter()
+                .find(|stopped| stopped.name == name)?,
+        ))
+    })
 }

@@ -1,7 +1,9 @@
 //! A broken path as a finding: its sentence and its evidence.
 
 use super::listening::{self, ListenerMismatch};
-use super::remedy::{copied_network, is_internal, is_scaled_down, network_of, remedy, rests_on_claim};
+use super::remedy::{
+    copied_network, is_internal, is_scaled_down, network_of, remedy, rests_on_claim,
+};
 use super::{PathFailure, Trace};
 use crate::remedies::app_naming::name_like_sibling;
 use crate::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Subject};
@@ -16,23 +18,40 @@ pub fn report<'f>(
     ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let Trace { client_service, dependency, server, .. } = trace;
+    let Trace {
+        client_service,
+        dependency,
+        server,
+        ..
+    } = trace;
     let here = client_service.log_source.map(|(_, node)| node.clone());
     let of_client = Subject::Service(client_service.name.to_owned());
     let subject = match (fault, server, &here) {
         (PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))), Some(server), _) => {
             Subject::Service(server.name.to_owned())
         }
-        (_, Some(server), _) if client_service.is_plain() => Subject::Service(server.name.to_owned()),
-        (_, None, Some(node)) if client_service.is_plain() && client_service.routing().is_none() => {
+        (_, Some(server), _) if client_service.is_plain() => {
+            Subject::Service(server.name.to_owned())
+        }
+        (_, None, Some(node))
+            if client_service.is_plain() && client_service.routing().is_none() =>
+        {
             Subject::Node(node.clone())
         }
         _ => of_client.clone(),
     };
-    let finding = out.report(subject, summary(trace, fault, ctx), client_service.evidence(named(trace)));
-    finding.summary.extend(doubted_setting(trace, fault).map(|setting| format!(" (see {setting})")));
+    let finding = out.report(
+        subject,
+        summary(trace, fault, ctx),
+        client_service.evidence(named(trace)),
+    );
+    finding
+        .summary
+        .extend(doubted_setting(trace, fault).map(|setting| format!(" (see {setting})")));
     if let Origin::Variable { variable, .. } = &dependency.origin
-        && client_service.service.is_some_and(|service| service.duplicate_variables.contains(variable))
+        && client_service
+            .service
+            .is_some_and(|service| service.duplicate_variables.contains(variable))
     {
         finding.summary += &format!("; {variable} is set more than once, and the last value wins");
     }
@@ -44,10 +63,10 @@ pub fn report<'f>(
         finding.with(client_service.evidence(format!("{}: {}", client_service.name, failure.line)));
     }
     if let Some(Err(error)) = dependency.probe.as_ref().map(|probe| &probe.resolved) {
-        finding.with(
-            client_service
-                .evidence(format!("lookup of {} in {}: {error}", dependency.host, client_service.name)),
-        );
+        finding.with(client_service.evidence(format!(
+            "lookup of {} in {}: {error}",
+            dependency.host, client_service.name
+        )));
     }
     for connect in trace.connects().take(3) {
         finding.with(client_service.evidence(format!(
@@ -55,7 +74,10 @@ pub fn report<'f>(
             client_service.name, connect.addr, connect.port, connect.outcome
         )));
     }
-    let name = server.as_ref().map(|server| server.name).unwrap_or_default();
+    let name = server
+        .as_ref()
+        .map(|server| server.name)
+        .unwrap_or_default();
     match fault {
         PathFailure::NoSharedNetwork => finding.rests_on(Condition::Name),
         PathFailure::Stray(_) => finding.also_affects(Subject::Service(name.to_owned())),
@@ -66,12 +88,16 @@ pub fn report<'f>(
         {
             finding.needs_service(&meant.name)
         }
-        PathFailure::NoRecord => {
-            finding.also_affects(Subject::Service(name.to_owned())).rests_on(Condition::Records)
-        }
+        PathFailure::NoRecord => finding
+            .also_affects(Subject::Service(name.to_owned()))
+            .rests_on(Condition::Records),
         PathFailure::Unanswered(task) => {
-            finding.also_affects(Subject::Service(name.to_owned())).on_nodes(task.node.clone());
-            finding.rests_on(Condition::Overlay).rests_on(Condition::Payload)
+            finding
+                .also_affects(Subject::Service(name.to_owned()))
+                .on_nodes(task.node.clone());
+            finding
+                .rests_on(Condition::Overlay)
+                .rests_on(Condition::Payload)
         }
         PathFailure::Vip => finding
             .also_affects(Subject::Service(name.to_owned()))
@@ -81,11 +107,15 @@ pub fn report<'f>(
             if let Some(netns) = task.netns {
                 finding.with(Evidence::value(
                     netns,
-                    format!("listening in {name}: {}", listening::shown(&netns.listeners)),
+                    format!(
+                        "listening in {name}: {}",
+                        listening::shown(&netns.listeners)
+                    ),
                 ));
             }
-            if let Some(server) =
-                server.as_ref().filter(|server| task.netns.is_none() && !server.announced.is_empty())
+            if let Some(server) = server
+                .as_ref()
+                .filter(|server| task.netns.is_none() && !server.announced.is_empty())
             {
                 let sockets = listening::shown(server.announced);
                 finding.with(client_service.evidence(match server.service {
@@ -101,9 +131,15 @@ pub fn report<'f>(
         }
         PathFailure::GaveUp(_) => finding.confidence(Confidence::Medium),
         PathFailure::Outside(_) if is_internal(trace, ctx) => finding,
-        PathFailure::Outside(None) => finding.rests_on(Condition::Upstream).confidence(Confidence::Medium),
-        PathFailure::Outside(Some(Outcome::Refused { .. })) => finding.confidence(Confidence::Medium),
-        PathFailure::Outside(_) => finding.rests_on(Condition::Egress).confidence(Confidence::Medium),
+        PathFailure::Outside(None) => finding
+            .rests_on(Condition::Upstream)
+            .confidence(Confidence::Medium),
+        PathFailure::Outside(Some(Outcome::Refused { .. })) => {
+            finding.confidence(Confidence::Medium)
+        }
+        PathFailure::Outside(_) => finding
+            .rests_on(Condition::Egress)
+            .confidence(Confidence::Medium),
         PathFailure::Itself(_)
         | PathFailure::OfNode(_)
         | PathFailure::OnlyInHosts(_)
@@ -128,19 +164,32 @@ fn doubted_setting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Option<Str
         _ => return None,
     };
     match &trace.dependency.origin {
-        Origin::Variable { port_variable: Some(variable), .. } if is_of_port => Some(variable.clone()),
+        Origin::Variable {
+            port_variable: Some(variable),
+            ..
+        } if is_of_port => Some(variable.clone()),
         Origin::Variable { variable, .. } => Some(variable.clone()),
         // The finding about a proxy names its route.
-        Origin::File { proxy: None, at, .. } => Some(format!("line {} of {}", at.line, at.path)),
+        Origin::File {
+            proxy: None, at, ..
+        } => Some(format!("line {} of {}", at.line, at.path)),
         _ => None,
     }
 }
 
 /// What the connection passes, up to where it fails.
 fn hops(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<String> {
-    let (to, server) = (trace.dependency, trace.server.as_ref().map(|server| server.name));
-    let port = to.port.map_or_else(|| "its port".to_owned(), |port| format!("port {port}"));
-    let mut all = vec![trace.client_service.name.to_owned(), format!("name {}", to.host)];
+    let (to, server) = (
+        trace.dependency,
+        trace.server.as_ref().map(|server| server.name),
+    );
+    let port = to
+        .port
+        .map_or_else(|| "its port".to_owned(), |port| format!("port {port}"));
+    let mut all = vec![
+        trace.client_service.name.to_owned(),
+        format!("name {}", to.host),
+    ];
     all.extend(server.map(|server| format!("tasks of {server}")));
     all.extend(["network".to_owned(), port]);
     all.truncate(match fault {
@@ -177,54 +226,84 @@ fn named(trace: &Trace<'_, '_>) -> String {
 
 /// The fault of a trace as a sentence.
 pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> String {
-    let (client, to, host) = (trace.client_service.name, trace.dependency, &trace.dependency.host);
-    let server = trace.server.as_ref().map(|server| server.name).unwrap_or_default();
+    let (client, to, host) = (
+        trace.client_service.name,
+        trace.dependency,
+        &trace.dependency.host,
+    );
+    let server = trace
+        .server
+        .as_ref()
+        .map(|server| server.name)
+        .unwrap_or_default();
     let port = to.port.unwrap_or_default();
-    let on =
-        |task: &super::Instance<'_>| task.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+    let on = |task: &super::Instance<'_>| {
+        task.node
+            .as_ref()
+            .map(|node| format!(" on {node}"))
+            .unwrap_or_default()
+    };
     match fault {
         PathFailure::Itself(Some(meant)) => format!(
             "{client} connects to {to}, which is its own container and not the service {}",
             meant.name
         ),
         PathFailure::Itself(None) => {
-            format!("{client} connects to {to}, which is its own container, and nothing listens there")
+            format!(
+                "{client} connects to {to}, which is its own container, and nothing listens there"
+            )
         }
         PathFailure::NoSuchName(Some(meant)) => {
-            format!("{client} cannot resolve {host}: the service is called {}", meant.name)
+            format!(
+                "{client} cannot resolve {host}: the service is called {}",
+                meant.name
+            )
         }
         PathFailure::NoSuchName(None) => {
-            format!("{client} cannot resolve {host}: no running service on its networks has that name")
+            format!(
+                "{client} cannot resolve {host}: no running service on its networks has that name"
+            )
         }
         PathFailure::DesktopName => {
             format!("{client} cannot resolve {host}: only Docker Desktop defines that name")
         }
-        PathFailure::NoSharedNetwork => match (copied_network(trace, ctx), network_of(trace, ctx)) {
-            (Some((copy, meant)), _) => format!(
-                "{client} cannot reach {server}, whose stack created the network {copy} instead of joining {meant}"
-            ),
-            (None, Some(network)) => format!(
-                "{client} cannot reach {to} because {server} is on the network {network}, and {client} is not"
-            ),
-            (None, None) => format!("{client} cannot reach {to} because {server} is on no overlay network"),
-        },
+        PathFailure::NoSharedNetwork => {
+            match (copied_network(trace, ctx), network_of(trace, ctx)) {
+                (Some((copy, meant)), _) => format!(
+                    "{client} cannot reach {server}, whose stack created the network {copy} instead of joining {meant}"
+                ),
+                (None, Some(network)) => format!(
+                    "{client} cannot reach {to} because {server} is on the network {network}, and {client} is not"
+                ),
+                (None, None) => {
+                    format!("{client} cannot reach {to} because {server} is on no overlay network")
+                }
+            }
+        }
         PathFailure::Stray(stray) => stray.summary(trace, ctx),
         PathFailure::NoTask if is_scaled_down(trace) => {
             format!("{client} cannot reach {to} because {server} is scaled to 0")
         }
         PathFailure::NoTask => {
-            let tasks = ctx.service_meant(server).into_iter().flat_map(|service| ctx.tasks_of(service));
+            let tasks = ctx
+                .service_meant(server)
+                .into_iter()
+                .flat_map(|service| ctx.tasks_of(service));
             let last = tasks
                 .max_by_key(|task| task.created)
                 .filter(|task| task.state == TaskState::Pending && !task.error.is_empty());
-            let reason = last.map(|task| format!(": {}", task.error)).unwrap_or_default();
+            let reason = last
+                .map(|task| format!(": {}", task.error))
+                .unwrap_or_default();
             format!("{client} cannot reach {to} because no task of {server} runs{reason}")
         }
         PathFailure::NoRecord => {
             format!("{client} cannot resolve {host}, although {server} runs on a shared network")
         }
         PathFailure::OwnHostname => {
-            format!("{client} connects to itself instead of {server} because its own hostname is {host}")
+            format!(
+                "{client} connects to itself instead of {server} because its own hostname is {host}"
+            )
         }
         PathFailure::Overridden(addr) => {
             format!(
@@ -242,7 +321,9 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
             )
         }
         PathFailure::Vip => {
-            format!("{client} cannot reach {to} through the VIP of {server}, although its tasks answer")
+            format!(
+                "{client} cannot reach {to} through the VIP of {server}, although its tasks answer"
+            )
         }
         PathFailure::Refused(_, Some(why @ ListenerMismatch::Elsewhere(_))) => {
             format!("{server} listens on port {port} {why}, so {client} cannot connect to {to}")
@@ -251,11 +332,18 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
             format!("{client} connects to {to}, but {server} listens {why}")
         }
         PathFailure::Refused(task, None) => {
-            format!("{client} connects to {to}, but the task of {server}{} does not listen there", on(task))
+            format!(
+                "{client} connects to {to}, but the task of {server}{} does not listen there",
+                on(task)
+            )
         }
         PathFailure::Shadowed(network, _) if network.driver == "bridge" => format!(
             "{client} cannot reach {to} because {} on {} uses {}",
-            if network.name == "bridge" { "docker0" } else { &network.name },
+            if network.name == "bridge" {
+                "docker0"
+            } else {
+                &network.name
+            },
             trace.client_service.node(),
             network.subnets.join(", ")
         ),
@@ -268,10 +356,17 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
             "{client} cannot resolve {host}: only its /etc/hosts has that name, and the program asks DNS alone"
         ),
         PathFailure::OfNode(port) => {
-            format!("{client} cannot connect to {to}, which is its node: {}", port.why())
+            format!(
+                "{client} cannot connect to {to}, which is its node: {}",
+                port.why()
+            )
         }
         PathFailure::GaveUp(age) => {
-            let server = if server.is_empty() { to.to_string() } else { server.to_owned() };
+            let server = if server.is_empty() {
+                to.to_string()
+            } else {
+                server.to_owned()
+            };
             format!(
                 "{client} listens on no port: it could not connect to {server} {age} s ago, and has not tried again, although that answers now"
             )

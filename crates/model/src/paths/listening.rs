@@ -32,15 +32,24 @@ pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<Liste
     // A socket at `::` accepts IPv4, too; one at 0.0.0.0 accepts no IPv6.
     let takes = |own: IpAddr| {
         addrs.iter().any(|addr| {
-            own.to_canonical() == *addr || (own.is_unspecified() && (own.is_ipv6() || addr.is_ipv4()))
+            own.to_canonical() == *addr
+                || (own.is_unspecified() && (own.is_ipv6() || addr.is_ipv4()))
         })
     };
-    if listeners.iter().any(|listener| listener.port == port && takes(listener.addr)) {
+    if listeners
+        .iter()
+        .any(|listener| listener.port == port && takes(listener.addr))
+    {
         return None;
     }
-    let at: BTreeSet<IpAddr> =
-        sockets(listeners).filter(|it| it.port == port).map(|it| it.addr.to_canonical()).collect();
-    let ports: BTreeSet<u16> = sockets(listeners).filter(|it| takes(it.addr)).map(|it| it.port).collect();
+    let at: BTreeSet<IpAddr> = sockets(listeners)
+        .filter(|it| it.port == port)
+        .map(|it| it.addr.to_canonical())
+        .collect();
+    let ports: BTreeSet<u16> = sockets(listeners)
+        .filter(|it| takes(it.addr))
+        .map(|it| it.port)
+        .collect();
     Some(match (at.is_empty(), ports.is_empty()) {
         (false, _) => ListenerMismatch::Elsewhere(at.into_iter().collect()),
         (true, false) => ListenerMismatch::OtherPorts(ports.into_iter().collect()),
@@ -61,17 +70,24 @@ impl fmt::Display for ListenerMismatch {
 
 /// The sockets, for evidence.
 pub fn shown(listeners: &[Listener]) -> String {
-    let all: Vec<String> =
-        sockets(listeners).map(|it| SocketAddr::new(it.addr, it.port).to_string()).collect();
-    if all.is_empty() { "no TCP socket".to_owned() } else { all.join(", ") }
+    let all: Vec<String> = sockets(listeners)
+        .map(|it| SocketAddr::new(it.addr, it.port).to_string())
+        .collect();
+    if all.is_empty() {
+        "no TCP socket".to_owned()
+    } else {
+        all.join(", ")
+    }
 }
 
 /// The name of the process that listens on the port.
 pub fn owner(listeners: &[Listener], port: u16) -> &str {
-    let named = sockets(listeners).filter(|it| it.port == port).find_map(|it| match &it.owner {
-        Owner::Process { name, .. } => Some(name.as_str()),
-        _ => None,
-    });
+    let named = sockets(listeners)
+        .filter(|it| it.port == port)
+        .find_map(|it| match &it.owner {
+            Owner::Process { name, .. } => Some(name.as_str()),
+            _ => None,
+        });
     named.unwrap_or_default()
 }
 
@@ -83,11 +99,17 @@ fn is_next_js(program: &str, service: Option<&Service>) -> bool {
             .chain(&service.command)
             .chain(&service.args)
             .chain(service.env.keys());
-        let mut words = texts.flat_map(|text| text.split(|char: char| !char.is_ascii_alphanumeric()));
-        words.any(|word| ["next", "nextjs", "nextauth"].iter().any(|name| word.eq_ignore_ascii_case(name)))
+        let mut words =
+            texts.flat_map(|text| text.split(|char: char| !char.is_ascii_alphanumeric()));
+        words.any(|word| {
+            ["next", "nextjs", "nextauth"]
+                .iter()
+                .any(|name| word.eq_ignore_ascii_case(name))
+        })
     };
     program.starts_with("next-")
-        || (["node", "bun"].iter().any(|name| program.starts_with(name)) && service.is_some_and(names_it))
+        || (["node", "bun"].iter().any(|name| program.starts_with(name))
+            && service.is_some_and(names_it))
 }
 
 /// Makes a service listen on all addresses, with a command where its specification has the address.
@@ -101,69 +123,113 @@ pub fn listen_everywhere(
     let change = service.and_then(|service| unbound(service, port));
     if let Some(owner) = ClientService::called(name, ctx)
         && change.is_none()
-        && let Some(line) = owner.log_source.and_then(|(client, _)| client.loopback.as_ref())
+        && let Some(line) = owner
+            .log_source
+            .and_then(|(client, _)| client.loopback.as_ref())
     {
         let mut steps = edit(&owner, line, "0.0.0.0", ctx).into_iter();
-        let opening = steps.next().map(|step| step.with_effect(Effect::GrantsAccess));
-        return remedy!("paths/listen-on-all-addresses", Target::AnyManager, name, port)
-            .then(opening.into_iter().chain(steps));
+        let opening = steps
+            .next()
+            .map(|step| step.with_effect(Effect::GrantsAccess));
+        return remedy!(
+            "paths/listen-on-all-addresses",
+            Target::AnyManager,
+            name,
+            port
+        )
+        .then(opening.into_iter().chain(steps));
     }
-    let setting =
-        PROGRAMS.bind_settings.iter().find(|(of, _)| program.starts_with(*of)).map(|(_, it)| it.as_str());
+    let setting = PROGRAMS
+        .bind_settings
+        .iter()
+        .find(|(of, _)| program.starts_with(*of))
+        .map(|(_, it)| it.as_str());
     let by_command = service.and_then(|service| {
-        let words: Vec<String> = service.command.iter().chain(&service.args).cloned().collect();
+        let words: Vec<String> = service
+            .command
+            .iter()
+            .chain(&service.args)
+            .cloned()
+            .collect();
         Some(loopback_server(&words, service.env.keys().map(String::as_str))?.fix)
     });
     let of_node = program.starts_with("node") && !is_next_js(program, service);
-    let by_command =
-        by_command.or(of_node.then_some("listen(PORT, '0.0.0.0'); for Next.js set HOSTNAME=0.0.0.0"));
-    let setting = setting.or(by_command).map(|it| format!(" ({})", it.replace("PORT", &port.to_string())));
-    let of_next_js = || ServiceChange::Environment { name: "HOSTNAME".into(), value: "0.0.0.0".into() };
+    let by_command = by_command
+        .or(of_node.then_some("listen(PORT, '0.0.0.0'); for Next.js set HOSTNAME=0.0.0.0"));
+    let setting = setting
+        .or(by_command)
+        .map(|it| format!(" ({})", it.replace("PORT", &port.to_string())));
+    let of_next_js = || ServiceChange::Environment {
+        name: "HOSTNAME".into(),
+        value: "0.0.0.0".into(),
+    };
     let change = change.or_else(|| is_next_js(program, service).then(of_next_js));
     let text = format!(
         "make the program listen on all addresses{}, and update the stack file too",
         setting.unwrap_or_default()
     );
-    remedy!("paths/listen-on-all-addresses", Target::AnyManager, name, port).then([Step::update(
+    remedy!(
+        "paths/listen-on-all-addresses",
+        Target::AnyManager,
         name,
-        text,
-        Vec::from_iter(change),
+        port
     )
-    .with_effect(Effect::GrantsAccess)])
+    .then([Step::update(name, text, Vec::from_iter(change)).with_effect(Effect::GrantsAccess)])
 }
 
 /// Whether the settings of a service have the loopback address where a program takes the address that it binds.
 pub(super) fn names_loopback(service: &Service, port: u16) -> bool {
-    let variables = service.env.iter().filter(|(name, _)| binds(name)).map(|(_, value)| value);
-    let is_local =
-        |text: &String| ["127.0.0.1", "localhost"].iter().any(|it| text.ends_with(&format!("{it}:{port}")));
+    let variables = service
+        .env
+        .iter()
+        .filter(|(name, _)| binds(name))
+        .map(|(_, value)| value);
+    let is_local = |text: &String| {
+        ["127.0.0.1", "localhost"]
+            .iter()
+            .any(|it| text.ends_with(&format!("{it}:{port}")))
+    };
     // The port may be in a setting of its own.
-    let is_bare =
-        |text: &String| ["127.0.0.1", "localhost"].iter().any(|local| text.rsplit('=').next() == Some(local));
+    let is_bare = |text: &String| {
+        ["127.0.0.1", "localhost"]
+            .iter()
+            .any(|local| text.rsplit('=').next() == Some(local))
+    };
     let mut options = service.args.windows(2).filter(|pair| {
-        pair.iter().any(|word| ["--host", "--bind"].iter().any(|flag| word.starts_with(flag)))
+        pair.iter().any(|word| {
+            ["--host", "--bind"]
+                .iter()
+                .any(|flag| word.starts_with(flag))
+        })
     });
     variables.clone().any(is_bare)
         || options.any(|pair| is_bare(&pair[1]))
-        || variables.chain(&service.command).chain(&service.args).any(is_local)
+        || variables
+            .chain(&service.command)
+            .chain(&service.args)
+            .any(is_local)
 }
 
 /// The change that replaces the only loopback address in the settings that may be the one it binds.
 fn unbound(service: &Service, port: u16) -> Option<ServiceChange> {
     let opened = |text: &str| {
-        let (at, local) =
-            ["127.0.0.1", "localhost"].iter().find_map(|local| Some((text.find(local)?, local.len())))?;
+        let (at, local) = ["127.0.0.1", "localhost"]
+            .iter()
+            .find_map(|local| Some((text.find(local)?, local.len())))?;
         let (before, after) = (&text[..at], &text[at + local..]);
         let other_port = after.starts_with(':') && !after.starts_with(&format!(":{port}"));
         let is_only = !other_port && !after.contains("127.0.0.1") && !after.contains("localhost");
         (is_only && !text.contains("***")).then(|| format!("{before}0.0.0.0{after}"))
     };
-    let of_words = [(ServiceValue::Arguments, &service.args), (ServiceValue::Entrypoint, &service.command)]
-        .into_iter()
-        .filter_map(|(place, words)| place.change(service, &opened(&shell_line(words))?));
+    let of_words = [
+        (ServiceValue::Arguments, &service.args),
+        (ServiceValue::Entrypoint, &service.command),
+    ]
+    .into_iter()
+    .filter_map(|(place, words)| place.change(service, &opened(&shell_line(words))?));
     let variables = service.env.iter().filter(|(name, _)| binds(name));
-    let of_env =
-        variables.filter_map(|(name, value)| ServiceValue::Variable(name).change(service, &opened(value)?));
+    let of_env = variables
+        .filter_map(|(name, value)| ServiceValue::Variable(name).change(service, &opened(value)?));
     let changes = of_words.chain(of_env);
     only(changes)
 }
@@ -171,7 +237,15 @@ fn unbound(service: &Service, port: u16) -> Option<ServiceChange> {
 /// Whether a variable of this name may hold the address at which a program listens.
 fn binds(name: &str) -> bool {
     ["HOST", "HOSTNAME", "ASPNETCORE_URLS"].contains(&name)
-        || ["BIND", "LISTEN", "HTTP_HOST", "HTTP_ADDR", "SERVER_ADDRESS", "SERVER_HOST", "RUN_HOST"]
-            .iter()
-            .any(|it| name.contains(it))
+        || [
+            "BIND",
+            "LISTEN",
+            "HTTP_HOST",
+            "HTTP_ADDR",
+            "SERVER_ADDRESS",
+            "SERVER_HOST",
+            "RUN_HOST",
+        ]
+        .iter()
+        .any(|it| name.contains(it))
 }

@@ -29,7 +29,12 @@ impl<'a> NodePort<'a> {
         let (connect, (_, node)) = (trace.connects().next()?, trace.client_service.container?);
         let (addr, port) = (connect.addr, connect.port);
         let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
-        host.interfaces.get().ok()?.iter().flat_map(|it| &it.addresses).find(|it| it.addr == addr)?;
+        host.interfaces
+            .get()
+            .ok()?
+            .iter()
+            .flat_map(|it| &it.addresses)
+            .find(|it| it.addr == addr)?;
         let listeners = &host.listeners.get().ok()?.value;
         let (program, deaf) = (owner(listeners, port), deaf(listeners, &[addr], port));
         let services = ctx.snapshot.services.get();
@@ -41,15 +46,27 @@ impl<'a> NodePort<'a> {
                 .any(|it| it.published == port);
         let is_explained = deaf.is_some() || !matches!(connect.outcome, Outcome::Refused { .. });
         let is_loopback = matches!(deaf, Some(ListenerMismatch::Elsewhere(_)));
-        (is_explained && (is_loopback || !is_published)).then_some(Self { host, addr, port, program, deaf })
+        (is_explained && (is_loopback || !is_published)).then_some(Self {
+            host,
+            addr,
+            port,
+            program,
+            deaf,
+        })
     }
 
     /// What stops the connection, as a clause.
     pub(super) fn why(&self) -> String {
         let (node, port) = (&self.host.name, self.port);
-        let program = if self.program.is_empty() { "a program" } else { self.program };
+        let program = if self.program.is_empty() {
+            "a program"
+        } else {
+            self.program
+        };
         match &self.deaf {
-            None => format!("{program} listens there, and the firewall of {node} keeps containers from it"),
+            None => format!(
+                "{program} listens there, and the firewall of {node} keeps containers from it"
+            ),
             Some(why @ ListenerMismatch::Elsewhere(_)) => {
                 format!("{program} on {node} listens on port {port} {why}")
             }
@@ -59,11 +76,20 @@ impl<'a> NodePort<'a> {
     }
 
     pub(super) fn remedy(&self, client: &str) -> Remedy {
-        let Self { host, addr, port, program, .. } = *self;
+        let Self {
+            host,
+            addr,
+            port,
+            program,
+            ..
+        } = *self;
         match &self.deaf {
             None => remedy!("paths/admit-containers", host, port).running([self.allow()]),
             Some(_) if port == METRICS => {
-                let (file, to) = (host.daemon_json_path(), Some(format!("\"0.0.0.0:{METRICS}\"")));
+                let (file, to) = (
+                    host.daemon_json_path(),
+                    Some(format!("\"0.0.0.0:{METRICS}\"")),
+                );
                 let edit = Step::EditJson {
                     node: host.into(),
                     file,
@@ -74,9 +100,19 @@ impl<'a> NodePort<'a> {
                 remedy!("paths/serve-metrics", host).then([edit, Step::restart_engine(host)])
             }
             Some(ListenerMismatch::Elsewhere(_)) => {
-                let setting = PROGRAMS.bind_settings.iter().find(|(of, _)| program.starts_with(*of));
-                let setting = setting.map(|(_, it)| format!(" ({})", it.replace("PORT", &port.to_string())));
-                remedy!("paths/listen-on-node", host, addr, port, setting = setting.unwrap_or_default())
+                let setting = PROGRAMS
+                    .bind_settings
+                    .iter()
+                    .find(|(of, _)| program.starts_with(*of));
+                let setting =
+                    setting.map(|(_, it)| format!(" ({})", it.replace("PORT", &port.to_string())));
+                remedy!(
+                    "paths/listen-on-node",
+                    host,
+                    addr,
+                    port,
+                    setting = setting.unwrap_or_default()
+                )
             }
             Some(_) => remedy!("paths/start-on-node", host, client, port),
         }
@@ -86,7 +122,9 @@ impl<'a> NodePort<'a> {
     fn allow(&self) -> String {
         let port = self.port;
         match Frontend::find(self.host) {
-            Some(Frontend::Ufw) => format!("ufw allow in on docker_gwbridge to any port {port} proto tcp"),
+            Some(Frontend::Ufw) => {
+                format!("ufw allow in on docker_gwbridge to any port {port} proto tcp")
+            }
             Some(Frontend::Firewalld) => {
                 let add = format!(
                     "--zone=\"$(firewall-cmd --get-zone-of-interface=docker_gwbridge || firewall-cmd --get-default-zone)\" --add-port={port}/tcp"

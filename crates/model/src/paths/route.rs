@@ -19,7 +19,9 @@ pub enum Platform {
 impl Platform {
     /// Whether a file on a node is in the folder of a platform, or among the stacks of Portainer.
     pub fn generates(path: &str) -> bool {
-        ["/etc/dokploy/", "/captain/"].iter().any(|folder| path.starts_with(folder))
+        ["/etc/dokploy/", "/captain/"]
+            .iter()
+            .any(|folder| path.starts_with(folder))
             || path.contains("data/compose/")
     }
 
@@ -39,14 +41,22 @@ pub fn place_of(route: &Route) -> String {
         (Some(owner), _) => format!("the labels of {owner}"),
         (None, Some(file)) => {
             let path = file.source.as_ref().unwrap_or(&file.path);
-            if file.line == 0 { path.clone() } else { format!("line {} of {path}", file.line) }
+            if file.line == 0 {
+                path.clone()
+            } else {
+                format!("line {} of {path}", file.line)
+            }
         }
         (None, None) => "the configuration that the proxy has loaded".to_owned(),
     }
 }
 
 /// The name of the workload that a route is for.
-pub fn workload_of<'a>(route: &'a Route, proxy: &ClientService<'a>, ctx: &CheckContext<'a>) -> &'a str {
+pub fn workload_of<'a>(
+    route: &'a Route,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> &'a str {
     let behind = || {
         let host = route.backends.first()?.host.as_str();
         Some(Server::behind(host, proxy, ctx).map_or(host, |server| server.name))
@@ -57,8 +67,11 @@ pub fn workload_of<'a>(route: &'a Route, proxy: &ClientService<'a>, ctx: &CheckC
 impl<'a> Trace<'a, '_> {
     /// The routes in use that need this connection.
     pub fn routes(&self) -> impl Iterator<Item = &Route> {
-        let leading =
-            self.client_service.routing().into_iter().flat_map(|table| table.leading_to(self.dependency));
+        let leading = self
+            .client_service
+            .routing()
+            .into_iter()
+            .flat_map(|table| table.leading_to(self.dependency));
         leading.filter(|route| route.is_loaded != Some(false))
     }
 
@@ -73,13 +86,19 @@ impl<'a> Trace<'a, '_> {
 
     /// The client, with the host and port that it names.
     pub fn ends(&self) -> (String, String) {
-        (self.client_service.name.to_owned(), self.dependency.to_string())
+        (
+            self.client_service.name.to_owned(),
+            self.dependency.to_string(),
+        )
     }
 
     /// Whether a proxy makes the connection for its visitors.
     pub fn is_forwarding(&self) -> bool {
         match self.dependency.origin {
-            Origin::File { proxy: Some(Proxy::Prometheus), .. } => false,
+            Origin::File {
+                proxy: Some(Proxy::Prometheus),
+                ..
+            } => false,
             Origin::File { proxy: Some(_), .. } | Origin::Label | Origin::LoadedRoute => true,
             Origin::Output | Origin::Socket => self.client_service.is_proxy(),
             _ => self.routes().next().is_some(),
@@ -88,7 +107,10 @@ impl<'a> Trace<'a, '_> {
 
     /// Whether a plain Traefik has to join the network of a plain container. It would not notice a new address of that container.
     pub fn joins_labelled_container(&self) -> bool {
-        let is_container = self.server.as_ref().is_some_and(|server| server.service.is_none());
+        let is_container = self
+            .server
+            .as_ref()
+            .is_some_and(|server| server.service.is_none());
         self.dependency.origin == Origin::Label && self.client_service.is_plain() && is_container
     }
 
@@ -101,12 +123,13 @@ impl<'a> Trace<'a, '_> {
         let Some(server) = &self.server else {
             let (host, own) = (&self.dependency.host, self.client_service.networks());
             // A plain container on another node, or an entry in the hosts file, may have any name.
-            let is_closed =
-                |id: &&str| networks(ctx).any(|network| network.id.as_str() == *id && !network.attachable);
+            let is_closed = |id: &&str| {
+                networks(ctx).any(|network| network.id.as_str() == *id && !network.attachable)
+            };
             let has_only_services =
                 self.client_service.service?.hosts.is_empty() && own.iter().all(is_closed);
-            let is_name =
-                !host.trim_start_matches("tasks.").contains(['.', ':']) && !self.dependency.is_loopback();
+            let is_name = !host.trim_start_matches("tasks.").contains(['.', ':'])
+                && !self.dependency.is_loopback();
             return (is_name && has_only_services && self.client_service.container.is_none())
                 .then(|| PathFailure::NoSuchName(self.similar(ctx)));
         };
@@ -118,21 +141,30 @@ impl<'a> Trace<'a, '_> {
 
     /// The address that nginx got for the name when it read its files, if no task of that time is left.
     fn stale_address(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
-        let (server, loaded) = (self.server.as_ref()?, self.client_service.routing()?.loaded_at?);
-        let service =
-            server.service.filter(|service| service.dnsrr || self.dependency.host.starts_with("tasks."))?;
+        let (server, loaded) = (
+            self.server.as_ref()?,
+            self.client_service.routing()?.loaded_at?,
+        );
+        let service = server
+            .service
+            .filter(|service| service.dnsrr || self.dependency.host.starts_with("tasks."))?;
         let is_name = self.dependency.host.parse::<std::net::IpAddr>().is_err();
         if !is_name || !self.routes().any(|route| route.resolves_once) {
             return None;
         }
         let mut former = Vec::new();
-        for task in ctx.tasks_of(service).filter(|task| task.created <= Some(loaded)) {
+        for task in ctx
+            .tasks_of(service)
+            .filter(|task| task.created <= Some(loaded))
+        {
             if task.state == TaskState::Running {
                 return None;
             }
             if task.since > Some(loaded) {
-                let shared =
-                    task.attachments.iter().filter(|own| Some(own.network.as_str()) == server.network);
+                let shared = task
+                    .attachments
+                    .iter()
+                    .filter(|own| Some(own.network.as_str()) == server.network);
                 former.extend(shared.flat_map(|own| &own.addresses));
             }
         }

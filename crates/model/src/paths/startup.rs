@@ -16,7 +16,11 @@ const SLOW_START_TIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// How long the program in an image may take to open its port.
 pub fn start_time(image: &str) -> SignedDuration {
-    if has(&PROGRAMS.slow, base_name(image)) { SLOW_START_TIME } else { START_TIME }
+    if has(&PROGRAMS.slow, base_name(image)) {
+        SLOW_START_TIME
+    } else {
+        START_TIME
+    }
 }
 
 /// How long a task may refuse connections at a port. `mismatch` is what its sockets show, if they are known.
@@ -25,7 +29,8 @@ pub fn start_time(image: &str) -> SignedDuration {
 pub fn time_to_open(image: &str, port: u16, mismatch: Option<&ListenerMismatch>) -> SignedDuration {
     // Redis opens all its ports at once.
     let is_expected = || {
-        port != REDIS_PORT && usual_port(image).map_or(start_time(image) > START_TIME, |usual| usual == port)
+        port != REDIS_PORT
+            && usual_port(image).map_or(start_time(image) > START_TIME, |usual| usual == port)
     };
     match mismatch {
         None | Some(ListenerMismatch::Silent) => start_time(image),
@@ -48,7 +53,11 @@ mod tests {
             ("elasticsearch:9", 9201, Some(&other_port), 8),
             ("apache/nifi:2.3.0", 8443, Some(&other_port), 600),
         ] {
-            assert_eq!(time_to_open(image, port, mismatch).as_secs(), seconds, "{image}");
+            assert_eq!(
+                time_to_open(image, port, mismatch).as_secs(),
+                seconds,
+                "{image}"
+            );
         }
     }
 }

@@ -37,7 +37,11 @@ pub struct Instance<'a> {
 
 impl<'a> Server<'a> {
     /// The service behind a host: on a network of the client, else on any.
-    pub fn behind(host: &str, client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
+    pub fn behind(
+        host: &str,
+        client_service: &ClientService<'a>,
+        ctx: &CheckContext<'a>,
+    ) -> Option<Self> {
         let own = client_service.networks();
         let name = host.strip_prefix("tasks.").unwrap_or(host);
         let addr = host.parse::<IpAddr>().ok();
@@ -49,21 +53,34 @@ impl<'a> Server<'a> {
         };
         let found = match addr {
             Some(addr) => services.iter().find(|service| {
-                let mut running = ctx.tasks_of(service).filter(|task| task.state == TaskState::Running);
+                let mut running = ctx
+                    .tasks_of(service)
+                    .filter(|task| task.state == TaskState::Running);
                 service.vips.iter().any(|(_, vip)| *vip == addr)
                     || running.any(|task| task.addresses.contains(&addr))
             }),
             None => {
                 let mut called = ctx.services_called(name);
-                let shared = called.clone().find(|service| own.iter().any(|id| service.goes_by(name, id)));
+                let shared = called
+                    .clone()
+                    .find(|service| own.iter().any(|id| service.goes_by(name, id)));
                 // Many stacks have a db.
                 let stack = client_service.service.and_then(Service::stack);
-                let of_stack = called.clone().find(|service| stack.is_some() && service.stack() == stack);
-                let is_near =
-                    |service: &Service| service.networks.iter().any(|id| own.contains(&id.as_str()));
-                let by_hostname =
-                    || services.iter().find(|service| service.has_hostname(host) && is_near(service));
-                shared.or_else(by_hostname).or(of_stack).or_else(|| called.next())
+                let of_stack = called
+                    .clone()
+                    .find(|service| stack.is_some() && service.stack() == stack);
+                let is_near = |service: &Service| {
+                    service.networks.iter().any(|id| own.contains(&id.as_str()))
+                };
+                let by_hostname = || {
+                    services
+                        .iter()
+                        .find(|service| service.has_hostname(host) && is_near(service))
+                };
+                shared
+                    .or_else(by_hostname)
+                    .or(of_stack)
+                    .or_else(|| called.next())
             }
         };
         let service = found?;
@@ -74,17 +91,32 @@ impl<'a> Server<'a> {
                 service.goes_by(name, id)
             }
         };
-        Some(Self { network: own.iter().copied().find(shares), ..Self::of(service, &own, ctx) })
+        Some(Self {
+            network: own.iter().copied().find(shares),
+            ..Self::of(service, &own, ctx)
+        })
     }
 
     /// The plain container that has this name or address, or to which the client resolves it.
-    fn plain(host: &str, client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
+    fn plain(
+        host: &str,
+        client_service: &ClientService<'a>,
+        ctx: &CheckContext<'a>,
+    ) -> Option<Self> {
         let own = client_service.networks();
         if ctx.services_called(host).next().is_some() {
             return None;
         }
         let resolved = || {
-            client_service.dependency(host, None)?.probe.as_ref()?.resolved.as_ref().ok()?.first().copied()
+            client_service
+                .dependency(host, None)?
+                .probe
+                .as_ref()?
+                .resolved
+                .as_ref()
+                .ok()?
+                .first()
+                .copied()
         };
         for node in &ctx.snapshot.hosts {
             for client in node
@@ -94,17 +126,32 @@ impl<'a> Server<'a> {
                 .flatten()
                 .filter(|client| client.service.is_empty() && client.started.is_some())
             {
-                let shared =
-                    client.attachments.iter().filter(|attachment| own.contains(&attachment.network.as_str()));
-                let addrs: Vec<IpAddr> = shared.clone().filter_map(|attachment| attachment.addr).collect();
-                let has_address =
-                    host.parse().ok().or_else(resolved).is_some_and(|addr| addrs.contains(&addr));
+                let shared = client
+                    .attachments
+                    .iter()
+                    .filter(|attachment| own.contains(&attachment.network.as_str()));
+                let addrs: Vec<IpAddr> = shared
+                    .clone()
+                    .filter_map(|attachment| attachment.addr)
+                    .collect();
+                let has_address = host
+                    .parse()
+                    .ok()
+                    .or_else(resolved)
+                    .is_some_and(|addr| addrs.contains(&addr));
                 // A neighbour of a proxy that lacks its network is still the one that a route means.
                 let is_neighbour = client_service.routing().is_some()
-                    && client_service.container.is_some_and(|(_, here)| *here == node.name)
-                    && client.attachments.iter().any(|attachment| attachment.addr.is_some())
+                    && client_service
+                        .container
+                        .is_some_and(|(_, here)| *here == node.name)
+                    && client
+                        .attachments
+                        .iter()
+                        .any(|attachment| attachment.addr.is_some())
                     && client_service.log_source.is_some_and(|(own, _)| {
-                        own.attachments.iter().all(|attachment| attachment.name != "host")
+                        own.attachments
+                            .iter()
+                            .all(|attachment| attachment.name != "host")
                     });
                 if addrs.is_empty() && !is_neighbour || client.name != host && !has_address {
                     continue;
@@ -114,7 +161,12 @@ impl<'a> Server<'a> {
                     name: &client.name,
                     service: None,
                     network: shared.map(|attachment| attachment.network.as_str()).next(),
-                    instances: vec![Instance { addrs, node: Some(node.name.clone()), age, netns: None }],
+                    instances: vec![Instance {
+                        addrs,
+                        node: Some(node.name.clone()),
+                        age,
+                        netns: None,
+                    }],
                     announced: &client.listeners,
                 });
             }
@@ -124,25 +176,31 @@ impl<'a> Server<'a> {
 
     /// A service with the addresses of its tasks on these networks.
     pub fn of(service: &'a Service, networks: &[&str], ctx: &CheckContext<'a>) -> Self {
-        let nodes = ctx.snapshot.nodes.get().map(|nodes| nodes.as_slice()).unwrap_or_default();
+        let nodes = ctx
+            .snapshot
+            .nodes
+            .get()
+            .map(|nodes| nodes.as_slice())
+            .unwrap_or_default();
         let running = ctx
             .tasks_of(service)
             .filter(|it| it.state == TaskState::Running && it.desired == TaskState::Running);
-        let instances = running.filter(|task| !is_on_down_node(task, nodes)).map(|task| {
-            let shared = task
-                .attachments
-                .iter()
-                .filter(|attachment| !attachment.ingress && networks.contains(&attachment.network.as_str()));
-            Instance {
-                addrs: shared.flat_map(|it| it.addresses.iter().copied()).collect(),
-                node: nodes
-                    .iter()
-                    .find(|node| Some(&node.id) == task.node.as_ref())
-                    .map(|node| node.name.clone()),
-                age: Some(seconds_since(task.since, ctx)),
-                netns: container(&task.id, ctx).and_then(|it| it.netns.get().ok()),
-            }
-        });
+        let instances = running
+            .filter(|task| !is_on_down_node(task, nodes))
+            .map(|task| {
+                let shared = task.attachments.iter().filter(|attachment| {
+                    !attachment.ingress && networks.contains(&attachment.network.as_str())
+                });
+                Instance {
+                    addrs: shared.flat_map(|it| it.addresses.iter().copied()).collect(),
+                    node: nodes
+                        .iter()
+                        .find(|node| Some(&node.id) == task.node.as_ref())
+                        .map(|node| node.name.clone()),
+                    age: Some(seconds_since(task.since, ctx)),
+                    netns: container(&task.id, ctx).and_then(|it| it.netns.get().ok()),
+                }
+            });
         let read = ClientService::called(&service.name, ctx).and_then(|it| it.log_source);
         let announced = read.map_or(&[][..], |(client, _)| &client.announced);
         Self {
@@ -168,28 +226,52 @@ impl<'a> Server<'a> {
             .filter_map(|it| it.netns)
             .flat_map(|it| &it.listeners)
             .chain(self.announced);
-        let open = seen.filter(|it| it.protocol == Protocol::Tcp && !it.addr.is_loopback()).map(|it| it.port);
+        let open = seen
+            .filter(|it| it.protocol == Protocol::Tcp && !it.addr.is_loopback())
+            .map(|it| it.port);
         let published = self.service.into_iter().flat_map(|it| &it.ports);
-        let published = published.filter(|it| it.protocol == Some(Protocol::Tcp)).map(|it| it.target);
-        let ports = [open.collect::<Vec<u16>>(), published.collect()].into_iter().find(|it| !it.is_empty());
-        let best =
-            ports.and_then(|all| OF_HTTP.into_iter().find(|it| all.contains(it)).or(all.first().copied()));
+        let published = published
+            .filter(|it| it.protocol == Some(Protocol::Tcp))
+            .map(|it| it.target);
+        let ports = [open.collect::<Vec<u16>>(), published.collect()]
+            .into_iter()
+            .find(|it| !it.is_empty());
+        let best = ports.and_then(|all| {
+            OF_HTTP
+                .into_iter()
+                .find(|it| all.contains(it))
+                .or(all.first().copied())
+        });
         best.or_else(|| usual_port(&self.service?.image))
     }
 
     /// The same from service discovery, which is all that a worker knows.
-    fn recorded(name: &str, addr: Option<IpAddr>, own: &[&str], ctx: &CheckContext<'a>) -> Option<Self> {
-        let networks = ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
+    fn recorded(
+        name: &str,
+        addr: Option<IpAddr>,
+        own: &[&str],
+        ctx: &CheckContext<'a>,
+    ) -> Option<Self> {
+        let networks = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.networks.get().ok());
         let is_it = |endpoint_record: &&EndpointRecord| {
             !endpoint_record.service.is_empty()
                 && (Some(endpoint_record.addr) == addr || endpoint_record.may_go_by(name))
         };
-        let has = |network: &'a Network| Some((network, network.records.iter().flatten().find(is_it)?));
+        let has =
+            |network: &'a Network| Some((network, network.records.iter().flatten().find(is_it)?));
         let shared = networks
             .flat_map(|network| &network.value)
             .filter(|it| !it.ingress && own.contains(&it.id.as_str()));
         let (network, first) = shared.into_iter().find_map(has)?;
-        let records = network.records.iter().flatten().filter(|it| it.service == first.service);
+        let records = network
+            .records
+            .iter()
+            .flatten()
+            .filter(|it| it.service == first.service);
         let instances = records.map(|record| {
             let container = record.task().and_then(|task| container(&task, ctx));
             Instance {
@@ -211,13 +293,22 @@ impl<'a> Server<'a> {
 }
 
 fn container<'a>(task: &TaskId, ctx: &CheckContext<'a>) -> Option<&'a Container> {
-    let all = ctx.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok());
-    all.flat_map(|containers| &containers.value).find(|container| container.task == *task)
+    let all = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.containers.get().ok());
+    all.flat_map(|containers| &containers.value)
+        .find(|container| container.task == *task)
 }
 
 /// The networks that the examined nodes know.
 pub(super) fn networks<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Network> + use<'a> {
-    ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|list| &list.value)
+    ctx.snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.networks.get().ok())
+        .flat_map(|list| &list.value)
 }
 
 /// The usual ports of the servers that the words of a name, joined by `_`, stand for.

@@ -13,8 +13,17 @@ pub fn configure(service: &str, verb: &str, fix: &str, variables: &[(&str, &str)
         value: value.replace("NAME", service),
     };
     let step = match variables {
-        [] => step!("shared/configure-app-address", Target::AnyManager, service, fix),
-        _ => Step::update(service, format!("set {fix}"), Vec::from_iter(variables.iter().map(set))),
+        [] => step!(
+            "shared/configure-app-address",
+            Target::AnyManager,
+            service,
+            fix
+        ),
+        _ => Step::update(
+            service,
+            format!("set {fix}"),
+            Vec::from_iter(variables.iter().map(set)),
+        ),
     };
     remedy!("shared/set-app-address", Target::AnyManager, service, verb).then([step])
 }
@@ -26,14 +35,36 @@ pub fn edit_mounted(
     host: &str,
     ctx: &CheckContext<'_>,
 ) -> Option<Step> {
-    let Origin::File { path, line } = &setting.origin else { return None };
-    let mount = member.spec?.mounts.iter().find(|mount| mount.kind == "bind" && mount.target == *path)?;
-    let is_plain = host.chars().all(|char| char.is_ascii_alphanumeric() || "-.".contains(char));
-    let command = format!("sed -i.bak '{line}s/=.*/={host}/' {}", shell_quote(&mount.source));
-    let text = format!("in {}, line {line}, set {}={host}", mount.source, setting.name);
+    let Origin::File { path, line } = &setting.origin else {
+        return None;
+    };
+    let mount = member
+        .spec?
+        .mounts
+        .iter()
+        .find(|mount| mount.kind == "bind" && mount.target == *path)?;
+    let is_plain = host
+        .chars()
+        .all(|char| char.is_ascii_alphanumeric() || "-.".contains(char));
+    let command = format!(
+        "sed -i.bak '{line}s/=.*/={host}/' {}",
+        shell_quote(&mount.source)
+    );
+    let text = format!(
+        "in {}, line {line}, set {}={host}",
+        mount.source, setting.name
+    );
     let node = member.host(ctx)?.name.clone();
-    let [old, new] = [setting.value.as_str(), host].map(|value| format!("{}={value}", setting.name));
-    let repair = Repair::EditFile { path: mount.source.clone(), edit: LineEdit { line: *line, old, new } };
+    let [old, new] =
+        [setting.value.as_str(), host].map(|value| format!("{}={value}", setting.name));
+    let repair = Repair::EditFile {
+        path: mount.source.clone(),
+        edit: LineEdit {
+            line: *line,
+            old,
+            new,
+        },
+    };
     (is_plain && path.ends_with(".properties"))
         .then(|| Step::manual(node, Effect::Configures, text, [command]).offering([repair]))
 }

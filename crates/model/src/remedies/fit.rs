@@ -1,21 +1,31 @@
 //! Fits the remedies that checks write to the nodes that were examined.
 
 use crate::engine_history::has_unit_failed;
-use crate::{CheckContext, Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target};
+use crate::{
+    CheckContext, Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target,
+};
 use swarm_facts::Snapshot;
 use swarm_facts::engine::EngineService;
 
 /// Gives each step its manager, and the commands of the service manager of its node.
 pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
     let ctx = &CheckContext::new(snapshot);
-    let on_workers = ctx.snapshot.hosts.iter().all(|host| host.is_manager() == Ok(false));
+    let on_workers = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .all(|host| host.is_manager() == Ok(false));
     for finding in found {
         super::roll_back::put_way_back_first(finding, ctx);
-        let Some(remedy) = &mut finding.remedy else { continue };
+        let Some(remedy) = &mut finding.remedy else {
+            continue;
+        };
         // A worker does not know the settings of services, from which most commands for them are made.
         let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());
         if on_workers && lacks_command && matches!(finding.subject, Subject::Service(_)) {
-            remedy.steps.push(step!("shared/ask-manager", Target::AnyManager));
+            remedy
+                .steps
+                .push(step!("shared/ask-manager", Target::AnyManager));
         }
         for step in &mut remedy.steps {
             step.fit_update(ctx);
@@ -33,18 +43,31 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
         remedy.warn(match effect {
             Effect::Reads => "These commands change nothing.",
             Effect::Configures => "Running tasks are not affected.",
-            _ => effect.warning().unwrap_or("The effect depends on what you change."),
+            _ => effect
+                .warning()
+                .unwrap_or("The effect depends on what you change."),
         });
     }
     let mut warnings = Vec::new();
     for step in &mut remedy.steps {
-        let Step::UpdateService { service, changes, .. } = step else { continue };
+        let Step::UpdateService {
+            service, changes, ..
+        } = step
+        else {
+            continue;
+        };
         let mut opens_internal = false;
         for change in changes {
             if let ServiceChange::Network(network) = change {
                 opens_internal |= is_internal(network, ctx);
-                let kind = if opens_internal { "internal network" } else { "network" };
-                warnings.push(format!("{service} can then reach everything on the {kind} {network}."));
+                let kind = if opens_internal {
+                    "internal network"
+                } else {
+                    "network"
+                };
+                warnings.push(format!(
+                    "{service} can then reach everything on the {kind} {network}."
+                ));
             }
         }
         // Someone closed that network on purpose, so a person has to open it.
@@ -52,30 +75,69 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
             *step = step.by_hand();
         }
     }
-    if warnings.is_empty() && remedy.steps.iter().any(|step| step.effect() == Effect::GrantsAccess) {
+    if warnings.is_empty()
+        && remedy
+            .steps
+            .iter()
+            .any(|step| step.effect() == Effect::GrantsAccess)
+    {
         warnings.extend(Effect::GrantsAccess.warning().map(str::to_owned));
     }
-    if remedy.steps.iter().any(|step| matches!(step, Step::ForceNewCluster { .. })) {
+    if remedy
+        .steps
+        .iter()
+        .any(|step| matches!(step, Step::ForceNewCluster { .. }))
+    {
         // The docker command cannot send the setting that prevents it.
-        warnings.push("If you ever rotated the CA, only --fix keeps the CA and join tokens.".to_owned());
+        warnings.push(
+            "If you ever rotated the CA, only --fix keeps the CA and join tokens.".to_owned(),
+        );
     }
-    warnings.extend(remedy.steps.iter().flat_map(|step| super::trade_offs::trade_offs(step, ctx)));
-    let alternative = remedy.steps.iter().filter(|step| step.is_alternative()).map(Step::effect).max();
-    if let Some(risk) = alternative.map(Effect::risk).filter(|risk| *risk > effect.risk().max(Risk::Manual)) {
+    warnings.extend(
+        remedy
+            .steps
+            .iter()
+            .flat_map(|step| super::trade_offs::trade_offs(step, ctx)),
+    );
+    let alternative = remedy
+        .steps
+        .iter()
+        .filter(|step| step.is_alternative())
+        .map(Step::effect)
+        .max();
+    if let Some(risk) = alternative
+        .map(Effect::risk)
+        .filter(|risk| *risk > effect.risk().max(Risk::Manual))
+    {
         warnings.push(format!("The alternative is {}.", risk.as_str()));
     }
     warnings.iter().for_each(|warning| remedy.warn(warning));
 }
 
 fn is_internal(name: &str, ctx: &CheckContext<'_>) -> bool {
-    let lists = ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
-    lists.flat_map(|networks| networks.iter()).any(|network| network.name == name && network.internal)
+    let lists = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.networks.get().ok());
+    lists
+        .flat_map(|networks| networks.iter())
+        .any(|network| network.name == name && network.internal)
 }
 
 fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
-    let Some(host) = ctx.snapshot.hosts.iter().find(|host| step.target().is(&host.name)) else { return };
-    let own =
-        EngineService { has_failed: host.log.peek().is_some_and(has_unit_failed), ..host.engine_service() };
+    let Some(host) = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find(|host| step.target().is(&host.name))
+    else {
+        return;
+    };
+    let own = EngineService {
+        has_failed: host.log.peek().is_some_and(has_unit_failed),
+        ..host.engine_service()
+    };
     match step {
         _ if own.is_usual() && !own.has_failed => {}
         Step::ReloadEngine { service, .. }

@@ -13,7 +13,14 @@ pub fn publish_in_host_mode(
     target: u16,
     kept: &[PublishedPort],
 ) -> Vec<String> {
-    let added = port_option::added_at(&PublishedPort { ingress: false, target, ..*old }, published);
+    let added = port_option::added_at(
+        &PublishedPort {
+            ingress: false,
+            target,
+            ..*old
+        },
+        published,
+    );
     port_option::replace(service, old, Some(added), kept)
 }
 
@@ -29,9 +36,18 @@ mod tests {
             (true, Protocol::Udp, "target=53,protocol=udp"),
             (false, Protocol::Tcp, "mode=host,target=53"),
         ] {
-            let old = PublishedPort { protocol: Some(protocol), published: 5353, target: 53, ingress };
-            let command = publish_in_host_mode("dns", &old, old.published, old.target, &[]).concat();
-            assert!(command.contains(&format!("--publish-rm {removed} ")), "{command}");
+            let old = PublishedPort {
+                protocol: Some(protocol),
+                published: 5353,
+                target: 53,
+                ingress,
+            };
+            let command =
+                publish_in_host_mode("dns", &old, old.published, old.target, &[]).concat();
+            assert!(
+                command.contains(&format!("--publish-rm {removed} ")),
+                "{command}"
+            );
         }
     }
 }

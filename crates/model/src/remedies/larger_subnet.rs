@@ -27,5 +27,11 @@ pub fn with_subnet(
         text,
         services = about_services(ctx)
     )
-    .running(create_again_in_use(&[Network { subnets: vec![subnet], ..network.clone() }], ctx))
+    .running(create_again_in_use(
+        &[Network {
+            subnets: vec![subnet],
+            ..network.clone()
+        }],
+        ctx,
+    ))
 }

@@ -15,7 +15,11 @@ pub fn leave_first(host: &Host) -> Remedy {
     }
     let mut steps = Vec::new();
     if is_manager {
-        steps.push(step!("shared/demote-before-leaving", Target::OtherManager, name));
+        steps.push(step!(
+            "shared/demote-before-leaving",
+            Target::OtherManager,
+            name
+        ));
     }
     // The engine refuses until it has become a worker, and without `--force` if its swarm component does not run.
     let leave = if swarm.is_some_and(|it| it.state != LocalState::Active) {

@@ -12,8 +12,16 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{NodeName, TaskState};
 
 /// What each node has of its own, and no program keeps its data in.
-const SYSTEM_PATHS: [&str; 8] =
-    ["/dev", "/proc", "/run", "/sys", "/var/run", "/var/log", "/etc/localtime", "/etc/timezone"];
+const SYSTEM_PATHS: [&str; 8] = [
+    "/dev",
+    "/proc",
+    "/run",
+    "/sys",
+    "/var/run",
+    "/var/log",
+    "/etc/localtime",
+    "/etc/timezone",
+];
 
 /// The data that a service keeps on the disks of some nodes.
 pub struct LocalData<'a> {
@@ -41,8 +49,13 @@ impl<'a> LocalData<'a> {
         let mount = service.mounts.iter().find(|mount| holds_data(mount))?;
         let tasks = writers(service, ctx);
         let nodes = ctx.snapshot.nodes.peek()?.iter();
-        let holders = Vec::from_iter(nodes.filter(|node| tasks.iter().any(|task| is_on(task, node))));
-        (!holders.is_empty()).then_some(Self { service, mount, holders })
+        let holders =
+            Vec::from_iter(nodes.filter(|node| tasks.iter().any(|task| is_on(task, node))));
+        (!holders.is_empty()).then_some(Self {
+            service,
+            mount,
+            holders,
+        })
     }
 
     pub fn is_on(&self, node: &NodeName) -> bool {
@@ -56,7 +69,13 @@ impl<'a> LocalData<'a> {
                 && satisfies(constraints, node)
                 && fits_platform(&self.service.placement.platforms, node)
         };
-        let eligible: Vec<&Node> = ctx.snapshot.nodes.items().iter().filter(may_run_on).collect();
+        let eligible: Vec<&Node> = ctx
+            .snapshot
+            .nodes
+            .items()
+            .iter()
+            .filter(may_run_on)
+            .collect();
         if eligible.iter().all(|node| self.is_on(&node.name)) {
             return Safeguard::NotNeeded;
         }
@@ -72,15 +91,25 @@ impl<'a> LocalData<'a> {
 /// A clause such as `db keeps its volume data on node1`.
 impl fmt::Display for LocalData<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = if self.mount.is_local_volume() { "its volume" } else { "its files in" };
+        let what = if self.mount.is_local_volume() {
+            "its volume"
+        } else {
+            "its files in"
+        };
         let nodes = join_names(&Vec::from_iter(self.holders.iter().map(|node| &node.name)));
-        write!(f, "{} keeps {what} {} on {nodes}", self.service.name, self.mount.source)
+        write!(
+            f,
+            "{} keeps {what} {} on {nodes}",
+            self.service.name, self.mount.source
+        )
     }
 }
 
 /// Whether a program can write there what only this node will have.
 pub fn holds_data(mount: &Mount) -> bool {
-    let is_of_system = SYSTEM_PATHS.iter().any(|path| Path::new(&mount.source).starts_with(path));
+    let is_of_system = SYSTEM_PATHS
+        .iter()
+        .any(|path| Path::new(&mount.source).starts_with(path));
     !mount.read_only && (mount.is_local_volume() || mount.kind == "bind" && !is_of_system)
 }
 
@@ -90,8 +119,12 @@ fn writers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
     if !state.running.is_empty() && state.phase != Phase::AfterCrash {
         return state.running.iter().filter_map(|id| ctx.task(id)).collect();
     }
-    let started = ctx.tasks_of(service).filter(|task| task.container.is_some() && !never_started(task));
-    let stopped = started.clone().filter(|task| task.state == TaskState::Shutdown);
+    let started = ctx
+        .tasks_of(service)
+        .filter(|task| task.container.is_some() && !never_started(task));
+    let stopped = started
+        .clone()
+        .filter(|task| task.state == TaskState::Shutdown);
     match stopped.max_by_key(|task| task.created) {
         Some(last) if service.replicas == Some(1) => vec![last],
         _ => started.collect(),

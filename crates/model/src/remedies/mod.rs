@@ -38,12 +38,19 @@ pub(crate) fn retried(command: &str) -> String {
 
 /// A command substitution that takes a secret from the variables or labels of a service, so that no report has to print it.
 /// `script` is for `sed -n`, on lines `NAME=value`.
-pub fn spec_value(service: &swarm_facts::service::Service, of_labels: bool, script: &str) -> String {
+pub fn spec_value(
+    service: &swarm_facts::service::Service,
+    of_labels: bool,
+    script: &str,
+) -> String {
     let list = if of_labels {
         "{{range $k, $v := .Spec.Labels}}{{$k}}={{println $v}}{{end}}"
     } else {
         "{{range .Spec.TaskTemplate.ContainerSpec.Env}}{{println .}}{{end}}"
     };
-    let (name, script) = (crate::shell_quote(&service.name), crate::shell_quote(script));
+    let (name, script) = (
+        crate::shell_quote(&service.name),
+        crate::shell_quote(script),
+    );
     format!("$(docker service inspect -f '{list}' {name} | sed -n {script})")
 }

@@ -17,7 +17,10 @@ pub fn role_name(is_manager: bool) -> &'static str {
 pub fn was_manager(host: &Host) -> bool {
     let certificate = host.certificate.peek().and_then(Option::as_ref);
     certificate.is_some_and(|certificate| certificate.unit == "swarm-manager")
-        || host.info.peek().is_some_and(|info| info.swarm.control_available)
+        || host
+            .info
+            .peek()
+            .is_some_and(|info| info.swarm.control_available)
 }
 
 /// Gives its role back to a manager that has joined as a worker, with this new ID.
@@ -29,8 +32,16 @@ pub fn promote_again(name: &NodeName, id: &str) -> Step {
 pub fn rejoin(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
     let mut listed = ctx.snapshot.nodes.peek().into_iter().flatten();
     let is_manager = listed.any(|other| other.name == *node && other.wants_manager)
-        || ctx.snapshot.hosts.iter().any(|host| host.name == *node && was_manager(host));
-    if is_manager { rejoin_manager(node, new, ctx) } else { rejoin_worker(node, new, ctx) }
+        || ctx
+            .snapshot
+            .hosts
+            .iter()
+            .any(|host| host.name == *node && was_manager(host));
+    if is_manager {
+        rejoin_manager(node, new, ctx)
+    } else {
+        rejoin_worker(node, new, ctx)
+    }
 }
 
 /// The remedy for a worker whose address changed.
@@ -40,26 +51,52 @@ pub fn rejoin_worker(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Reme
 
 /// The remedy for a manager whose address changed.
 pub fn rejoin_manager(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
-    let count = quorum_without(node, ctx).unwrap_or_else(|| "the swarm has one manager less".to_owned());
+    let count =
+        quorum_without(node, ctx).unwrap_or_else(|| "the swarm has one manager less".to_owned());
     // A promoted node that never got a raft log is no member of raft, and the managers refuse to demote it.
     let mut own = ctx.snapshot.hosts.iter().filter(|host| host.name == *node);
     let is_in_raft = !own.any(|host| host.raft_log.get().is_ok_and(|log| log.value.is_none()));
     let demotion = is_in_raft.then(|| demote(node, ctx));
-    remedy!("shared/rejoin-manager", node, new, count)
-        .then(demotion.into_iter().chain(leave_and_join(node, new, true, ctx)))
+    remedy!("shared/rejoin-manager", node, new, count).then(
+        demotion
+            .into_iter()
+            .chain(leave_and_join(node, new, true, ctx)),
+    )
 }
 
 fn leave_and_join(node: &NodeName, new: &str, manager: bool, ctx: &CheckContext<'_>) -> Vec<Step> {
     let is_stopped = |host: &&Host| {
-        host.info.get().is_err() && host.engine.get().is_ok_and(|engine| engine.running().is_none())
+        host.info.get().is_err()
+            && host
+                .engine
+                .get()
+                .is_ok_and(|engine| engine.running().is_none())
     };
-    let leave = match ctx.snapshot.hosts.iter().find(|host| host.name == *node).filter(is_stopped) {
+    let leave = match ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find(|host| host.name == *node)
+        .filter(is_stopped)
+    {
         // `docker swarm leave` needs an engine, and with the old state it may not start.
-        Some(host) => step!("shared/leave-without-dockerd", host, swarm = format!("{}/swarm", root(host))),
-        None => Step::Leave { node: node.clone().into(), force: manager },
+        Some(host) => step!(
+            "shared/leave-without-dockerd",
+            host,
+            swarm = format!("{}/swarm", root(host))
+        ),
+        None => Step::Leave {
+            node: node.clone().into(),
+            force: manager,
+        },
     };
     let through = join_target(node, ctx);
-    let join = Step::Join { node: node.clone().into(), advertise: Some(new.to_owned()), manager, through };
+    let join = Step::Join {
+        node: node.clone().into(),
+        advertise: Some(new.to_owned()),
+        manager,
+        through,
+    };
     vec![leave, join, remove_old_entry(node, ctx)]
 }
 
@@ -84,14 +121,19 @@ pub fn join_target(node: &NodeName, ctx: &CheckContext<'_>) -> Option<SocketAddr
         let engine = info.iter().flat_map(|info| info.swarm.managers.iter());
         let saved = host.remembered_managers.get().ok();
         let file = saved.iter().flat_map(|managers| managers.iter());
-        engine.chain(file).find(|manager| Some(&manager.node_id) != own.as_ref()).map(|manager| manager.addr)
+        engine
+            .chain(file)
+            .find(|manager| Some(&manager.node_id) != own.as_ref())
+            .map(|manager| manager.addr)
     };
     listed.or_else(known).filter(|addr| usable(addr.ip()))
 }
 
 /// The command to join through a manager, with placeholders for what is not known.
 pub fn join_command(advertise: Option<&str>, through: Option<SocketAddr>) -> String {
-    let advertise = advertise.map(|addr| format!(" --advertise-addr {addr}")).unwrap_or_default();
+    let advertise = advertise
+        .map(|addr| format!(" --advertise-addr {addr}"))
+        .unwrap_or_default();
     let manager = through.map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
     format!("docker swarm join{advertise} --token TOKEN {manager}")
 }
@@ -99,11 +141,17 @@ pub fn join_command(advertise: Option<&str>, through: Option<SocketAddr>) -> Str
 /// Demotes a manager from another one: from the manager that was examined, where it lists the nodes.
 pub(crate) fn demote(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
     let listed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
-        let managers = nodes.iter().filter(|other| other.name == *node && other.manager.is_some());
+        let managers = nodes
+            .iter()
+            .filter(|other| other.name == *node && other.manager.is_some());
         // A hostname that two managers have identifies neither.
         only(managers)
     });
-    let here = ctx.snapshot.hosts.first().map(|host: &Host| host.name.clone());
+    let here = ctx
+        .snapshot
+        .hosts
+        .first()
+        .map(|host: &Host| host.name.clone());
     let here = here.filter(|here| listed.is_some() && here != node);
     Step::DemoteManager {
         node: here.map_or(Target::OtherManager, Target::Node),
@@ -120,13 +168,20 @@ fn quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<String> {
         .filter(|other| other.name != *node)
         .filter_map(|other| Some((other, other.manager.as_ref()?)))
         .collect();
-    let present = others.iter().filter(|(_, manager)| manager.leader || manager.reachable).count();
+    let present = others
+        .iter()
+        .filter(|(_, manager)| manager.leader || manager.reachable)
+        .count();
     match others.as_slice() {
         [] => None,
-        [(only, manager)] if manager.leader || manager.reachable => {
-            Some(format!("{} is the only manager and tolerates no failure", only.name))
-        }
-        [(only, _)] => Some(format!("{} is the only manager, and it is unreachable", only.name)),
+        [(only, manager)] if manager.leader || manager.reachable => Some(format!(
+            "{} is the only manager and tolerates no failure",
+            only.name
+        )),
+        [(only, _)] => Some(format!(
+            "{} is the only manager, and it is unreachable",
+            only.name
+        )),
         all => Some(format!(
             "{present} of the {} other managers answer and {} are needed",
             all.len(),
@@ -138,8 +193,17 @@ fn quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<String> {
 /// Removes the entry that the node leaves behind in the node list.
 pub fn remove_old_entry(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
     let listed = ctx.snapshot.nodes.get().ok();
-    let ids = listed.iter().flat_map(|nodes| nodes.iter()).filter(|other| other.name == *node);
-    let own = || ctx.snapshot.hosts.iter().find(|host| host.name == *node)?.own_id();
+    let ids = listed
+        .iter()
+        .flat_map(|nodes| nodes.iter())
+        .filter(|other| other.name == *node);
+    let own = || {
+        ctx.snapshot
+            .hosts
+            .iter()
+            .find(|host| host.name == *node)?
+            .own_id()
+    };
     let id = own().or_else(|| Some(only(ids)?.id.clone()));
     let id = old_entry(id.as_ref(), node);
     // The managers take some seconds to notice that it is down.

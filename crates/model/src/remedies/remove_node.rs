@@ -7,7 +7,11 @@ use swarm_facts::swarm::Node;
 /// has to decide then.
 pub fn remove_node(on: Target, old: &Node, present: &Node) -> Step {
     let (id, manager) = (old.id.to_string(), old.manager.is_some());
-    let step = Step::RemoveNode { node: on.clone(), id, manager };
+    let step = Step::RemoveNode {
+        node: on.clone(),
+        id,
+        manager,
+    };
     match (old.addr, present.addr) {
         (Some(was), Some(is)) if was != is => {
             step!("shared/remove-entry-by-id", on.clone(), was).running(step.commands())

@@ -12,7 +12,12 @@ use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, SpecPart};
 
 pub fn roll_back(service: &Service) -> Remedy {
-    remedy!("service/undo-update", Target::AnyManager, service = service.name, reverts = reverts(service))
+    remedy!(
+        "service/undo-update",
+        Target::AnyManager,
+        service = service.name,
+        reverts = reverts(service)
+    )
 }
 
 /// A sentence that names all that `docker service rollback` does: it restores the whole specification.
@@ -24,13 +29,17 @@ pub fn reverts(service: &Service) -> String {
     };
     let mut settings: Vec<String> = service.changed.iter().map(named).collect();
     // Two redacted values look the same.
-    let is_named = |(name, _): &(String, usize)| service.changed.contains(&Changed::Variable(name.clone()));
+    let is_named =
+        |(name, _): &(String, usize)| service.changed.contains(&Changed::Variable(name.clone()));
     if service.hidden.login_changed && !service.hidden.logins.iter().any(is_named) {
         settings.push("a password".to_owned());
     }
     settings.extend(service.changed_parts.iter().map(ToString::to_string));
     if service.job {
-        format!("The rollback reverts {}, and runs the job again", join_names(&settings))
+        format!(
+            "The rollback reverts {}, and runs the job again",
+            join_names(&settings)
+        )
     } else {
         format!("The rollback reverts {}", join_names(&settings))
     }
@@ -41,8 +50,12 @@ pub fn reverts(service: &Service) -> String {
 /// Swarm keeps one previous specification. Each update overwrites it, also `--force`, scaling and a repeated deployment.
 pub fn has_way_back(service: &Service, ctx: &CheckContext<'_>) -> bool {
     use SpecPart::{EndpointMode, Logging, Networks, Placement, Ports, Resources};
-    let can_fail_tasks =
-        |part: &SpecPart| matches!(part, EndpointMode | Logging | Networks | Placement | Ports | Resources);
+    let can_fail_tasks = |part: &SpecPart| {
+        matches!(
+            part,
+            EndpointMode | Logging | Networks | Placement | Ports | Resources
+        )
+    };
     let differs = !service.changed.is_empty()
         || service.hidden.login_changed
         || service.changed_parts.iter().any(can_fail_tasks);
@@ -55,9 +68,15 @@ fn previous_failed_too(service: &Service, ctx: &CheckContext<'_>) -> bool {
     if service.previous_template == service.template {
         return false;
     }
-    let update_age = seconds_since(service.update.as_ref().and_then(|update| update.started), ctx);
+    let update_age = seconds_since(
+        service.update.as_ref().and_then(|update| update.started),
+        ctx,
+    );
     let mut failed = false;
-    for task in ctx.tasks_of(service).filter(|task| task.template == service.previous_template) {
+    for task in ctx
+        .tasks_of(service)
+        .filter(|task| task.template == service.previous_template)
+    {
         match task.state {
             TaskState::Running => return false,
             TaskState::Failed | TaskState::Rejected => {
@@ -79,8 +98,11 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_
     );
     let is_offered = rollback_in(&mut remedy, service).is_some();
     let is_paused = service.update_state() == UpdateState::Paused;
-    let may_help = (is_paused || SuspectUpdate::of(service, ctx).is_some()) && has_way_back(service, ctx);
-    remedy.steps.extend((may_help && !is_offered).then(|| step.instead()));
+    let may_help =
+        (is_paused || SuspectUpdate::of(service, ctx).is_some()) && has_way_back(service, ctx);
+    remedy
+        .steps
+        .extend((may_help && !is_offered).then(|| step.instead()));
     remedy
 }
 
@@ -88,17 +110,27 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_
 /// An exact repair that `--fix` can apply and undo keeps its place.
 pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) {
     let fails_itself = finding.needs.is_none()
-        && finding
-            .broken()
-            .any(|broken| matches!(broken, Condition::Healthy | Condition::Running | Condition::Listening));
+        && finding.broken().any(|broken| {
+            matches!(
+                broken,
+                Condition::Healthy | Condition::Running | Condition::Listening
+            )
+        });
     if !fails_itself {
         return;
     }
     let (Subject::Service(name), Some(remedy)) = (&finding.subject, &mut finding.remedy) else {
         return;
     };
-    let Some(service) = ctx.services_called(name).find(|service| service.name == *name) else { return };
-    let Some(update) = SuspectUpdate::of(service, ctx).filter(|update| update.is_cause) else { return };
+    let Some(service) = ctx
+        .services_called(name)
+        .find(|service| service.name == *name)
+    else {
+        return;
+    };
+    let Some(update) = SuspectUpdate::of(service, ctx).filter(|update| update.is_cause) else {
+        return;
+    };
     let is_recent = update.is_paused || service.was_just_updated(ctx.snapshot.taken);
     if !is_recent || !has_way_back(service, ctx) || !remedy.steps.iter().all(Step::is_manual) {
         return;
@@ -106,7 +138,8 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
     *remedy = roll_back_or(remedy, service);
     let (config, replicas) = (&service.update_config, service.replicas.unwrap_or(0));
     // A service without update settings has a parallelism of 0 too, and swarm replaces its tasks one by one.
-    let is_unlimited = config.parallelism == 0 && service.changed_parts.contains(&SpecPart::UpdateConfig);
+    let is_unlimited =
+        config.parallelism == 0 && service.changed_parts.contains(&SpecPart::UpdateConfig);
     if replicas > 1 && !config.start_first && (is_unlimited || config.parallelism >= replicas) {
         remedy.warn(&format!("The update stopped all {replicas} tasks at once; with a parallelism of 1, the others would have kept running."));
     }
@@ -114,8 +147,13 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
 
 /// The rollback, with the steps of another remedy as the alternative.
 pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
-    let rollback = Command::Rollback { service: shell_quote(&service.name) };
-    let mut remedy = Remedy { asked_way: other.asked_way.clone(), ..roll_back(service) };
+    let rollback = Command::Rollback {
+        service: shell_quote(&service.name),
+    };
+    let mut remedy = Remedy {
+        asked_way: other.asked_way.clone(),
+        ..roll_back(service)
+    };
     for step in &other.steps {
         match step.by_hand() {
             Step::Manual(same) | Step::Alternative(same) if same.commands.contains(&rollback) => {}
@@ -137,7 +175,9 @@ pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
 
 /// The step of a remedy that rolls this service back.
 pub fn rollback_in<'a>(remedy: &'a mut Remedy, service: &Service) -> Option<&'a mut Instruction> {
-    let rollback = Command::Rollback { service: shell_quote(&service.name) };
+    let rollback = Command::Rollback {
+        service: shell_quote(&service.name),
+    };
     for step in &mut remedy.steps {
         if let Step::Manual(instruction) | Step::Alternative(instruction) = step
             && instruction.commands.contains(&rollback)

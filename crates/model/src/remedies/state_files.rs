@@ -13,7 +13,9 @@ pub fn replace_state_file(host: &Host, file: StateFile, ctx: &CheckContext<'_>) 
         StateFile::Managers => write_managers(host, ctx),
         file if file.is_rebuilt() => rebuild(host, file),
         StateFile::DockerState => write_docker_state(host),
-        StateFile::RaftEnd if join_target(&host.name, ctx).is_none() => repair_by_upgrade(host, ctx),
+        StateFile::RaftEnd if join_target(&host.name, ctx).is_none() => {
+            repair_by_upgrade(host, ctx)
+        }
         StateFile::OtherRootCa => rejoin_from_other_swarm(host, ctx),
         _ => rejoin(host, was_manager(host), ctx),
     }
@@ -30,7 +32,10 @@ fn rebuild(host: &Host, file: StateFile) -> Remedy {
     let (outcome, impact) = match file {
         StateFile::Tasks => ("the managers send the node its tasks again", restart),
         StateFile::BuildCache => ("only the build cache is lost", restart),
-        StateFile::Containerd => ("dockerd starts its containers from its own records", restart),
+        StateFile::Containerd => (
+            "dockerd starts its containers from its own records",
+            restart,
+        ),
         StateFile::Networks => (
             "re-create any local networks that you made by hand. docker0, docker_gwbridge and the swarm's networks come back by themselves",
             format!("{restart} Local networks are lost."),
@@ -41,39 +46,90 @@ fn rebuild(host: &Host, file: StateFile) -> Remedy {
         ),
     };
     let (file, broken) = (file.path(), format!("{path}.broken"));
-    remedy!("shared/move-state-file-aside", host, file, impact, root = root(host), outcome, path, broken)
+    remedy!(
+        "shared/move-state-file-aside",
+        host,
+        file,
+        impact,
+        root = root(host),
+        outcome,
+        path,
+        broken
+    )
 }
 
 /// The file holds only a list of managers. One address is enough: the node learns the others from that manager.
 fn write_managers(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let file = StateFile::Managers.path();
     let path = format!("{}/{file}", root(host));
-    let saved = host.swarm_state.get().ok().and_then(|state| state.value.as_ref());
-    let joined = saved
-        .and_then(|it| [&it.remote_addr, &it.advertise_addr].into_iter().find_map(|addr| addr.parse().ok()));
+    let saved = host
+        .swarm_state
+        .get()
+        .ok()
+        .and_then(|state| state.value.as_ref());
+    let joined = saved.and_then(|it| {
+        [&it.remote_addr, &it.advertise_addr]
+            .into_iter()
+            .find_map(|addr| addr.parse().ok())
+    });
     let manager = join_target(&host.name, ctx)
         .or(joined)
         .map_or_else(|| "MANAGER:2377".to_owned(), |it| it.to_string());
     let line = format!(r#"[{{"addr":"{manager}"}}]"#);
-    remedy!("shared/write-managers", host, file, path, impact = tasks_restart(host), manager, line)
+    remedy!(
+        "shared/write-managers",
+        host,
+        file,
+        path,
+        impact = tasks_restart(host),
+        manager,
+        line
+    )
 }
 
 /// A member needs its own address in the file; the other keys have defaults.
 fn write_docker_state(host: &Host) -> Remedy {
     let file = StateFile::DockerState.path();
-    let (path, swarm) = (format!("{}/{file}", root(host)), format!("{}/swarm", root(host)));
-    let uplink = host.interfaces.get().ok().and_then(|all| uplink_address(&all.value));
-    let addr = uplink.map_or_else(|| "ADDRESS".to_owned(), |(_, address)| address.addr.to_string());
-    remedy!("shared/write-docker-state", host, file, path, swarm, addr, impact = tasks_restart(host))
+    let (path, swarm) = (
+        format!("{}/{file}", root(host)),
+        format!("{}/swarm", root(host)),
+    );
+    let uplink = host
+        .interfaces
+        .get()
+        .ok()
+        .and_then(|all| uplink_address(&all.value));
+    let addr = uplink.map_or_else(
+        || "ADDRESS".to_owned(),
+        |(_, address)| address.addr.to_string(),
+    );
+    remedy!(
+        "shared/write-docker-state",
+        host,
+        file,
+        path,
+        swarm,
+        addr,
+        impact = tasks_restart(host)
+    )
 }
 
 /// For the only manager, which has no other copy of the log: a later engine repairs it, and a backup is the last resort.
 fn repair_by_upgrade(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let swarm = format!("{}/swarm", root(host));
-    let upgrade = step!("shared/upgrade-to-repair-raft", host, root = root(host), swarm);
+    let upgrade = step!(
+        "shared/upgrade-to-repair-raft",
+        host,
+        root = root(host),
+        swarm
+    );
     let mut remedy = rejoin(host, true, ctx);
     remedy.title = format!("Let a newer engine repair the raft log of {}", host.name).into();
-    remedy.impact = format!("The last change of the swarm is lost. {}", tasks_restart(host)).into();
+    remedy.impact = format!(
+        "The last change of the swarm is lost. {}",
+        tasks_restart(host)
+    )
+    .into();
     remedy.steps.insert(0, upgrade);
     remedy
 }
@@ -87,22 +143,45 @@ fn rejoin(host: &Host, manager: bool, ctx: &CheckContext<'_>) -> Remedy {
         return remedy!("shared/restore-swarm-state", host, swarm);
     }
     let shell_join = join_command(None, through);
-    let join = step!("shared/back-up-and-join", host, role, root = root(host), swarm, shell_join);
+    let join = step!(
+        "shared/back-up-and-join",
+        host,
+        role,
+        root = root(host),
+        swarm,
+        shell_join
+    );
     let remove = remove_old_entry(&host.name, ctx);
     if !manager {
         return remedy!("shared/rejoin-with-new-identity", host).then([join, remove]);
     }
     let restore = step!("shared/restore-from-backup", host, swarm);
-    remedy!("shared/rejoin-or-restore-manager", host).then([demote(&host.name, ctx), join, remove, restore])
+    remedy!("shared/rejoin-or-restore-manager", host).then([
+        demote(&host.name, ctx),
+        join,
+        remove,
+        restore,
+    ])
 }
 
 /// The managers do not know the ID in the certificate, so the old entry is found by its hostname.
 fn rejoin_from_other_swarm(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let (name, swarm) = (&host.name, format!("{}/swarm", root(host)));
     let shell_join = join_command(None, join_target(name, ctx));
-    let join = step!("shared/back-up-and-join", host, role = "worker", root = root(host), swarm, shell_join);
-    let remove =
-        step!("shared/remove-entry-if-listed", Target::AnyManager, name, line = format!(" {name} Down$"));
+    let join = step!(
+        "shared/back-up-and-join",
+        host,
+        role = "worker",
+        root = root(host),
+        swarm,
+        shell_join
+    );
+    let remove = step!(
+        "shared/remove-entry-if-listed",
+        Target::AnyManager,
+        name,
+        line = format!(" {name} Down$")
+    );
     // A worker that has lost its certificate issues itself that of a manager, so only the saved list shows the role.
     let mut managers = host.remembered_managers.peek().into_iter().flatten();
     let promote = if managers.any(|manager| Some(&manager.node_id) == host.own_id().as_ref()) {

@@ -14,7 +14,9 @@
 //! `{name}` is a value of the check, and one word in a command; a name that begins with `shell_` is inserted as it is. `{node}` is
 //! the site. The command `{ engine = "restart" }` is written for the service manager of the node.
 
-use crate::{Command, Effect, Instruction, Remedy, Repair, ServiceChange, Step, Target, shell_quote};
+use crate::{
+    Command, Effect, Instruction, Remedy, Repair, ServiceChange, Step, Target, shell_quote,
+};
 use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::OnceLock;
@@ -123,7 +125,11 @@ type Unread = (&'static str, OnceLock<HashMap<String, Entry>>);
 
 impl File {
     const fn new(category: &'static str, text: &'static str) -> Self {
-        Self { category, text, tables: OnceLock::new() }
+        Self {
+            category,
+            text,
+            tables: OnceLock::new(),
+        }
     }
 
     fn entry(&self, name: &str) -> &Entry {
@@ -153,7 +159,10 @@ struct Call<'a>(Target, &'a [(&'a str, Value)]);
 
 impl Call<'_> {
     fn given(&self, name: &str) -> Option<&Value> {
-        self.1.iter().find(|(other, _)| *other == name).map(|(_, value)| value)
+        self.1
+            .iter()
+            .find(|(other, _)| *other == name)
+            .map(|(_, value)| value)
     }
 
     fn value(&self, name: &str) -> Option<String> {
@@ -203,8 +212,11 @@ impl Call<'_> {
             (Some(On::OtherSite), Some(Value::Site(target))) => target.clone(),
             (Some(On::OtherSite) | None, _) => self.0.clone(),
         };
-        let commands =
-            step.commands.iter().map(|command| command.filled(|line| self.command(line))).collect();
+        let commands = step
+            .commands
+            .iter()
+            .map(|command| command.filled(|line| self.command(line)))
+            .collect();
         let text = self.text(&step.text);
         let repairs = Vec::from_iter(step.repair.clone().map(|repair| self.repair(repair)));
         let instruction = |node, text| Instruction {
@@ -218,7 +230,9 @@ impl Call<'_> {
         match step.engine {
             Some(Engine::Start) => Step::start_engine(node),
             Some(Engine::Restart) => Step::restart_engine(node),
-            None if step.replace_tasks => Step::update(&self.text("{service}"), text, [ServiceChange::Force]),
+            None if step.replace_tasks => {
+                Step::update(&self.text("{service}"), text, [ServiceChange::Force])
+            }
             None if step.alternative => Step::Alternative(instruction(node, text)),
             None => Step::Manual(instruction(node, text)),
         }
@@ -235,7 +249,9 @@ fn entry(id: &str) -> &'static Entry {
 
 /// What [`remedy!`] calls. A test compares each call with its table.
 pub fn filled(id: &str, site: Target, values: &[(&str, Value)]) -> Remedy {
-    let Entry::Remedy(table) = entry(id) else { unreachable!("{id} is no remedy") };
+    let Entry::Remedy(table) = entry(id) else {
+        unreachable!("{id} is no remedy")
+    };
     let call = Call(site, values);
     let steps = table.step.iter().map(|step| call.step(step)).collect();
     call.remedy(&table.title, &table.impact, steps)
@@ -243,17 +259,30 @@ pub fn filled(id: &str, site: Target, values: &[(&str, Value)]) -> Remedy {
 
 /// What [`step!`] calls.
 pub fn filled_step(id: &str, site: Target, values: &[(&str, Value)]) -> Step {
-    let Entry::Step(step) = entry(id) else { unreachable!("{id} is no step") };
+    let Entry::Step(step) = entry(id) else {
+        unreachable!("{id} is no step")
+    };
     Call(site, values).step(step)
 }
 
 /// What [`edit!`] calls.
 pub fn filled_edit(id: &str, file: &str, values: &[(&str, Value)]) -> Remedy {
-    let Entry::Edit { title, edit } = entry(id) else { unreachable!("{id} is no edit") };
+    let Entry::Edit { title, edit } = entry(id) else {
+        unreachable!("{id} is no edit")
+    };
     let call = Call(Target::AnyManager, values);
     let text = format!("in {file}: {}", call.text(edit));
-    let step = Step::manual(Target::Described("this host"), Effect::Configures, text, None);
-    call.remedy(title, "Nothing changes until you deploy the file.", vec![step])
+    let step = Step::manual(
+        Target::Described("this host"),
+        Effect::Configures,
+        text,
+        None,
+    );
+    call.remedy(
+        title,
+        "Nothing changes until you deploy the file.",
+        vec![step],
+    )
 }
 
 #[cfg(test)]

@@ -22,14 +22,27 @@ impl<'a> Visit<'a> {
     ) -> Option<FailedBackend<'a>> {
         let (front, backends) = (&self.sent.request.front, &self.sent.request.backends[..]);
         let failed = |backend: &'a Backend, answer| {
-            let traced =
-                || Trace::of(proxy, proxy.dependency(&backend.host, Some(backend.port))?, ctx).server;
+            let traced = || {
+                Trace::of(
+                    proxy,
+                    proxy.dependency(&backend.host, Some(backend.port))?,
+                    ctx,
+                )
+                .server
+            };
             let server = Server::behind(&backend.host, proxy, ctx).or_else(traced);
             let name = server.map_or(backend.host.as_str(), |server| server.name);
-            FailedBackend { backend, name, answer }
+            FailedBackend {
+                backend,
+                name,
+                answer,
+            }
         };
         // Each backend answers 404 for the pages of the others, so that alone singles none out.
-        let is_served = backends.iter().flat_map(|backend| &backend.tasks).any(Exchange::succeeded);
+        let is_served = backends
+            .iter()
+            .flat_map(|backend| &backend.tasks)
+            .any(Exchange::succeeded);
         if front.reply == Reply::Status(404) && (backends.len() > 1 || is_served) {
             return None;
         }
@@ -47,11 +60,14 @@ impl<'a> Visit<'a> {
         for backend in backends {
             // A backend that speaks FastCGI or gRPC closes the connection, too, so that singles out none among several.
             let answer = backend.tasks.iter().find(|task| {
-                matches!(task.reply, Reply::Refused | Reply::Unreachable | Reply::Silent | Reply::Cut(_))
-                    || task.reply == Reply::NotHttp && backends.len() == 1
+                matches!(
+                    task.reply,
+                    Reply::Refused | Reply::Unreachable | Reply::Silent | Reply::Cut(_)
+                ) || task.reply == Reply::NotHttp && backends.len() == 1
             });
-            let trace =
-                proxy.dependency(&backend.host, Some(backend.port)).map(|known| Trace::of(proxy, known, ctx));
+            let trace = proxy
+                .dependency(&backend.host, Some(backend.port))
+                .map(|known| Trace::of(proxy, known, ctx));
             let is_broken = trace.as_ref().is_some_and(|trace| trace.fault.is_some());
             let is_logged = trace.is_some_and(|trace| trace.dependency.failure.is_some());
             let is_unasked = backend.tasks.is_empty()
@@ -60,6 +76,9 @@ impl<'a> Visit<'a> {
                 candidates.push(((is_logged, is_broken), failed(backend, answer)));
             }
         }
-        candidates.into_iter().max_by_key(|(rank, _)| *rank).map(|(_, failed)| failed)
+        candidates
+            .into_iter()
+            .max_by_key(|(rank, _)| *rank)
+            .map(|(_, failed)| failed)
     }
 }

@@ -42,7 +42,12 @@ pub fn sent<'a>(ctx: &CheckContext<'a>) -> Vec<SentRequest<'a>> {
     let mut all = Vec::new();
     for from in &ctx.snapshot.hosts {
         if let Fact::Seen(typed) = &from.request {
-            all.push(SentRequest { from, request: &typed.value, is_typed: true, source: &typed.source });
+            all.push(SentRequest {
+                from,
+                request: &typed.value,
+                is_typed: true,
+                source: &typed.source,
+            });
         }
         if let Fact::Seen(others) = &from.site_requests {
             all.extend(others.sent.iter().map(|request| SentRequest {
@@ -60,9 +65,13 @@ pub fn sent<'a>(ctx: &CheckContext<'a>) -> Vec<SentRequest<'a>> {
 pub fn unsent<'a>(ctx: &CheckContext<'a>) -> Vec<(&'a Unsent, &'a Source)> {
     let mut by_digest = BTreeMap::new();
     for host in &ctx.snapshot.hosts {
-        let Fact::Seen(requests) = &host.site_requests else { continue };
+        let Fact::Seen(requests) = &host.site_requests else {
+            continue;
+        };
         for unsent in &requests.unsent {
-            by_digest.entry(&unsent.digest).or_insert((unsent, &requests.source));
+            by_digest
+                .entry(&unsent.digest)
+                .or_insert((unsent, &requests.source));
         }
     }
     for sent in sent(ctx) {
@@ -90,7 +99,10 @@ pub fn visits<'a>(ctx: &CheckContext<'a>) -> Vec<Visit<'a>> {
     for sent in sent(ctx) {
         by_url.entry(&sent.request.digest).or_default().push(sent);
     }
-    by_url.into_values().filter_map(|all| Visit::new(all, ctx)).collect()
+    by_url
+        .into_values()
+        .filter_map(|all| Visit::new(all, ctx))
+        .collect()
 }
 
 impl<'a> Visit<'a> {
@@ -106,16 +118,29 @@ impl<'a> Visit<'a> {
                 state_of(&request.front) == State::Broken,
                 !request.front.is_redirect(),
                 state_of(&request.front),
-                request.backends.iter().any(|backend| !backend.tasks.is_empty()),
-                !request.backends.is_empty() || request.routing.is_some() || request.is_default_site,
+                request
+                    .backends
+                    .iter()
+                    .any(|backend| !backend.tasks.is_empty()),
+                !request.backends.is_empty()
+                    || request.routing.is_some()
+                    || request.is_default_site,
                 request.other_node.is_some(),
             )
         })?;
         let port = sent.request.front.addr.port();
-        let mut at_same_port = all.iter().filter(|other| other.request.front.addr.port() == port);
+        let mut at_same_port = all
+            .iter()
+            .filter(|other| other.request.front.addr.port() == port);
         // A node keeps only as much of the path as the routes that it knows of name.
-        let urls = at_same_port.clone().chain([&sent]).filter_map(|other| other.request.url.as_ref());
-        let url = urls.max_by_key(|url| url.path.len()).or(ctx.interest.url.as_ref()).cloned();
+        let urls = at_same_port
+            .clone()
+            .chain([&sent])
+            .filter_map(|other| other.request.url.as_ref());
+        let url = urls
+            .max_by_key(|url| url.path.len())
+            .or(ctx.interest.url.as_ref())
+            .cloned();
         Some(Self {
             url,
             workload: at_same_port.find_map(|other| other.request.service.as_deref()),
@@ -137,12 +162,16 @@ impl<'a> Visit<'a> {
 
     /// What got the request, for a sentence.
     pub fn server(&self) -> String {
-        self.workload.map_or_else(|| format!("port {} of {}", self.port(), self.node), str::to_owned)
+        self.workload.map_or_else(
+            || format!("port {} of {}", self.port(), self.node),
+            str::to_owned,
+        )
     }
 
     /// The same as the subject of findings.
     pub fn subject(&self) -> Subject {
-        self.workload.map_or_else(|| Subject::Node(self.node.clone()), Subject::workload)
+        self.workload
+            .map_or_else(|| Subject::Node(self.node.clone()), Subject::workload)
     }
 
     /// Whether it got as far as a server that speaks HTTP, or that hangs.
@@ -165,12 +194,19 @@ impl<'a> Visit<'a> {
     }
 
     pub fn evidence(&self, shown: String) -> Evidence {
-        Evidence::Value { source: self.sent.source.clone(), shown }
+        Evidence::Value {
+            source: self.sent.source.clone(),
+            shown,
+        }
     }
 
     /// What the request shows about a condition.
     pub fn observation(&self, condition: Condition, state: State, evidence: String) -> Observation {
-        let reading = Observer::on(self.sent.from).reads(condition, self.subject(), Ok((state, evidence)));
-        Observation { basis: Basis::Probe, ..reading }
+        let reading =
+            Observer::on(self.sent.from).reads(condition, self.subject(), Ok((state, evidence)));
+        Observation {
+            basis: Basis::Probe,
+            ..reading
+        }
     }
 }

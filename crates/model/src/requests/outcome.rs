@@ -32,7 +32,10 @@ impl Visit<'_> {
     pub fn outcome(&self, ctx: &CheckContext<'_>) -> Outcome {
         let (request, front) = (self.sent.request, &self.sent.request.front);
         let is_turned_away = front.is_redirect()
-            || matches!(front.reply, Reply::NoHandshake | Reply::NotHttp | Reply::Status(400 | 403));
+            || matches!(
+                front.reply,
+                Reply::NoHandshake | Reply::NotHttp | Reply::Status(400 | 403)
+            );
         if matches!(front.reply, Reply::Status(_)) && self.has_no_task(ctx) {
             return Outcome::OtherProgram;
         }
@@ -40,7 +43,9 @@ impl Visit<'_> {
             return Outcome::ServedInFront;
         }
         if request.is_default_site && state_of(front) == State::Holds {
-            let proxy = self.workload.and_then(|name| ClientService::called(name, ctx)?.routing());
+            let proxy = self
+                .workload
+                .and_then(|name| ClientService::called(name, ctx)?.routing());
             let is_placeholder = proxy.is_some_and(|table| table.proxy == Proxy::Caddy)
                 || self.workload.and_then(Platform::with_proxy).is_some();
             return Outcome::DefaultSite { is_placeholder };
@@ -59,13 +64,18 @@ impl Visit<'_> {
             );
         }
         // A bundle has only the digest of its URL.
-        let is_tls = self.url.as_ref().map_or(front.addr.port() == 443, |url| url.tls);
+        let is_tls = self
+            .url
+            .as_ref()
+            .map_or(front.addr.port() == 443, |url| url.tls);
         if is_tls && self.hangs_at_small_mtu(ctx) {
             return Outcome::Undecided("; clients that discover the MTU may get one");
         }
         match state_of(front) {
             // An API need not have a start page.
-            State::Broken if request.is_discovered && matches!(front.reply, Reply::Status(400..500)) => {
+            State::Broken
+                if request.is_discovered && matches!(front.reply, Reply::Status(400..500)) =>
+            {
                 Outcome::Undecided("")
             }
             State::Broken => Outcome::Failed,
@@ -86,7 +96,11 @@ impl Visit<'_> {
             Outcome::Failed => (State::Broken, ""),
             Outcome::RedirectLoop => (State::Broken, "; the redirects lead in a circle"),
             Outcome::DefaultSite { is_placeholder } => (
-                if is_placeholder { State::Broken } else { State::Unknown },
+                if is_placeholder {
+                    State::Broken
+                } else {
+                    State::Unknown
+                },
                 "; that is the default page of the proxy",
             ),
             Outcome::OtherProgram => (State::Broken, "; another program answered"),
@@ -101,8 +115,14 @@ impl Visit<'_> {
             1 => " after 1 redirect".to_owned(),
             count => format!(" after {count} redirects"),
         };
-        let (served, all) =
-            (request.repeats.iter().filter(|repeat| repeat.succeeded()).count(), request.repeats.len() + 1);
+        let (served, all) = (
+            request
+                .repeats
+                .iter()
+                .filter(|repeat| repeat.succeeded())
+                .count(),
+            request.repeats.len() + 1,
+        );
         let repeats = match state {
             _ if all == 1 => String::new(),
             State::Broken => format!("; only {served} of {all} requests succeed"),
@@ -111,14 +131,20 @@ impl Visit<'_> {
         self.observation(
             Condition::Request,
             state,
-            format!("it {}{redirects}, {way}{remark}{repeats}", describe(&request.front)),
+            format!(
+                "it {}{redirects}, {way}{remark}{repeats}",
+                describe(&request.front)
+            ),
         )
     }
 
     /// The state of the worst certificate that clients get, and what to say after "it".
     pub fn certificate(&self) -> Option<(State, String)> {
         let request = self.sent.request;
-        let mut over_ipv4 = request.public.iter().filter(|public| public.exchange.addr.is_ipv4());
+        let mut over_ipv4 = request
+            .public
+            .iter()
+            .filter(|public| public.exchange.addr.is_ipv4());
         let in_front = over_ipv4.find_map(|public| public.exchange.certificate);
         let own = request
             .redirects
@@ -129,10 +155,17 @@ impl Visit<'_> {
         let served = in_front.map_or_else(|| own.collect(), |certificate| vec![certificate]);
         let judged = served.into_iter().map(|certificate| {
             // Only the node on which the user asks may have been given the private authority.
-            let trusted = Served { is_trusted: true, ..certificate };
+            let trusted = Served {
+                is_trusted: true,
+                ..certificate
+            };
             let is_trusted = self.all.iter().any(|other| {
-                let mut exchanges =
-                    other.request.public.iter().map(|public| &public.exchange).chain([&other.request.front]);
+                let mut exchanges = other
+                    .request
+                    .public
+                    .iter()
+                    .map(|public| &public.exchange)
+                    .chain([&other.request.front]);
                 exchanges.any(|exchange| exchange.certificate == Some(trusted))
             });
             judge_certificate(
@@ -156,36 +189,61 @@ impl Visit<'_> {
         let mut resolved = request.resolved.iter().flatten().peekable();
         resolved.peek().is_some()
             && resolved.all(|addr| *addr != request.front.addr.ip())
-            && request.public.iter().all(|public| public.exchange.reply == Reply::Unreachable)
+            && request
+                .public
+                .iter()
+                .all(|public| public.exchange.reply == Reply::Unreachable)
     }
 
     fn is_served_in_front(&self) -> bool {
-        self.public().any(|(exchange, outcome)| exchange.addr.is_ipv4() && outcome == PublicOutcome::Serves)
+        self.public()
+            .any(|(exchange, outcome)| exchange.addr.is_ipv4() && outcome == PublicOutcome::Serves)
     }
 
     fn has_no_task(&self, ctx: &CheckContext<'_>) -> bool {
-        let Some(service) =
-            self.workload.and_then(|name| ctx.services_called(name).find(|service| service.name == name))
-        else {
+        let Some(service) = self.workload.and_then(|name| {
+            ctx.services_called(name)
+                .find(|service| service.name == name)
+        }) else {
             return false;
         };
-        let mut local = ctx.snapshot.hosts.iter().flat_map(|host| host.containers.items());
+        let mut local = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .flat_map(|host| host.containers.items());
         ctx.snapshot.tasks.peek().is_some()
-            && ctx.tasks_of(service).all(|task| task.state != TaskState::Running)
+            && ctx
+                .tasks_of(service)
+                .all(|task| task.state != TaskState::Running)
             && local.all(|container| container.service != service.id || container.pid == 0)
     }
 
     /// Whether the request hangs at an interface of the task that is too small. That depends on the client: one whose first
     /// message is large learns the MTU from an ICMP error, and gets through.
     pub fn hangs_at_small_mtu(&self, ctx: &CheckContext<'_>) -> bool {
-        let Some(host) = ctx.snapshot.hosts.iter().find(|host| host.name == self.node) else { return false };
-        let tasks =
-            host.containers.items().iter().filter(|task| Some(task.service_name.as_str()) == self.workload);
-        let mut inside = tasks.filter_map(|task| task.netns.peek()).flat_map(|netns| &netns.interfaces);
+        let Some(host) = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .find(|host| host.name == self.node)
+        else {
+            return false;
+        };
+        let tasks = host
+            .containers
+            .items()
+            .iter()
+            .filter(|task| Some(task.service_name.as_str()) == self.workload);
+        let mut inside = tasks
+            .filter_map(|task| task.netns.peek())
+            .flat_map(|netns| &netns.interfaces);
         let has_smaller_end = |inner: &Interface| {
             let mut outside = host.interfaces.items().iter();
             outside.any(|outer| {
-                Some(outer.index) == inner.peer && outer.peer == Some(inner.index) && outer.mtu < inner.mtu
+                Some(outer.index) == inner.peer
+                    && outer.peer == Some(inner.index)
+                    && outer.mtu < inner.mtu
             })
         };
         self.sent.request.front.reply == Reply::Unreachable && inside.any(has_smaller_end)
@@ -211,8 +269,12 @@ pub fn describe(exchange: &Exchange) -> String {
         ms => format!("{}.{} s", ms / 1000, ms % 1000 / 100),
     };
     match exchange.reply {
-        Reply::Status(status) if exchange.is_redirect() => format!("gets the redirect {status} in {took}"),
-        Reply::Status(status @ (401 | 403 | 407)) => format!("gets HTTP {status} (no login was sent)"),
+        Reply::Status(status) if exchange.is_redirect() => {
+            format!("gets the redirect {status} in {took}")
+        }
+        Reply::Status(status @ (401 | 403 | 407)) => {
+            format!("gets HTTP {status} (no login was sent)")
+        }
         Reply::Status(status @ 400..) if !exchange.is_slow() => format!("gets HTTP {status}"),
         Reply::Status(status) => format!("gets HTTP {status} in {took}"),
         Reply::Cut(status) => format!("gets HTTP {status} with only a part of the body"),
@@ -233,21 +295,36 @@ fn judge_certificate(certificate: Served, host: &str, now: Timestamp) -> (State,
         Served { not_after, .. } if not_after < now => {
             (State::Broken, format!("expired on {}", day(not_after)))
         }
-        Served { not_before, .. } if not_before > now => {
-            (State::Broken, format!("is not valid before {}", day(not_before)))
-        }
-        Served { has_name: false, .. } => (State::Broken, format!("is not valid for {host}")),
-        Served { is_trusted: false, is_alone: true, .. } => {
+        Served { not_before, .. } if not_before > now => (
+            State::Broken,
+            format!("is not valid before {}", day(not_before)),
+        ),
+        Served {
+            has_name: false, ..
+        } => (State::Broken, format!("is not valid for {host}")),
+        Served {
+            is_trusted: false,
+            is_alone: true,
+            ..
+        } => {
             let advice = "add the intermediate certificate, or set SSL_CERT_FILE for a private CA";
             (
                 State::Unknown,
-                format!("is not trusted on this node, and came without that of its issuer; {advice}"),
+                format!(
+                    "is not trusted on this node, and came without that of its issuer; {advice}"
+                ),
             )
         }
         // Clients may have a private authority that the node lacks.
-        Served { is_trusted: false, .. } => {
-            (State::Unknown, "is not trusted on this node; for a private CA, set SSL_CERT_FILE".to_owned())
-        }
-        Served { not_after, .. } => (State::Holds, format!("is for {host}, until {}", day(not_after))),
+        Served {
+            is_trusted: false, ..
+        } => (
+            State::Unknown,
+            "is not trusted on this node; for a private CA, set SSL_CERT_FILE".to_owned(),
+        ),
+        Served { not_after, .. } => (
+            State::Holds,
+            format!("is for {host}, until {}", day(not_after)),
+        ),
     }
 }

@@ -46,17 +46,27 @@ impl<'a> Visit<'a> {
     fn judge(&self, public: &PublicExchange) -> PublicOutcome {
         let (request, addr) = (self.sent.request, public.exchange.addr.ip());
         let inside = state_of(&request.front);
-        let mut own = self.sent.from.interfaces.items().iter().flat_map(|interface| &interface.addresses);
+        let mut own = self
+            .sent
+            .from
+            .interfaces
+            .items()
+            .iter()
+            .flat_map(|interface| &interface.addresses);
         let is_neighbour = own.any(|own| own.covers(addr));
         let is_behind_nat = is_private(request.front.addr.ip()) && !is_private(addr);
         let has_ipv4 = request.resolved.iter().flatten().any(IpAddr::is_ipv4);
         match (state_of(&public.exchange), public.exchange.reply) {
-            (State::Holds, _) if inside == State::Holds && !public.is_same_page => PublicOutcome::OtherPage,
+            (State::Holds, _) if inside == State::Holds && !public.is_same_page => {
+                PublicOutcome::OtherPage
+            }
             (State::Holds, _) => PublicOutcome::Serves,
             (_, Reply::Refused | Reply::Unreachable) if addr.is_ipv6() && has_ipv4 => {
                 PublicOutcome::FallsBack
             }
-            _ if inside == State::Broken || request.redirects.is_loop => PublicOutcome::Inconclusive,
+            _ if inside == State::Broken || request.redirects.is_loop => {
+                PublicOutcome::Inconclusive
+            }
             _ if public.redirects.is_loop => PublicOutcome::Fails,
             (State::Unknown, _) => PublicOutcome::Inconclusive,
             (_, Reply::Unreachable) if !is_neighbour => PublicOutcome::NotFromInside,

@@ -44,7 +44,10 @@ impl Step {
     /// The same step as another way, in place of the steps before it.
     pub fn instead(self) -> Self {
         let instruction = self.into_instruction();
-        Self::Alternative(Instruction { text: format!("or {}", instruction.text), ..instruction })
+        Self::Alternative(Instruction {
+            text: format!("or {}", instruction.text),
+            ..instruction
+        })
     }
 
     /// The same step, on which a person has to decide.
@@ -55,7 +58,9 @@ impl Step {
     /// Adds commands that a check computes.
     pub fn running(self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
         self.edited(|instruction| {
-            instruction.commands.extend(more.into_iter().map(Into::into));
+            instruction
+                .commands
+                .extend(more.into_iter().map(Into::into));
             instruction.repairs.clear();
         })
     }
@@ -68,15 +73,24 @@ impl Step {
     /// The repairs that carry it out; none if it is no ordinary repair.
     pub fn repairs(&self) -> Vec<Repair> {
         match self {
-            Self::UpdateService { service, changes, .. } => {
-                vec![Repair::Update { service: service.clone(), changes: changes.clone() }]
+            Self::UpdateService {
+                service, changes, ..
+            } => {
+                vec![Repair::Update {
+                    service: service.clone(),
+                    changes: changes.clone(),
+                }]
             }
-            Self::Manual(instruction) | Self::Alternative(instruction) => match &instruction.commands[..] {
-                // The commands were withheld, or only a claim asks for them.
-                [] => Vec::new(),
-                [Command::Rollback { service }] => vec![Repair::RollBack { service: service.clone() }],
-                _ => instruction.repairs.clone(),
-            },
+            Self::Manual(instruction) | Self::Alternative(instruction) => {
+                match &instruction.commands[..] {
+                    // The commands were withheld, or only a claim asks for them.
+                    [] => Vec::new(),
+                    [Command::Rollback { service }] => vec![Repair::RollBack {
+                        service: service.clone(),
+                    }],
+                    _ => instruction.repairs.clone(),
+                }
+            }
             _ => Vec::new(),
         }
     }
@@ -122,7 +136,11 @@ impl Step {
         let is_alternative = self.is_alternative();
         let mut instruction = self.into_instruction();
         edit(&mut instruction);
-        if is_alternative { Self::Alternative(instruction) } else { Self::Manual(instruction) }
+        if is_alternative {
+            Self::Alternative(instruction)
+        } else {
+            Self::Manual(instruction)
+        }
     }
 
     fn into_instruction(self) -> Instruction {
@@ -134,6 +152,13 @@ impl Step {
             _ => self.commands().into_iter().map(Command::Shell).collect(),
         };
         let (node, effect, text) = (self.target().clone(), self.effect(), self.text());
-        Instruction { node, effect, text, commands, logged: Vec::new(), repairs: self.repairs() }
+        Instruction {
+            node,
+            effect,
+            text,
+            commands,
+            logged: Vec::new(),
+            repairs: self.repairs(),
+        }
     }
 }

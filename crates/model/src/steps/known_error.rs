@@ -19,11 +19,21 @@ pub trait KnownRemedy {
 
 impl KnownRemedy for ErrorMatch {
     fn target(&self, node: impl Into<Target>) -> Target {
-        if self.row.on == Node::Manager { Target::AnyManager } else { node.into() }
+        if self.row.on == Node::Manager {
+            Target::AnyManager
+        } else {
+            node.into()
+        }
     }
 
     fn step_on(&self, node: impl Into<Target>) -> Step {
-        let commands = self.row.commands.iter().map(|command| self.command(command));
-        Step::manual(node, self.row.effect, self.remedy(), None).running(commands).using(self.logged())
+        let commands = self
+            .row
+            .commands
+            .iter()
+            .map(|command| self.command(command));
+        Step::manual(node, self.row.effect, self.remedy(), None)
+            .running(commands)
+            .using(self.logged())
     }
 }

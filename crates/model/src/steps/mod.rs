@@ -238,22 +238,35 @@ pub enum Step {
 impl Step {
     /// [`Self::SetSysctl`].
     pub fn set_sysctl(node: impl Into<Target>, key: &str, to: impl ToString) -> Self {
-        Self::SetSysctl { node: node.into(), key: key.to_owned(), to: to.to_string() }
+        Self::SetSysctl {
+            node: node.into(),
+            key: key.to_owned(),
+            to: to.to_string(),
+        }
     }
 
     /// [`Self::ReloadEngine`], by systemd unless the node is seen to have another service manager.
     pub fn reload_engine(node: impl Into<Target>) -> Self {
-        Self::ReloadEngine { node: node.into(), service: EngineService::default() }
+        Self::ReloadEngine {
+            node: node.into(),
+            service: EngineService::default(),
+        }
     }
 
     /// [`Self::StartEngine`], by systemd unless the node is seen to have another service manager.
     pub fn start_engine(node: impl Into<Target>) -> Self {
-        Self::StartEngine { node: node.into(), service: EngineService::default() }
+        Self::StartEngine {
+            node: node.into(),
+            service: EngineService::default(),
+        }
     }
 
     /// [`Self::RestartEngine`], by systemd unless the node is seen to have another service manager.
     pub fn restart_engine(node: impl Into<Target>) -> Self {
-        Self::RestartEngine { node: node.into(), service: EngineService::default() }
+        Self::RestartEngine {
+            node: node.into(),
+            service: EngineService::default(),
+        }
     }
 
     /// What it does to the swarm.
@@ -271,9 +284,11 @@ impl Step {
             | Self::Unlock { .. } => Effect::Configures,
             Self::StartEngine { .. } | Self::ActivateNode { .. } => Effect::StartsTasks,
             Self::AddAddress { .. } => Effect::ChangesTraffic,
-            Self::UpdateService { changes, .. } => {
-                changes.iter().map(ServiceChange::effect).max().unwrap_or_default()
-            }
+            Self::UpdateService { changes, .. } => changes
+                .iter()
+                .map(ServiceChange::effect)
+                .max()
+                .unwrap_or_default(),
             Self::RestartEngine { .. } => Effect::RestartsEngine,
             Self::RemoveNode { .. } => Effect::RemovesObject,
             Self::RecreateIngress { .. } => Effect::UnpublishesPorts,
@@ -433,7 +448,10 @@ impl Step {
             Self::EditJson { .. } => Vec::new(),
             Self::RepairJson { .. } => one("dockerd --validate"),
             Self::SetSysctl { key, to, .. } => {
-                vec![format!("sysctl -w {key}={to}"), format!("echo '{key} = {to}' >> {SYSCTL_FILE}")]
+                vec![
+                    format!("sysctl -w {key}={to}"),
+                    format!("echo '{key} = {to}' >> {SYSCTL_FILE}"),
+                ]
             }
             Self::LoadModule { module, .. } => {
                 vec![
@@ -441,20 +459,32 @@ impl Step {
                     format!("echo {module} > /etc/modules-load.d/{module}.conf"),
                 ]
             }
-            Self::ChangeFirewall { changes, .. } => changes.iter().map(FirewallChange::command).collect(),
+            Self::ChangeFirewall { changes, .. } => {
+                changes.iter().map(FirewallChange::command).collect()
+            }
             Self::ReloadEngine { service, .. } => vec![service.command(EngineAction::Reload)],
             Self::StartEngine { service, .. } => service.commands(EngineAction::Start),
             Self::RestartEngine { service, .. } => service.commands(EngineAction::Restart),
             Self::StartUnit { unit, .. } => vec![format!("systemctl start {}", shell_quote(unit))],
-            Self::EnableUnit { unit, .. } => vec![format!("systemctl enable {}", shell_quote(unit))],
+            Self::EnableUnit { unit, .. } => {
+                vec![format!("systemctl enable {}", shell_quote(unit))]
+            }
             Self::ActivateNode { name, .. } => {
-                vec![format!("docker node update --availability active {}", shell_quote(name.as_str()))]
+                vec![format!(
+                    "docker node update --availability active {}",
+                    shell_quote(name.as_str())
+                )]
             }
             Self::RemoveNode { id, manager, .. } => {
                 let demote = manager.then(|| format!("docker node demote {}", shell_quote(id)));
-                demote.into_iter().chain([format!("docker node rm {}", shell_quote(id))]).collect()
+                demote
+                    .into_iter()
+                    .chain([format!("docker node rm {}", shell_quote(id))])
+                    .collect()
             }
-            Self::UpdateService { service, changes, .. } => {
+            Self::UpdateService {
+                service, changes, ..
+            } => {
                 let flags: Vec<_> = changes.iter().map(ServiceChange::flag).collect();
                 let again = changes.iter().filter_map(ServiceChange::later_flag);
                 std::iter::once(flags.join(" "))
@@ -462,26 +492,45 @@ impl Step {
                     .map(|flags| update_command(flags, service))
                     .collect()
             }
-            Self::CreateIngress { .. } => one("docker network create --driver overlay --ingress ingress"),
-            Self::RecreateIngress { network, subnet, published, .. } => {
+            Self::CreateIngress { .. } => {
+                one("docker network create --driver overlay --ingress ingress")
+            }
+            Self::RecreateIngress {
+                network,
+                subnet,
+                published,
+                ..
+            } => {
                 let update = |(service, ports): &(String, Vec<PublishedPort>),
                               flag: fn(&PublishedPort) -> String| {
                     let flags: Vec<_> = ports.iter().map(flag).collect();
                     update_command(flags.join(" "), service)
                 };
-                let off = published
-                    .iter()
-                    .map(|one| update(one, |port| format!("--publish-rm {}", port_option::removed(port))));
-                let on = published
-                    .iter()
-                    .map(|one| update(one, |port| format!("--publish-add {}", port_option::added(port))));
+                let off = published.iter().map(|one| {
+                    update(one, |port| {
+                        format!("--publish-rm {}", port_option::removed(port))
+                    })
+                });
+                let on = published.iter().map(|one| {
+                    update(one, |port| {
+                        format!("--publish-add {}", port_option::added(port))
+                    })
+                });
                 let (name, subnets) = (network.clone(), vec![subnet.clone()]);
-                let wanted = Network { name, subnets, ingress: true, ..Network::default() };
+                let wanted = Network {
+                    name,
+                    subnets,
+                    ingress: true,
+                    ..Network::default()
+                };
                 off.chain(create_again(&wanted)).chain(on).collect()
             }
             Self::Unlock { .. } => one("docker swarm unlock"),
             Self::ForceNewCluster { flags, .. } => {
-                vec![BACKUP.to_owned(), format!("docker swarm init --force-new-cluster{flags}")]
+                vec![
+                    BACKUP.to_owned(),
+                    format!("docker swarm init --force-new-cluster{flags}"),
+                ]
             }
             Self::RenewCertificate { root, flags, .. } => {
                 let state = shell_quote(&format!("{root}/swarm"));
@@ -498,17 +547,34 @@ impl Step {
             }
             Self::Leave { force: true, .. } => one("docker swarm leave --force"),
             Self::Leave { force: false, .. } => one("docker swarm leave"),
-            Self::Join { advertise, through, .. } => vec![join_command(advertise.as_deref(), *through)],
-            Self::Init { advertise, .. } => vec![format!("docker swarm init --advertise-addr {advertise}")],
-            Self::AddAddress { device, addr, prefix, as_source, .. } => {
-                add_address(device, Address { addr: *addr, prefix: *prefix }, *as_source)
-                    .iter()
-                    .map(shell_line)
-                    .collect()
+            Self::Join {
+                advertise, through, ..
+            } => vec![join_command(advertise.as_deref(), *through)],
+            Self::Init { advertise, .. } => {
+                vec![format!("docker swarm init --advertise-addr {advertise}")]
             }
-            Self::Manual(instruction) | Self::Alternative(instruction) => {
-                instruction.commands.iter().flat_map(Command::lines).collect()
-            }
+            Self::AddAddress {
+                device,
+                addr,
+                prefix,
+                as_source,
+                ..
+            } => add_address(
+                device,
+                Address {
+                    addr: *addr,
+                    prefix: *prefix,
+                },
+                *as_source,
+            )
+            .iter()
+            .map(shell_line)
+            .collect(),
+            Self::Manual(instruction) | Self::Alternative(instruction) => instruction
+                .commands
+                .iter()
+                .flat_map(Command::lines)
+                .collect(),
         }
     }
 }
@@ -516,7 +582,12 @@ impl Step {
 /// A JSON pointer in readable form: `/log-opts/max-size` is `"log-opts" > "max-size"`.
 fn json_key(pointer: &str) -> String {
     let name = |name: &str| format!("{:?}", name.replace("~1", "/").replace("~0", "~"));
-    pointer.split('/').skip(1).map(name).collect::<Vec<_>>().join(" > ")
+    pointer
+        .split('/')
+        .skip(1)
+        .map(name)
+        .collect::<Vec<_>>()
+        .join(" > ")
 }
 
 #[cfg(test)]

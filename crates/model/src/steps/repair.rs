@@ -80,19 +80,43 @@ pub enum Repair {
 #[serde(rename_all = "kebab-case")]
 pub enum RuleChain {
     /// At the start of a chain for IPv4. `needs_legacy` is for a host that has rules in both backends.
-    Iptables { needs_legacy: bool, table: String, chain: String },
+    Iptables {
+        needs_legacy: bool,
+        table: String,
+        chain: String,
+    },
     /// In front of the rule with this handle, or else at the start.
-    Nft { chain: [String; 3], before: Option<u64> },
+    Nft {
+        chain: [String; 3],
+        before: Option<u64>,
+    },
 }
 
 impl RuleChain {
     pub fn insert(&self, rule: Vec<String>) -> FirewallChange {
         match self.clone() {
-            Self::Iptables { needs_legacy, table, chain } => {
-                let program = if needs_legacy { "iptables-legacy" } else { "iptables" };
-                FirewallChange::IptablesInsert { program, table, chain, rule }
+            Self::Iptables {
+                needs_legacy,
+                table,
+                chain,
+            } => {
+                let program = if needs_legacy {
+                    "iptables-legacy"
+                } else {
+                    "iptables"
+                };
+                FirewallChange::IptablesInsert {
+                    program,
+                    table,
+                    chain,
+                    rule,
+                }
             }
-            Self::Nft { chain, before } => FirewallChange::NftInsert { chain, before, rule },
+            Self::Nft { chain, before } => FirewallChange::NftInsert {
+                chain,
+                before,
+                rule,
+            },
         }
     }
 }
@@ -122,18 +146,34 @@ pub struct LineEdit {
 
 impl LineEdit {
     pub(crate) fn sed_script(&self) -> String {
-        format!("{}s|\\b{}\\b|{}|", self.line, self.old.replace('.', "\\."), self.new)
+        format!(
+            "{}s|\\b{}\\b|{}|",
+            self.line,
+            self.old.replace('.', "\\."),
+            self.new
+        )
     }
 
     /// What that script makes of a text. `None` if the line no longer has the word.
     pub fn apply(&self, text: &str) -> Option<String> {
         let mut lines = text.split_inclusive('\n');
-        let start: usize = lines.by_ref().take(self.line.checked_sub(1)? as usize).map(str::len).sum();
+        let start: usize = lines
+            .by_ref()
+            .take(self.line.checked_sub(1)? as usize)
+            .map(str::len)
+            .sum();
         let line = lines.next()?;
         let is_letter = |char: char| char.is_alphanumeric() || char == '_';
         let (at, _) = line.match_indices(&self.old).find(|(at, old)| {
             !line[..*at].ends_with(is_letter) && !line[at + old.len()..].starts_with(is_letter)
         })?;
-        Some([&text[..start + at], &self.new, &text[start + at + self.old.len()..]].concat())
+        Some(
+            [
+                &text[..start + at],
+                &self.new,
+                &text[start + at + self.old.len()..],
+            ]
+            .concat(),
+        )
     }
 }

@@ -50,18 +50,21 @@ fn ended_with_engine(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> 
         return false;
     };
     if let Some(starts) = &restarts.starts {
-        return starts
-            .iter()
-            .any(|start| created < start.started && start.stopped.unwrap_or(start.started) <= ended);
+        return starts.iter().any(|start| {
+            created < start.started && start.stopped.unwrap_or(start.started) <= ended
+        });
     }
     // A program obeys SIGTERM with 0 or 143, or gets SIGKILL. After a power failure the engine records 255.
-    let fits_shutdown =
-        matches!(task.exit_code, Some(0 | 137 | 143 | 255)) || shows(Kind::ContainerGone, &task.error);
+    let fits_shutdown = matches!(task.exit_code, Some(0 | 137 | 143 | 255))
+        || shows(Kind::ContainerGone, &task.error);
     // Swarm replaces a task as soon as it learns of its end. A node that was away tells it only with its next session.
     let of_slot = ctx
         .tasks_of(service)
         .filter(|other| other.slot == task.slot && (task.slot != 0 || other.node == task.node));
-    let replaced = of_slot.filter_map(|other| other.created).filter(|at| *at > created).min();
+    let replaced = of_slot
+        .filter_map(|other| other.created)
+        .filter(|at| *at > created)
+        .min();
     let is_reported_on_return = |session| {
         let is_near = |at: Timestamp| at.duration_since(session).abs() <= REPORT_DELAY;
         is_near(ended) || replaced.is_some_and(is_near)

@@ -33,25 +33,40 @@ pub fn health_output(
     crashed: Option<(&Sourced<Apps>, &Exited)>,
     ctx: &CheckContext<'_>,
 ) -> Option<HealthOutput> {
-    let of_container = crashed.filter(|(_, exited)| !exited.health.is_empty()).map(|(apps, exited)| {
-        let shown = format!("{}: its last health check: {}", exited.name, exited.health);
-        HealthOutput { text: exited.health.clone(), evidence: Evidence::value(apps, shown) }
-    });
+    let of_container =
+        crashed
+            .filter(|(_, exited)| !exited.health.is_empty())
+            .map(|(apps, exited)| {
+                let shown = format!("{}: its last health check: {}", exited.name, exited.health);
+                HealthOutput {
+                    text: exited.health.clone(),
+                    evidence: Evidence::value(apps, shown),
+                }
+            });
     of_container.or_else(|| {
         // Without the log of a node the tasks alone are the proof.
-        let logs = ctx.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
+        let logs = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.log.get().ok());
         let is_of_task = |line: &&Line| {
             let container = line.message.strip_prefix("Health check for container ");
             let container = container.and_then(|rest| rest.split(' ').next());
             container.is_some_and(|id| {
-                deaths
-                    .iter()
-                    .any(|task| task.container.as_ref().is_some_and(|container| container.as_str() == id))
+                deaths.iter().any(|task| {
+                    task.container
+                        .as_ref()
+                        .is_some_and(|container| container.as_str() == id)
+                })
             })
         };
         let found = |log: &Sourced<Log>| {
             let line = log.lines.iter().rev().find(is_of_task)?;
-            Some(HealthOutput { text: line.message.clone(), evidence: Evidence::log(log, line) })
+            Some(HealthOutput {
+                text: line.message.clone(),
+                evidence: Evidence::log(log, line),
+            })
         };
         logs.filter_map(found).next()
     })
@@ -98,7 +113,10 @@ impl Cause {
             let text = "the program may need longer to start than the check allows: give it time, and update the stack file too";
             Step::update(service, text, [ServiceChange::HealthStartPeriod(5)]).by_hand()
         });
-        let steps = wait.map_or_else(|| vec![step.clone()], |wait| vec![wait, step.clone().instead()]);
+        let steps = wait.map_or_else(
+            || vec![step.clone()],
+            |wait| vec![wait, step.clone().instead()],
+        );
         remedy!("service/correct-health-check", Target::AnyManager, service).then(steps)
     }
 }
@@ -120,18 +138,26 @@ fn without(missing: &str, line: &str) -> Option<String> {
     };
     let words = line.split(|char: char| char.is_whitespace() || "\"'".contains(char));
     let is_url = |word: &&str| {
-        word.starts_with("http://") || word.starts_with("localhost") || word.starts_with("127.0.0.1")
+        word.starts_with("http://")
+            || word.starts_with("localhost")
+            || word.starts_with("127.0.0.1")
     };
-    let url = words.into_iter().find(is_url).filter(|url| !url.contains("***"))?.replacen(
-        "localhost",
-        "127.0.0.1",
-        1,
-    );
-    let url = if url.contains("://") { url } else { format!("http://{url}") };
+    let url = words
+        .into_iter()
+        .find(is_url)
+        .filter(|url| !url.contains("***"))?
+        .replacen("localhost", "127.0.0.1", 1);
+    let url = if url.contains("://") {
+        url
+    } else {
+        format!("http://{url}")
+    };
     let (host, port) = host_and_port(&url)?;
     let (program, _) = other.split_once(' ')?;
     let connect = format!("bash -c \": </dev/tcp/{host}/{}\"", port?);
-    Some(format!("if command -v {program}; then {other} \"{url}\"; else {connect}; fi"))
+    Some(format!(
+        "if command -v {program}; then {other} \"{url}\"; else {connect}; fi"
+    ))
 }
 
 #[cfg(test)]
@@ -142,6 +168,9 @@ mod tests {
             super::without("curl", "curl -f 'http://localhost:8080/up?a&b' || exit 1").unwrap(),
             r#"if command -v wget; then wget -q -O /dev/null "http://127.0.0.1:8080/up?a&b"; else bash -c ": </dev/tcp/127.0.0.1/8080"; fi"#
         );
-        assert_eq!(super::without("pg_isready", "pg_isready -h localhost"), None);
+        assert_eq!(
+            super::without("pg_isready", "pg_isready -h localhost"),
+            None
+        );
     }
 }

@@ -26,7 +26,12 @@ pub struct SuspectUpdate {
 impl SuspectUpdate {
     /// For a service whose tasks fail now.
     pub fn of(service: &Service, ctx: &CheckContext<'_>) -> Option<Self> {
-        if service.changed.is_empty() && !service.edits.iter().any(|edit| edit.name.starts_with("limits.")) {
+        if service.changed.is_empty()
+            && !service
+                .edits
+                .iter()
+                .any(|edit| edit.name.starts_with("limits."))
+        {
             return None;
         }
         let update = service.update.as_ref()?;
@@ -37,12 +42,18 @@ impl SuspectUpdate {
         }
         let is_cause = by_tasks(service, ctx).or_else(|| by_log(service, update.started?, ctx));
         let is_recent = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
-        is_cause.unwrap_or(is_recent).then_some(Self { is_cause: is_cause.is_some(), is_paused })
+        is_cause.unwrap_or(is_recent).then_some(Self {
+            is_cause: is_cause.is_some(),
+            is_paused,
+        })
     }
 }
 
 /// The configs of a service whose lines its last update changed.
-pub fn changed_files<'a>(service: &Service, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a File> {
+pub fn changed_files<'a>(
+    service: &Service,
+    ctx: &CheckContext<'a>,
+) -> impl Iterator<Item = &'a File> {
     let details = ctx
         .snapshot
         .hosts
@@ -115,7 +126,9 @@ fn command_edit(service: &Service) -> String {
     let before = harmless_command(&service.previous_command);
     let now = harmless_command(&[&service.command[..], &service.args].concat());
     let only_in = |one: &[String], other: &[String]| {
-        quoted(&Vec::from_iter(one.iter().filter(|word| !other.contains(word)).cloned()))
+        quoted(&Vec::from_iter(
+            one.iter().filter(|word| !other.contains(word)).cloned(),
+        ))
     };
     let (old, new) = (only_in(&before, &now), only_in(&now, &before));
     match old.iter().chain(&new).map(String::len).max() {
@@ -127,9 +140,11 @@ fn command_edit(service: &Service) -> String {
 /// Whether the failures began with the update, by the history of the tasks. A crash loop fills that within a minute.
 fn by_tasks(service: &Service, ctx: &CheckContext<'_>) -> Option<bool> {
     let known = ctx.tasks_of(service).filter(|task| task.template.is_some());
-    let (new, old): (Vec<&Task>, Vec<&Task>) = known.partition(|task| task.template == service.template);
+    let (new, old): (Vec<&Task>, Vec<&Task>) =
+        known.partition(|task| task.template == service.template);
     let last = old.iter().max_by_key(|task| task.created)?;
-    let worked = matches!(last.state, TaskState::Running | TaskState::Shutdown) && last.exit_code.is_some();
+    let worked =
+        matches!(last.state, TaskState::Running | TaskState::Shutdown) && last.exit_code.is_some();
     let life = |task: &&Task| seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
     let failed_too = |task: &&Task| {
         task.state == TaskState::Failed
@@ -138,23 +153,39 @@ fn by_tasks(service: &Service, ctx: &CheckContext<'_>) -> Option<bool> {
     Some(
         worked
             && !old.iter().any(failed_too)
-            && new.iter().all(|task| life(task) <= MAX_FAILURE_DELAY.as_secs()),
+            && new
+                .iter()
+                .all(|task| life(task) <= MAX_FAILURE_DELAY.as_secs()),
     )
 }
 
 /// The same by the engines' logs, which have a line for each task that failed on their node.
 fn by_log(service: &Service, started: Timestamp, ctx: &CheckContext<'_>) -> Option<bool> {
-    let logs = ctx.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
+    let logs = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.log.get().ok());
     let after = |at: Option<Timestamp>| Some(at?.duration_since(started).as_secs_f64());
     let covering = logs.filter(|log| {
-        log.lines.iter().find_map(|line| after(line.at)).is_some_and(|first| first < 0.0)
+        log.lines
+            .iter()
+            .find_map(|line| after(line.at))
+            .is_some_and(|first| first < 0.0)
             && log.lost_since(Some(started)).is_none()
     });
     let failures = covering.flat_map(|log| &log.lines).filter(|line| {
-        line.is_task_failure() && line.fields.get("service.id").is_some_and(|id| id == service.id.as_str())
+        line.is_task_failure()
+            && line
+                .fields
+                .get("service.id")
+                .is_some_and(|id| id == service.id.as_str())
     });
     let near = MAX_FAILURE_DELAY.as_secs() as f64;
-    let first = failures.filter_map(|line| after(line.at)).filter(|it| *it > -near).min_by(f64::total_cmp)?;
+    let first = failures
+        .filter_map(|line| after(line.at))
+        .filter(|it| *it > -near)
+        .min_by(f64::total_cmp)?;
     Some((0.0..=near).contains(&first))
 }
 

@@ -48,11 +48,15 @@ pub(super) fn is_own_data(mount: &Mount, data_roots: &[String]) -> bool {
             let source = Path::new(&mount.source);
             // Not `/srv`, and not a whole home folder.
             let least_depth = if source.starts_with("/home") { 3 } else { 2 };
-            let mut protected = SYSTEM_FOLDERS.iter().copied().chain(data_roots.iter().map(String::as_str));
+            let mut protected = SYSTEM_FOLDERS
+                .iter()
+                .copied()
+                .chain(data_roots.iter().map(String::as_str));
             source.iter().count() > least_depth
                 && source.iter().all(|part| part != ".." && part != ".ssh")
-                && !protected
-                    .any(|folder| source.starts_with(folder) || Path::new(folder).starts_with(source))
+                && !protected.any(|folder| {
+                    source.starts_with(folder) || Path::new(folder).starts_with(source)
+                })
         }
         _ => false,
     }
@@ -78,7 +82,11 @@ pub(super) fn neighbours<'a>(
         }
         for its in &other.mounts {
             // A volume can be a folder of the node.
-            let device = if mount.kind == "bind" { its.options.get("device") } else { None };
+            let device = if mount.kind == "bind" {
+                its.options.get("device")
+            } else {
+                None
+            };
             let source = Path::new(device.unwrap_or(&its.source));
             if source.starts_with(own) || own.starts_with(source) && is_own_data(its, &[]) {
                 found.push((other.name.as_str(), source));
@@ -99,7 +107,10 @@ pub(super) enum Extent {
 pub(super) fn chown(mount: &Mount, folder: &Path, extent: Extent, service: &Service) -> String {
     let user = match service.user.as_str() {
         "" => {
-            format!("\"$(docker image inspect -f '{{{{.Config.User}}}}' {})\"", shell_quote(&service.image))
+            format!(
+                "\"$(docker image inspect -f '{{{{.Config.User}}}}' {})\"",
+                shell_quote(&service.image)
+            )
         }
         user => shell_quote(user),
     };
@@ -122,7 +133,11 @@ pub(super) fn make_private(file: &Mounted<'_>, service: &Service) -> String {
     if file.below().as_os_str().is_empty() {
         return format!("test -f {0} && chmod 600 {0}", shell_quote(source));
     }
-    format!("{} go= {}", in_container("chmod", file.mount, service), shell_quote(&file.under(MOUNT_POINT)))
+    format!(
+        "{} go= {}",
+        in_container("chmod", file.mount, service),
+        shell_quote(&file.under(MOUNT_POINT))
+    )
 }
 
 /// Prints lines of a file in a bind mount with these options of sed; `None` where no command can name the mount. The image gets no
@@ -140,7 +155,10 @@ pub fn print_lines(file: &Mounted<'_>, options: &str, service: &Service) -> Opti
         user => format!(" --user {}", shell_quote(user)),
     };
     let volume = shell_quote(&format!("{}:{MOUNT_POINT}:ro", file.mount.source));
-    let (image, path) = (shell_quote(&service.image), shell_quote(&file.under(MOUNT_POINT)));
+    let (image, path) = (
+        shell_quote(&service.image),
+        shell_quote(&file.under(MOUNT_POINT)),
+    );
     Some(format!(
         "docker run --rm --network none{user} --entrypoint sed -v {volume} {image} {options} {path}"
     ))
@@ -150,14 +168,20 @@ pub fn print_lines(file: &Mounted<'_>, options: &str, service: &Service) -> Opti
 pub fn make_executable(file: &Mounted<'_>, service: &Service) -> Option<String> {
     let can_plant_link = !file.mount.read_only && !file.below().as_os_str().is_empty();
     if !can_plant_link {
-        return Some(format!("chmod +x {}", shell_quote(&file.under(&file.mount.source))));
+        return Some(format!(
+            "chmod +x {}",
+            shell_quote(&file.under(&file.mount.source))
+        ));
     }
     let path = shell_quote(&file.under(MOUNT_POINT));
-    is_own_data(file.mount, &[]).then(|| format!("{} +x {path}", in_container("chmod", file.mount, service)))
+    is_own_data(file.mount, &[])
+        .then(|| format!("{} +x {path}", in_container("chmod", file.mount, service)))
 }
 
 fn in_container(program: &str, mount: &Mount, service: &Service) -> String {
-    let (volume, image) =
-        (shell_quote(&format!("{}:{MOUNT_POINT}", mount.source)), shell_quote(&service.image));
+    let (volume, image) = (
+        shell_quote(&format!("{}:{MOUNT_POINT}", mount.source)),
+        shell_quote(&service.image),
+    );
     format!("docker run --rm --network none --user root --entrypoint {program} -v {volume} {image}")
 }

@@ -29,7 +29,11 @@ pub enum Purpose {
 
 /// Works it out from the specification, and from how the last tasks ended.
 pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
-    if service.labels.get("swarm.cronjob.enable").is_some_and(|value| value == "true") {
+    if service
+        .labels
+        .get("swarm.cronjob.enable")
+        .is_some_and(|value| value == "true")
+    {
         return Purpose::Repeat;
     }
     if service.replicas == Some(0) {
@@ -42,25 +46,37 @@ pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
     let by_policy = match service.restart {
         RestartCondition::None => Purpose::Finish,
         RestartCondition::OnFailure
-            if exits.first().is_some_and(|last| !was_meant_to_go_on(service, last, ctx)) =>
+            if exits
+                .first()
+                .is_some_and(|last| !was_meant_to_go_on(service, last, ctx)) =>
         {
             Purpose::Finish
         }
         RestartCondition::Any if is_periodic(service, &exits, ctx) => Purpose::Repeat,
         _ => return Purpose::Run,
     };
-    if has_clients(service, ctx) { Purpose::Run } else { by_policy }
+    if has_clients(service, ctx) {
+        Purpose::Run
+    } else {
+        by_policy
+    }
 }
 
 /// Says why a service needs no task right now. `None` unless it has done its work, or waits for its next turn.
 pub fn describe_rest(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
     let is_held_up = |slot: &Slot<'_>| slot.current().is_none_or(|task| !task.error.is_empty());
     let slots = slots(service, ctx);
-    let has_succeeded = exits(service, ctx).first().map(|last| last.state == TaskState::Complete);
+    let has_succeeded = exits(service, ctx)
+        .first()
+        .map(|last| last.state == TaskState::Complete);
     match purpose(service, ctx) {
         Purpose::Finish if has_succeeded? && slots.is_empty() => Some("completed".to_owned()),
         Purpose::Repeat if has_succeeded != Some(false) && !slots.iter().any(is_held_up) => {
-            let delay = if service.restart == RestartCondition::Any { service.restart_delay } else { None };
+            let delay = if service.restart == RestartCondition::Any {
+                service.restart_delay
+            } else {
+                None
+            };
             Some(match delay {
                 Some(delay) => format!("idle; it runs again {delay} s after each exit"),
                 None => "idle until its next run".to_owned(),
@@ -72,21 +88,28 @@ pub fn describe_rest(service: &Service, ctx: &CheckContext<'_>) -> Option<String
 
 /// The tasks that ended without swarm stopping them, the newest first.
 fn exits<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
-    let has_exited =
-        |task: &&Task| matches!(task.state, TaskState::Complete | TaskState::Failed | TaskState::Rejected);
+    let has_exited = |task: &&Task| {
+        matches!(
+            task.state,
+            TaskState::Complete | TaskState::Failed | TaskState::Rejected
+        )
+    };
     let mut exits: Vec<&Task> = ctx.tasks_of(service).filter(has_exited).collect();
     exits.sort_by_key(|task| Reverse(task.created));
     exits
 }
 
 fn is_periodic(service: &Service, exits: &[&Task], ctx: &CheckContext<'_>) -> bool {
-    let has_finished =
-        |task: &Task| task.state == TaskState::Complete && ended_by(task, service, ctx) == EndedBy::Program;
+    let has_finished = |task: &Task| {
+        task.state == TaskState::Complete && ended_by(task, service, ctx) == EndedBy::Program
+    };
     let has_schedule = match exits {
         [last, ..] if service.restart_delay >= Some(MIN_PERIOD.as_secs().unsigned_abs()) => {
             has_finished(last)
         }
-        [last, before, ..] => has_finished(last) && has_finished(before) && lifetime(last, ctx) >= MIN_PERIOD,
+        [last, before, ..] => {
+            has_finished(last) && has_finished(before) && lifetime(last, ctx) >= MIN_PERIOD
+        }
         _ => false,
     };
     has_schedule && service.restart_attempts == 0 && !has_health_check(service, ctx)
@@ -94,13 +117,17 @@ fn is_periodic(service: &Service, exits: &[&Task], ctx: &CheckContext<'_>) -> bo
 
 /// A server also exits with 0 at regular intervals if the engine stops it for its health check, which may be that of its image.
 fn has_health_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
-    let mut exited =
-        ctx.snapshot.hosts.iter().filter_map(|host| host.apps.peek()).flat_map(|apps| &apps.exited);
+    let mut exited = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.apps.peek())
+        .flat_map(|apps| &apps.exited);
     service.health_test.len() > 1
         || exited.any(|container| container.service == service.id && !container.health.is_empty())
-        || ctx
-            .tasks_of(service)
-            .any(|task| task.state == TaskState::Starting && ctx.age_of(task.since) > MAX_UNCHECKED_START)
+        || ctx.tasks_of(service).any(|task| {
+            task.state == TaskState::Starting && ctx.age_of(task.since) > MAX_UNCHECKED_START
+        })
 }
 
 /// Whether it publishes a port, has a route, or is named in the settings of another service.
@@ -108,12 +135,22 @@ pub fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
     if !service.ports.is_empty() || service.traefik_port().is_some() {
         return true;
     }
-    let examined = ctx.snapshot.hosts.iter().filter_map(|host| host.clients.peek()).flatten();
-    let probed =
-        examined.filter(|client| client.service != service.name).flat_map(|client| &client.dependencies);
-    let named =
-        ctx.named_servers().filter(|(client, _)| client.id != service.id).flat_map(|(_, servers)| servers);
-    probed.chain(named).any(|server| server.port.is_some() && service.is_called(&server.host))
+    let examined = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.clients.peek())
+        .flatten();
+    let probed = examined
+        .filter(|client| client.service != service.name)
+        .flat_map(|client| &client.dependencies);
+    let named = ctx
+        .named_servers()
+        .filter(|(client, _)| client.id != service.id)
+        .flat_map(|(_, servers)| servers);
+    probed
+        .chain(named)
+        .any(|server| server.port.is_some() && service.is_called(&server.host))
 }
 
 /// Whether the task was meant to go on.

@@ -5,7 +5,9 @@
 use super::ending::{EndedBy, ended_by};
 use super::exit_output::is_killed;
 use super::purpose::{Purpose, describe_rest, has_clients, purpose};
-use super::task_slots::{Slot, is_on_down_node, lifetime, never_started, node_name, not_replaced, slots};
+use super::task_slots::{
+    Slot, is_on_down_node, lifetime, never_started, node_name, not_replaced, slots,
+};
 use crate::CheckContext;
 use crate::placement::{has_to_run, satisfies};
 use swarm_facts::service::{RestartCondition, Service, Task};
@@ -81,21 +83,41 @@ impl ServiceState {
     /// Use [`CheckContext::state_of`], which does this once.
     pub(crate) fn new<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Self {
         let (slots, nodes) = (slots(service, ctx), ctx.snapshot.nodes.items());
-        let running: Vec<&Task> =
-            slots.iter().filter_map(Slot::running).filter(|task| !is_on_down_node(task, nodes)).collect();
+        let running: Vec<&Task> = slots
+            .iter()
+            .filter_map(Slot::running)
+            .filter(|task| !is_on_down_node(task, nodes))
+            .collect();
         let wanted = match service.replicas {
             _ if service.job => slots.len(),
             Some(replicas) => usize::try_from(replicas).unwrap_or(usize::MAX),
-            None => nodes.iter().filter(|node| has_to_run(service, node)).count(),
+            None => nodes
+                .iter()
+                .filter(|node| has_to_run(service, node))
+                .count(),
         };
-        let up_to_date = running.iter().filter(|task| is_up_to_date(task, service, ctx)).count();
+        let up_to_date = running
+            .iter()
+            .filter(|task| is_up_to_date(task, service, ctx))
+            .count();
         let scheduled = slots.iter().filter_map(Slot::current).count();
-        let tasks = Tasks { service, slots: &slots, running: &running, wanted, scheduled, ctx };
+        let tasks = Tasks {
+            service,
+            slots: &slots,
+            running: &running,
+            wanted,
+            scheduled,
+            ctx,
+        };
         let (version, phase) = (tasks.version(up_to_date), tasks.phase());
         Self {
             wanted,
             running: running.iter().map(|task| task.id.clone()).collect(),
-            nodes: running.iter().flat_map(|task| &task.node).map(|id| node_name(id, ctx)).collect(),
+            nodes: running
+                .iter()
+                .flat_map(|task| &task.node)
+                .map(|id| node_name(id, ctx))
+                .collect(),
             up_to_date,
             scheduled,
             version,
@@ -124,16 +146,25 @@ impl ServiceState {
 
 /// When a service was last deployed or updated.
 pub fn changed_at(service: &Service) -> Option<Timestamp> {
-    service.update.as_ref().and_then(|update| update.started).or(service.updated)
+    service
+        .update
+        .as_ref()
+        .and_then(|update| update.started)
+        .or(service.updated)
 }
 
 /// The newest error of a task, to follow a sentence.
 pub(crate) fn last_error(service: &Service, ctx: &CheckContext<'_>) -> String {
     let failed = ctx.tasks_of(service).filter(|task| {
-        matches!(task.state, TaskState::Failed | TaskState::Rejected | TaskState::Pending)
-            && !task.error.is_empty()
+        matches!(
+            task.state,
+            TaskState::Failed | TaskState::Rejected | TaskState::Pending
+        ) && !task.error.is_empty()
     });
-    failed.max_by_key(|task| task.since).map(|task| format!(": {}", task.error)).unwrap_or_default()
+    failed
+        .max_by_key(|task| task.since)
+        .map(|task| format!(": {}", task.error))
+        .unwrap_or_default()
 }
 
 /// What the state is worked out from.
@@ -155,7 +186,10 @@ impl<'a> Tasks<'a, '_> {
         // Swarm's own rollback drops the previous specification, and one by hand keeps it.
         } else if update.is_rollback() && self.service.previous_image.is_none() {
             Version::RolledBack
-        } else if update.is_in_progress() || has_old_task || self.is_recent(changed_at(self.service)) {
+        } else if update.is_in_progress()
+            || has_old_task
+            || self.is_recent(changed_at(self.service))
+        {
             Version::Changing
         } else {
             Version::Present
@@ -197,13 +231,16 @@ impl<'a> Tasks<'a, '_> {
             return Phase::Starting;
         }
         let ended = not_replaced(service, ctx);
-        let has_finished = !ended.is_empty() && ended.iter().all(|task| task.state == TaskState::Complete);
+        let has_finished =
+            !ended.is_empty() && ended.iter().all(|task| task.state == TaskState::Complete);
         match purpose(service, ctx) {
             Purpose::Run if has_finished && !has_clients(service, ctx) => Phase::Ended,
             Purpose::Run => Phase::Failed(Failure::NotReplaced),
             // A task that has failed becomes stuck if none replaces it.
             _ if self.slots.len() > self.running.len() => Phase::Starting,
-            _ if has_finished => Phase::AtRest(format!("{} of its tasks have completed", ended.len())),
+            _ if has_finished => {
+                Phase::AtRest(format!("{} of its tasks have completed", ended.len()))
+            }
             _ => Phase::Ended,
         }
     }
@@ -211,7 +248,11 @@ impl<'a> Tasks<'a, '_> {
     /// `None` if each running task has outlived the crashes before it, or if the program is meant to exit.
     fn probation(&self) -> Option<Phase> {
         // The time comes from the node of the task, whose clock may be far ahead.
-        let ages = || self.running.iter().map(|task| self.ctx.age_of(task.since).abs());
+        let ages = || {
+            self.running
+                .iter()
+                .map(|task| self.ctx.age_of(task.since).abs())
+        };
         let youngest = ages().min().filter(|age| *age < MAX_CRASH_LIFETIME)?;
         let replaced = self.slots.iter().filter_map(|slot| slot.ended().next());
         let crashes = replaced.filter(|task| self.crashed_at_start(task));
@@ -221,7 +262,11 @@ impl<'a> Tasks<'a, '_> {
             return None;
         }
         let is_doubtful = longest_crash.is_some() && ages().all(|age| age < to_outlive);
-        Some(if is_doubtful { Phase::AfterCrash } else { Phase::JustStarted })
+        Some(if is_doubtful {
+            Phase::AfterCrash
+        } else {
+            Phase::JustStarted
+        })
     }
 
     fn crashed_at_start(&self, task: &Task) -> bool {
@@ -240,9 +285,11 @@ impl<'a> Tasks<'a, '_> {
 
     fn exiting(&self) -> Option<Failure> {
         let has_failed = |task: &&Task| {
-            let is_meant =
-                task.state == TaskState::Complete && purpose(self.service, self.ctx) != Purpose::Run;
-            !is_meant && self.was_brief(task) && ended_by(task, self.service, self.ctx) != EndedBy::Shutdown
+            let is_meant = task.state == TaskState::Complete
+                && purpose(self.service, self.ctx) != Purpose::Run;
+            !is_meant
+                && self.was_brief(task)
+                && ended_by(task, self.service, self.ctx) != EndedBy::Shutdown
         };
         let mut empty = self.slots.iter().filter(|slot| slot.running().is_none());
         empty.find_map(|slot| {
@@ -261,19 +308,28 @@ impl<'a> Tasks<'a, '_> {
     /// The task that a slot has been waiting for longer than its state should take.
     fn stuck_in(&self, slot: &Slot<'a>) -> Option<&'a Task> {
         use TaskState::{Accepted, Assigned, Complete, New, Pending, Preparing, Ready};
-        let (service, seconds) = (self.service, |task: &Task| self.ctx.age_of(task.since).as_secs());
+        let (service, seconds) = (self.service, |task: &Task| {
+            self.ctx.age_of(task.since).as_secs()
+        });
         if slot.running().is_some() {
             return None;
         }
         let Some(task) = slot.current() else {
             // Swarm creates the next task at once, or never.
-            let is_given_up = service.restart == RestartCondition::None && !service.ports.is_empty();
-            return slot.ended().next().filter(|task| is_given_up || seconds(task) > 30);
+            let is_given_up =
+                service.restart == RestartCondition::None && !service.ports.is_empty();
+            return slot
+                .ended()
+                .next()
+                .filter(|task| is_given_up || seconds(task) > 30);
         };
         let limit = match (&task.desired, &task.state) {
             // It waits for the restart delay, which is only long where it was set.
             (Ready, _) | (_, Ready) => {
-                let has_failed = slot.ended().next().is_some_and(|last| last.state != Complete);
+                let has_failed = slot
+                    .ended()
+                    .next()
+                    .is_some_and(|last| last.state != Complete);
                 return (has_failed && service.restart_delay > Some(60) && seconds(task) > 15)
                     .then_some(task);
             }

@@ -44,8 +44,16 @@ fn listed_slots<'a>(service: &Service, is_wanted: bool, ctx: &CheckContext<'a>) 
         return Vec::new();
     }
     let tasks = listed(&ctx.snapshot.tasks);
-    let own = ctx.index.slots.get_or_init(|| index_slots(tasks)).get(&service.id).into_iter().flatten();
-    own.filter(|slot| slot.is_wanted == is_wanted).map(|slot| Slot::new(&slot.tasks, tasks)).collect()
+    let own = ctx
+        .index
+        .slots
+        .get_or_init(|| index_slots(tasks))
+        .get(&service.id)
+        .into_iter()
+        .flatten();
+    own.filter(|slot| slot.is_wanted == is_wanted)
+        .map(|slot| Slot::new(&slot.tasks, tasks))
+        .collect()
 }
 
 fn index_slots(tasks: &[Task]) -> HashMap<ServiceId, Vec<IndexedSlot>> {
@@ -57,8 +65,10 @@ fn index_slots(tasks: &[Task]) -> HashMap<ServiceId, Vec<IndexedSlot>> {
         Task { slot: 0, node, .. } => (0, node.as_ref()),
         task => (task.slot, None),
     };
-    let indexed =
-        |own: &[usize]| IndexedSlot { tasks: own.to_vec(), is_wanted: Slot::new(own, tasks).is_wanted() };
+    let indexed = |own: &[usize]| IndexedSlot {
+        tasks: own.to_vec(),
+        is_wanted: Slot::new(own, tasks).is_wanted(),
+    };
     let slots = by_service.into_iter().map(|(service, mut own)| {
         own.sort_by_key(|at| (slot_of(at), Reverse((tasks[*at].created, &tasks[*at].id))));
         let groups = own.chunk_by(|one, other| slot_of(one) == slot_of(other));
@@ -69,7 +79,9 @@ fn index_slots(tasks: &[Task]) -> HashMap<ServiceId, Vec<IndexedSlot>> {
 
 impl<'a> Slot<'a> {
     fn new(positions: &[usize], tasks: &'a [Task]) -> Self {
-        Self { tasks: positions.iter().map(|at| &tasks[*at]).collect() }
+        Self {
+            tasks: positions.iter().map(|at| &tasks[*at]).collect(),
+        }
     }
 
     fn is_wanted(&self) -> bool {
@@ -84,24 +96,39 @@ impl<'a> Slot<'a> {
 
     /// The task that runs.
     pub fn running(&self) -> Option<&'a Task> {
-        self.tasks.iter().copied().find(|task| task.state == TaskState::Running && should_run(task))
+        self.tasks
+            .iter()
+            .copied()
+            .find(|task| task.state == TaskState::Running && should_run(task))
     }
 
     /// The tasks of the slot that were created before this one, the newest first.
     pub fn before(&self, task: &Task) -> impl Iterator<Item = &'a Task> + use<'a> {
-        let at =
-            self.tasks.iter().position(|other| other.id == task.id).map_or(self.tasks.len(), |at| at + 1);
-        self.tasks.iter().copied().skip(at).collect::<Vec<_>>().into_iter()
+        let at = self
+            .tasks
+            .iter()
+            .position(|other| other.id == task.id)
+            .map_or(self.tasks.len(), |at| at + 1);
+        self.tasks
+            .iter()
+            .copied()
+            .skip(at)
+            .collect::<Vec<_>>()
+            .into_iter()
     }
 
     /// The tasks since swarm last stopped one that ran: what came before is no longer true of the slot.
     fn episode(&self) -> impl Iterator<Item = &'a Task> {
-        self.tasks.iter().copied().take_while(|task| !was_stopped(task))
+        self.tasks
+            .iter()
+            .copied()
+            .take_while(|task| !was_stopped(task))
     }
 
     /// The tasks that ended by themselves in this episode, the newest first.
     pub fn ended(&self) -> impl Iterator<Item = &'a Task> {
-        self.episode().filter(|task| has_failed(task) || task.state == TaskState::Complete)
+        self.episode()
+            .filter(|task| has_failed(task) || task.state == TaskState::Complete)
     }
 
     /// Whether its next task has got further than the last one that failed.
@@ -117,17 +144,26 @@ impl<'a> Slot<'a> {
         let (refused, ran): (Vec<_>, Vec<_>) = self.ended().partition(|task| never_started(task));
         let in_a_row = self.ended().take_while(|task| never_started(task)).count();
         // One retry may well succeed. Two rejections are a pattern, and so is a slot that stays empty.
-        let lasting = refused.first().is_some_and(|task| ctx.age_of(task.since) > RETRY_GRACE)
+        let lasting = refused
+            .first()
+            .is_some_and(|task| ctx.age_of(task.since) > RETRY_GRACE)
             && !self.current().is_some_and(makes_progress);
         let fails = in_a_row > 1 || (in_a_row > 0 && lasting) || refused.len() > ran.len();
-        let fails = fails && (lasting || refused.len() > 2 || !refused.iter().all(|task| lost_a_race(task)));
+        let fails = fails
+            && (lasting || refused.len() > 2 || !refused.iter().all(|task| lost_a_race(task)));
         // A container that starts has left behind what the rejections were about, unless they failed in that state, too.
-        let fails_at_start = refused.first().is_some_and(|task| task.state == TaskState::Failed);
+        let fails_at_start = refused
+            .first()
+            .is_some_and(|task| task.state == TaskState::Failed);
         let starts = self
             .current()
             .filter(|task| task.state == TaskState::Starting)
             .is_some_and(|task| !fails_at_start || ctx.age_of(task.since) > RETRY_GRACE);
-        if !starts && fails { refused } else { Vec::new() }
+        if !starts && fails {
+            refused
+        } else {
+            Vec::new()
+        }
     }
 }
 
@@ -184,7 +220,9 @@ pub fn lacks_image(task: &Task) -> bool {
 /// Whether a rejection is over, because a newer task lacks its image: the same node got that far, or the service was changed.
 pub fn is_superseded(task: &Task, refused: &[&Task]) -> bool {
     let replaces = |other: &Task| other.node == task.node || other.template != task.template;
-    refused.iter().any(|other| other.created > task.created && replaces(other) && lacks_image(other))
+    refused
+        .iter()
+        .any(|other| other.created > task.created && replaces(other) && lacks_image(other))
 }
 
 /// Seconds from a time to now; 0 where the time is not known.
@@ -194,12 +232,20 @@ pub fn seconds_since(at: Option<Timestamp>, ctx: &CheckContext<'_>) -> i64 {
 
 /// Whether a task is on a node that is down: swarm counts it as running, and it is unreachable.
 pub fn is_on_down_node(task: &Task, nodes: &[swarm_facts::swarm::Node]) -> bool {
-    nodes.iter().any(|node| task.node.as_ref() == Some(&node.id) && node.state == NodeState::Down)
+    nodes
+        .iter()
+        .any(|node| task.node.as_ref() == Some(&node.id) && node.state == NodeState::Down)
 }
 
 /// The nodes of these tasks, by name where the node list has them.
-pub fn nodes_of<'a>(tasks: impl IntoIterator<Item = &'a Task>, ctx: &CheckContext<'_>) -> Vec<NodeName> {
-    let ids: BTreeSet<&NodeId> = tasks.into_iter().filter_map(|task| task.node.as_ref()).collect();
+pub fn nodes_of<'a>(
+    tasks: impl IntoIterator<Item = &'a Task>,
+    ctx: &CheckContext<'_>,
+) -> Vec<NodeName> {
+    let ids: BTreeSet<&NodeId> = tasks
+        .into_iter()
+        .filter_map(|task| task.node.as_ref())
+        .collect();
     let names: BTreeSet<NodeName> = ids.into_iter().map(|id| node_name(id, ctx)).collect();
     names.into_iter().collect()
 }

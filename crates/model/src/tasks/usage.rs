@@ -9,16 +9,21 @@ pub fn usage_of<'a>(
     service: &str,
     ctx: &CheckContext<'a>,
 ) -> impl Iterator<Item = (&'a NodeName, &'a Usage)> {
-    let all =
-        ctx.snapshot.hosts.iter().flat_map(|host| host.usage.items().iter().map(|usage| (&host.name, usage)));
+    let all = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.usage.items().iter().map(|usage| (&host.name, usage)));
     all.filter(move |(_, usage)| usage.service == service)
 }
 
 /// A limit that has killed the program, or that leaves it too little CPU time to start.
 pub fn blocking_gauge<'a>(service: &str, ctx: &CheckContext<'a>) -> Option<&'a Gauge> {
-    usage_of(service, ctx).flat_map(|(_, usage)| &usage.gauges).find(|gauge| match gauge.resource {
-        Resource::Memory => gauge.was_reached(),
-        Resource::Cpu => gauge.is_reached(),
-        Resource::Processes | Resource::Files | Resource::Space(_) => false,
-    })
+    usage_of(service, ctx)
+        .flat_map(|(_, usage)| &usage.gauges)
+        .find(|gauge| match gauge.resource {
+            Resource::Memory => gauge.was_reached(),
+            Resource::Cpu => gauge.is_reached(),
+            Resource::Processes | Resource::Files | Resource::Space(_) => false,
+        })
 }

@@ -24,13 +24,22 @@ impl<'a> Balancer<'a> {
     pub(super) fn all(ctx: &CheckContext<'a>) -> Vec<Self> {
         let mut all = Vec::new();
         for host in &ctx.snapshot.hosts {
-            let (Some(sandboxes), Some(networks)) = (host.sandboxes.peek(), host.networks.peek()) else {
+            let (Some(sandboxes), Some(networks)) = (host.sandboxes.peek(), host.networks.peek())
+            else {
                 continue;
             };
             for (sandbox, network) in at_rest(sandboxes, networks) {
-                let servers =
-                    network.servers.iter().map(|server| (server.service.as_str(), server)).collect();
-                all.push(Self { host, network, sandbox, servers });
+                let servers = network
+                    .servers
+                    .iter()
+                    .map(|server| (server.service.as_str(), server))
+                    .collect();
+                all.push(Self {
+                    host,
+                    network,
+                    sandbox,
+                    servers,
+                });
             }
         }
         all
@@ -40,27 +49,47 @@ impl<'a> Balancer<'a> {
     pub(super) fn backends(&self, service: &str) -> Option<Observation> {
         self.sandbox.backends.as_ref()?;
         let server = self.servers.get(service)?;
-        let entry = if self.network.ingress { "its ports".to_owned() } else { format!("VIP {}", server.vip) };
-        let active = self.sandbox.backends_of(server).filter(|backend| backend.weight > 0);
+        let entry = if self.network.ingress {
+            "its ports".to_owned()
+        } else {
+            format!("VIP {}", server.vip)
+        };
+        let active = self
+            .sandbox
+            .backends_of(server)
+            .filter(|backend| backend.weight > 0);
         let reading = match Vec::from_iter(active.map(|backend| backend.addr)).as_slice() {
             [] => (State::Broken, format!("{entry} to no backend")),
             addrs => (State::Holds, format!("{entry} to {}", join_names(addrs))),
         };
-        Some(self.reads(Condition::Backends, service, reading).about(&self.network.name))
+        Some(
+            self.reads(Condition::Backends, service, reading)
+                .about(&self.network.name),
+        )
     }
 
     /// Whether each task answers the routing mesh of this node at a published port.
     pub(super) fn delivery(&self, service: &str, port: u16) -> Option<Observation> {
         let tried = self.connects(port).count();
-        let reading = match self.connects(port).find(|connect| connect.outcome != Outcome::Open) {
+        let reading = match self
+            .connects(port)
+            .find(|connect| connect.outcome != Outcome::Open)
+        {
             None if tried == 0 => return None,
             None => (State::Holds, format!("{tried} of {tried} tasks answer")),
-            Some(failed) if is_unused(self.sandbox, failed) => {
-                (State::Unknown, "no task listens there, and the service may not use this port".to_owned())
-            }
-            Some(failed) => (State::Broken, format!("the task at {}: {}", failed.addr, failed.outcome)),
+            Some(failed) if is_unused(self.sandbox, failed) => (
+                State::Unknown,
+                "no task listens there, and the service may not use this port".to_owned(),
+            ),
+            Some(failed) => (
+                State::Broken,
+                format!("the task at {}: {}", failed.addr, failed.outcome),
+            ),
         };
-        Some(Observation { basis: Basis::Probe, ..self.reads(Condition::Mesh, service, reading) })
+        Some(Observation {
+            basis: Basis::Probe,
+            ..self.reads(Condition::Mesh, service, reading)
+        })
     }
 
     /// The connections that a task refused at a port which its service uses.
@@ -71,7 +100,10 @@ impl<'a> Balancer<'a> {
     }
 
     fn connects(&self, port: u16) -> impl Iterator<Item = &'a Connect> + use<'a> {
-        self.sandbox.connects.iter().filter(move |connect| connect.port == port)
+        self.sandbox
+            .connects
+            .iter()
+            .filter(move |connect| connect.port == port)
     }
 
     fn reads(&self, condition: Condition, service: &str, reading: (State, String)) -> Observation {

@@ -36,22 +36,35 @@ pub fn sampled_links(host: &Host, ctx: &CheckContext<'_>, nodes: usize) -> Vec<V
 }
 
 pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
-    let (Ok(probes), Ok(paths)) = (host.probes.get(), paths(host)) else { return Vec::new() };
+    let (Ok(probes), Ok(paths)) = (host.probes.get(), paths(host)) else {
+        return Vec::new();
+    };
     let mut vitals = Vec::new();
     for path in &paths {
-        let (to, tests) = (ctx.name_of_peer(path.reach.peer), row(host, path, ctx.thresholds).paths);
-        let has_echo =
-            tests.iter().any(|test| test.layer == Layer::Vxlan && test.state == tested::State::Proven);
+        let (to, tests) = (
+            ctx.name_of_peer(path.reach.peer),
+            row(host, path, ctx.thresholds).paths,
+        );
+        let has_echo = tests
+            .iter()
+            .any(|test| test.layer == Layer::Vxlan && test.state == tested::State::Proven);
         for (layer, channel) in CHANNELS {
-            let Some(test) = tests.iter().find(|test| test.layer == layer) else { continue };
+            let Some(test) = tests.iter().find(|test| test.layer == layer) else {
+                continue;
+            };
             let health = match test.state {
                 tested::State::None => continue,
                 tested::State::Proven => Health::Holds,
                 tested::State::Unknown => Health::NotTried,
                 tested::State::Refuted => after_lost_probe(host, path, channel, has_echo, ctx),
             };
-            let part = Part::Link { from: host.name.clone(), to: to.clone(), channel };
-            let mut vital = Vital::new(part, Observer::on(host), &probes.source).with(health, &test.why);
+            let part = Part::Link {
+                from: host.name.clone(),
+                to: to.clone(),
+                channel,
+            };
+            let mut vital =
+                Vital::new(part, Observer::on(host), &probes.source).with(health, &test.why);
             if test.state == tested::State::Refuted {
                 let (condition, link) = (vital.part.condition(), vital.part.subject());
                 vital.saw(condition, link, crate::conditions::State::Broken, &test.why);
@@ -72,16 +85,24 @@ fn after_lost_probe(
 ) -> Health {
     let reach = &path.reach;
     let is_blocked = |outcome: Option<&Outcome>| {
-        (reach.engine_answers() || has_echo) && outcome.is_some_and(|outcome| reach.is_blocked(outcome))
+        (reach.engine_answers() || has_echo)
+            && outcome.is_some_and(|outcome| reach.is_blocked(outcome))
     };
     match channel {
         Channel::Manager if is_blocked(reach.manager()) => Health::Broken,
         Channel::GossipTcp if is_blocked(reach.gossip()) => Health::Broken,
         Channel::Overlay if is_up(reach) && path.echoes.is_silent() => {
-            let joins =
-                host.log.get().map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
-            let has_just_joined = joins.is_ok_and(|joins| joins.too_early(Some(reach.peer.addr)).is_some());
-            if has_just_joined { Health::Starting } else { Health::Broken }
+            let joins = host
+                .log
+                .get()
+                .map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
+            let has_just_joined =
+                joins.is_ok_and(|joins| joins.too_early(Some(reach.peer.addr)).is_some());
+            if has_just_joined {
+                Health::Starting
+            } else {
+                Health::Broken
+            }
         }
         _ => Health::NotTried,
     }

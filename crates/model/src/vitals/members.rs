@@ -13,45 +13,82 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
     let mut members = visible_members(ctx, &mut |_, _| ());
     members.retain(|member| member.is_nifi() || member.is_clustered());
     members.retain(|member| member.app.is_none_or(|app| app.running));
-    members.iter().map(|member| of_member(member, ctx)).collect()
+    members
+        .iter()
+        .map(|member| of_member(member, ctx))
+        .collect()
 }
 
 fn of_member(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
     let (name, program) = (member.name().to_owned(), member.program.title);
-    let observer = member.host(ctx).map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
-    let part = Part::Member { service: member.service.to_owned(), name, program };
+    let observer = member
+        .host(ctx)
+        .map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
+    let part = Part::Member {
+        service: member.service.to_owned(),
+        name,
+        program,
+    };
     let mut vital = Vital::new(part, observer, member.source());
-    let Some(app) = member.app else { return vital.with(Health::NotTried, "its tasks were not examined") };
+    let Some(app) = member.app else {
+        return vital.with(Health::NotTried, "its tasks were not examined");
+    };
     note_answers(&mut vital, member, app);
 
     let service = member.service;
     let (health, evidence) = match membership::standing(member, app, ctx) {
-        Standing::Serves => return vital.with(Health::Holds, format!("{program} listens on its web port")),
-        Standing::Joined => (Health::Holds, joined(app)),
-        Standing::NotStarted { is_late: false } => {
-            (Health::Starting, format!("{program} in {service} has not started yet"))
+        Standing::Serves => {
+            return vital.with(Health::Holds, format!("{program} listens on its web port"));
         }
+        Standing::Joined => (Health::Holds, joined(app)),
+        Standing::NotStarted { is_late: false } => (
+            Health::Starting,
+            format!("{program} in {service} has not started yet"),
+        ),
         Standing::NotStarted { is_late: true } => {
             (Health::Broken, "it has not opened its web port".to_owned())
         }
-        Standing::NotJoined { is_late: false } => {
-            (Health::Starting, format!("{program} in {service} has not joined its cluster yet"))
+        Standing::NotJoined { is_late: false } => (
+            Health::Starting,
+            format!("{program} in {service} has not joined its cluster yet"),
+        ),
+        Standing::NotJoined { is_late: true } => {
+            (Health::Broken, "it has not joined its cluster".to_owned())
         }
-        Standing::NotJoined { is_late: true } => (Health::Broken, "it has not joined its cluster".to_owned()),
-        Standing::Uncertified { name } => (Health::Broken, format!("its certificate does not list {name}")),
+        Standing::Uncertified { name } => (
+            Health::Broken,
+            format!("its certificate does not list {name}"),
+        ),
         Standing::Unknown => {
-            return vital.with(Health::NotTried, "neither its API nor its output says if it has joined");
+            return vital.with(
+                Health::NotTried,
+                "neither its API nor its output says if it has joined",
+            );
         }
     };
-    let state = if health == Health::Holds { State::Holds } else { State::Broken };
-    vital.saw(Condition::AppCluster, member.subject(), state, evidence.clone());
-    vital.with(health, evidence).open_if(health == Health::Starting)
+    let state = if health == Health::Holds {
+        State::Holds
+    } else {
+        State::Broken
+    };
+    vital.saw(
+        Condition::AppCluster,
+        member.subject(),
+        state,
+        evidence.clone(),
+    );
+    vital
+        .with(health, evidence)
+        .open_if(health == Health::Starting)
 }
 
 fn joined(app: &App) -> String {
     match app.membership().filter(|cluster| cluster.clustered) {
         Some(cluster) => {
-            format!("{} of {} nodes are connected", cluster.connected_node_count, cluster.total_node_count)
+            format!(
+                "{} of {} nodes are connected",
+                cluster.connected_node_count, cluster.total_node_count
+            )
         }
         None => "its output says that it has joined".to_owned(),
     }
@@ -62,12 +99,17 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
     let path = |probe: &HttpProbe| probe.url.splitn(4, '/').nth(3).map(str::to_owned);
     let first_path = app.http_probes.first().and_then(path);
     let mut silent = Vec::new();
-    for probe in app.http_probes.iter().filter(|probe| probe.host.is_none() && path(probe) == first_path) {
+    for probe in app
+        .http_probes
+        .iter()
+        .filter(|probe| probe.host.is_none() && path(probe) == first_path)
+    {
         match &probe.result {
             Ok(reply) => {
                 let evidence = format!("{}: HTTP {}", probe.target, reply.status);
-                vital.saw(Condition::Serving, member.subject(), State::Holds, evidence).object =
-                    Some(probe.authority().to_owned());
+                vital
+                    .saw(Condition::Serving, member.subject(), State::Holds, evidence)
+                    .object = Some(probe.authority().to_owned());
             }
             Err(_) => silent.push(probe.authority()),
         }
@@ -78,7 +120,12 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
             [] => (Condition::Serving, State::Unknown),
             _ => (Condition::Listening, State::Holds),
         };
-        vital.saw(condition, member.subject(), state, format!("no answer at {}", join_names(&silent)));
+        vital.saw(
+            condition,
+            member.subject(),
+            state,
+            format!("no answer at {}", join_names(&silent)),
+        );
     }
 }
 
@@ -86,6 +133,9 @@ impl Member<'_> {
     /// Why a run cannot pass yet, while it starts or joins.
     pub fn gap(&self, ctx: &CheckContext<'_>) -> Option<swarm_facts::Gap> {
         let is_own = |part: &Part| matches!(part, Part::Member { name, .. } if name == self.name());
-        ctx.member_vitals().iter().find(|vital| is_own(&vital.part))?.gap()
+        ctx.member_vitals()
+            .iter()
+            .find(|vital| is_own(&vital.part))?
+            .gap()
     }
 }

@@ -40,7 +40,9 @@ pub fn standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Stand
     match last_sign(member.program.name, &app.log) {
         Some(Sign::Joined) => Standing::Joined,
         Some(Sign::Alone(..)) => Standing::NotJoined {
-            is_late: app.running_seconds.is_none_or(|age| age >= FORMATION_TIME.as_secs()),
+            is_late: app
+                .running_seconds
+                .is_none_or(|age| age >= FORMATION_TIME.as_secs()),
         },
         None => Standing::Unknown,
     }
@@ -48,7 +50,9 @@ pub fn standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Stand
 
 fn of_nifi(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
     if let Some(probe) = uncertified(member, app) {
-        return Standing::Uncertified { name: probe.name().to_owned() };
+        return Standing::Uncertified {
+            name: probe.name().to_owned(),
+        };
     }
     let (is_late, is_listening) = (!is_new(app), listens(member, app, ctx));
     if !member.config.clustered {
@@ -59,20 +63,27 @@ fn of_nifi(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
         };
     }
     // What its API says is newer than its log.
-    let by_api =
-        app.membership().filter(|cluster| cluster.clustered).map(|cluster| cluster.connected_to_cluster);
-    if app.answer(NODE_LIST).is_some_and(|(_, reply)| reply.status == 200) {
+    let by_api = app
+        .membership()
+        .filter(|cluster| cluster.clustered)
+        .map(|cluster| cluster.connected_to_cluster);
+    if app
+        .answer(NODE_LIST)
+        .is_some_and(|(_, reply)| reply.status == 200)
+    {
         return Standing::Joined;
     }
     match (logged_by_nifi(&app.log), by_api) {
-        (Some((line, _)), None) if line.is(Kind::Connected) && !is_late && awaits_admission(&app.log) => {
+        (Some((line, _)), None)
+            if line.is(Kind::Connected) && !is_late && awaits_admission(&app.log) =>
+        {
             Standing::NotJoined { is_late }
         }
         (Some((line, _)), None | Some(true)) if line.is(Kind::Connected) => Standing::Joined,
         (Some((line, _)), _) if line.row.ambiguous => Standing::Unknown,
-        (Some((line, _)), _) if !line.is(Kind::Connected) => {
-            Standing::NotJoined { is_late: is_late || !line.is(Kind::Joining) }
-        }
+        (Some((line, _)), _) if !line.is(Kind::Connected) => Standing::NotJoined {
+            is_late: is_late || !line.is(Kind::Joining),
+        },
         (_, Some(true)) => Standing::Joined,
         _ if is_listening == Some(false) => Standing::NotStarted { is_late },
         (_, Some(false)) => Standing::NotJoined { is_late },
@@ -95,7 +106,8 @@ fn awaits_admission(log: &[String]) -> bool {
 
 /// Whether it may still be starting.
 pub fn is_new(app: &App) -> bool {
-    app.running_seconds.is_some_and(|seconds| seconds < start_time("nifi").as_secs())
+    app.running_seconds
+        .is_some_and(|seconds| seconds < start_time("nifi").as_secs())
 }
 
 /// Whether it has opened its web port; `None` if its sockets were not seen.
@@ -104,17 +116,27 @@ fn listens(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Option<boo
         return Some(true);
     }
     let containers = member.host(ctx)?.containers.peek()?;
-    let netns = containers.iter().find(|container| container.id == app.container)?.netns.peek()?;
+    let netns = containers
+        .iter()
+        .find(|container| container.id == app.container)?
+        .netns
+        .peek()?;
     let port = member.config.endpoints.first()?.port?;
     Some(sockets(&netns.listeners).any(|socket| socket.port == port))
 }
 
 /// The request that met a certificate without the name that the member gives its peers.
 pub fn uncertified<'a>(member: &Member<'_>, app: &'a App) -> Option<&'a HttpProbe> {
-    let is_advertised =
-        |probe: &HttpProbe| member.advertised().any(|(_, own)| own.host.eq_ignore_ascii_case(probe.name()));
+    let is_advertised = |probe: &HttpProbe| {
+        member
+            .advertised()
+            .any(|(_, own)| own.host.eq_ignore_ascii_case(probe.name()))
+    };
     let is_own = |probe: &HttpProbe| app.addresses.iter().any(|own| Some(own.addr) == probe.addr);
-    let mut probes = app.http_probes.iter().filter(|probe| !probe.certified_instead.is_empty());
+    let mut probes = app
+        .http_probes
+        .iter()
+        .filter(|probe| !probe.certified_instead.is_empty());
     probes.find(|probe| member.config.clustered && is_own(probe) && is_advertised(probe))
 }
 
@@ -122,17 +144,27 @@ pub fn uncertified<'a>(member: &Member<'_>, app: &'a App) -> Option<&'a HttpProb
 pub fn logged_by_nifi(log: &[String]) -> Option<(ErrorMatch, &String)> {
     let mut open = Vec::new();
     for (at, line) in log.iter().enumerate().rev() {
-        let Some(found) = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line) else { continue };
+        let Some(found) = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line) else {
+            continue;
+        };
         let is_last = found.is(Kind::Connected);
-        if !log.iter().skip(at + 1).any(|later| found.row.is_ended_by(later)) {
+        if !log
+            .iter()
+            .skip(at + 1)
+            .any(|later| found.row.is_ended_by(later))
+        {
             open.push((found, line));
         }
         if is_last {
             break;
         }
     }
-    open.into_iter()
-        .min_by_key(|(found, _)| ErrorSource::Nifi.rows().iter().position(|row| row.id == found.row.id))
+    open.into_iter().min_by_key(|(found, _)| {
+        ErrorSource::Nifi
+            .rows()
+            .iter()
+            .position(|row| row.id == found.row.id)
+    })
 }
 
 /// What a line says about the cluster of a program.
@@ -145,10 +177,18 @@ pub enum Sign<'a> {
 pub fn last_sign<'a>(program: &str, log: &'a [String]) -> Option<Sign<'a>> {
     let is_own = |row: &&Row| row.programs.iter().any(|name| name == program);
     for line in log.iter().rev() {
-        if let Some(row) = KnownErrors::BUILT_IN.matching(ErrorSource::AppCluster, line).find(is_own) {
+        if let Some(row) = KnownErrors::BUILT_IN
+            .matching(ErrorSource::AppCluster, line)
+            .find(is_own)
+        {
             return Some(Sign::Alone(ErrorMatch::of(row, line), line));
         }
-        if ErrorSource::AppCluster.rows().iter().filter(is_own).any(|row| row.is_ended_by(line)) {
+        if ErrorSource::AppCluster
+            .rows()
+            .iter()
+            .filter(is_own)
+            .any(|row| row.is_ended_by(line))
+        {
             return Some(Sign::Joined);
         }
     }
@@ -173,7 +213,10 @@ mod tests {
         let follows = "[QuorumPeer] INFO FOLLOWING - LEADER ELECTION TOOK - 212 MS".to_owned();
         let log = [waits.clone(), follows.clone()];
         assert!(matches!(last_sign("zookeeper", &log), Some(Sign::Joined)));
-        assert!(matches!(last_sign("zookeeper", &[follows, waits]), Some(Sign::Alone(..))));
+        assert!(matches!(
+            last_sign("zookeeper", &[follows, waits]),
+            Some(Sign::Alone(..))
+        ));
         assert!(last_sign("kafka", &log).is_none());
     }
 }

@@ -49,7 +49,10 @@ impl CheckContext<'_> {
 
     /// Each service, in the order of the list of services.
     pub fn service_vitals(&self) -> &[Vital] {
-        self.index.vitals.services.get_or_init(|| services::measure(self))
+        self.index
+            .vitals
+            .services
+            .get_or_init(|| services::measure(self))
     }
 
     /// Each published port.
@@ -59,7 +62,10 @@ impl CheckContext<'_> {
 
     /// Each route of a proxy and each dependency. Those that are in question or seen to fail come first.
     pub fn connection_vitals(&self) -> &[WeighedConnection] {
-        self.index.vitals.connections.get_or_init(|| connections::measure(self))
+        self.index
+            .vitals
+            .connections
+            .get_or_init(|| connections::measure(self))
     }
 
     /// Each URL that was requested.
@@ -69,15 +75,23 @@ impl CheckContext<'_> {
 
     /// Each member of a clustered application.
     pub fn member_vitals(&self) -> &[Vital] {
-        self.index.vitals.members.get_or_init(|| members::measure(self))
+        self.index
+            .vitals
+            .members
+            .get_or_init(|| members::measure(self))
     }
 
     /// All vitals of services and containers.
     pub fn workload_vitals(&self) -> impl Iterator<Item = &Vital> {
         let ports = self.port_vitals().iter().map(|port| &port.vital);
-        let connections = self.connection_vitals().iter().map(|connection| &connection.vital);
+        let connections = self
+            .connection_vitals()
+            .iter()
+            .map(|connection| &connection.vital);
         let services = self.service_vitals().iter().chain(ports).chain(connections);
-        services.chain(self.site_vitals()).chain(self.member_vitals())
+        services
+            .chain(self.site_vitals())
+            .chain(self.member_vitals())
     }
 }
 
@@ -91,18 +105,22 @@ pub struct Vitals {
 impl Vitals {
     /// Those of a snapshot. The `links` are measured on each host, while all its facts are at hand.
     pub fn new(ctx: &CheckContext<'_>, links: Vec<Vital>) -> Self {
-        let mut all: Vec<Vital> = ctx.node_vitals().iter().chain(ctx.workload_vitals()).cloned().collect();
+        let mut all: Vec<Vital> = ctx
+            .node_vitals()
+            .iter()
+            .chain(ctx.workload_vitals())
+            .cloned()
+            .collect();
         all.extend(links);
         // Several settings and replicas may lead to one vital. The worst result stands for all.
         all.sort_by(|one, other| (&one.part, other.rank()).cmp(&(&other.part, one.rank())));
         all.dedup_by(|later, first| later.part == first.part);
         Self {
             all,
-            data_port: ctx
-                .snapshot
-                .hosts
-                .first()
-                .map_or(swarm_facts::swarm::DATA_PATH_PORT, swarm_facts::Host::data_path_port),
+            data_port: ctx.snapshot.hosts.first().map_or(
+                swarm_facts::swarm::DATA_PATH_PORT,
+                swarm_facts::Host::data_path_port,
+            ),
         }
     }
 
@@ -117,7 +135,10 @@ impl Vitals {
     }
 
     pub fn get(&self, part: &Part) -> Option<&Vital> {
-        self.all.binary_search_by(|vital| vital.part.cmp(part)).ok().map(|at| &self.all[at])
+        self.all
+            .binary_search_by(|vital| vital.part.cmp(part))
+            .ok()
+            .map(|at| &self.all[at])
     }
 
     pub fn of_service(&self, name: &str) -> Option<&Vital> {
@@ -142,6 +163,8 @@ impl Vitals {
 
     /// Takes withheld words out of all evidence.
     pub fn withhold(&mut self, withheld: &swarm_facts::hidden::Withheld) {
-        self.all.iter_mut().for_each(|vital| vital.withhold(withheld));
+        self.all
+            .iter_mut()
+            .for_each(|vital| vital.withhold(withheld));
     }
 }

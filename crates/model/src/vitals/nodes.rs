@@ -20,7 +20,9 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
         let ready = nodes.iter().filter(|node| node.state == NodeState::Ready);
         let ready: BTreeSet<_> = ready.map(|node| &node.name).collect();
         // A node that has joined again has an old entry, too.
-        for node in nodes.iter().filter(|node| node.state == NodeState::Ready || !ready.contains(&node.name))
+        for node in nodes
+            .iter()
+            .filter(|node| node.state == NodeState::Ready || !ready.contains(&node.name))
         {
             listed.insert(&node.name);
             vitals.push(as_listed(node, &nodes.source, ctx));
@@ -28,12 +30,16 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
     }
     for host in &snapshot.hosts {
         match from_inside(host, ctx) {
-            Some(inside) if inside.failed_hops().next().is_some() || !listed.contains(&host.name) => {
+            Some(inside)
+                if inside.failed_hops().next().is_some() || !listed.contains(&host.name) =>
+            {
                 vitals.push(inside);
             }
             Some(inside) => {
                 let entry = vitals.iter_mut().find(|vital| vital.part == inside.part);
-                entry.into_iter().for_each(|entry| inside.hops().for_each(|hop| _ = entry.add(hop)));
+                entry
+                    .into_iter()
+                    .for_each(|entry| inside.hops().for_each(|hop| _ = entry.add(hop)));
             }
             None => {}
         }
@@ -42,12 +48,18 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
 }
 
 fn as_listed(node: &Node, source: &Source, ctx: &CheckContext<'_>) -> Vital {
-    let vital = Vital::new(Part::Node(node.name.clone()), Observer::of_swarm(ctx.snapshot), source);
+    let vital = Vital::new(
+        Part::Node(node.name.clone()),
+        Observer::of_swarm(ctx.snapshot),
+        source,
+    );
     let evidence = format!("the managers list {} as {}", node.name, node.state.as_str());
     match node.state {
         NodeState::Ready => vital.with(Health::Holds, evidence),
         // It has no hostname before its first session.
-        _ if node.name.as_str() == node.id.as_str() => vital.with(Health::NotTried, "it has never connected"),
+        _ if node.name.as_str() == node.id.as_str() => {
+            vital.with(Health::NotTried, "it has never connected")
+        }
         NodeState::Down if node.availability == Availability::Drain => {
             vital.with(Health::NotTried, format!("{evidence}, and it was drained"))
         }
@@ -63,11 +75,23 @@ fn from_inside(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
     let info = match host.ping.get().and_then(|_| host.info.get()) {
         Ok(info) => info,
         Err(gap) => {
-            let is_silent = matches!(gap.why, GapReason::Unreachable { .. } | GapReason::TimedOut { .. });
-            let health = if is_silent && is_stopped(host, ctx) { Health::Broken } else { Health::NotTried };
+            let is_silent = matches!(
+                gap.why,
+                GapReason::Unreachable { .. } | GapReason::TimedOut { .. }
+            );
+            let health = if is_silent && is_stopped(host, ctx) {
+                Health::Broken
+            } else {
+                Health::NotTried
+            };
             let mut vital = new(&gap.source).with(health, format!("its engine: {}", gap.why));
             if is_silent {
-                vital.saw(Condition::Engine, host.into(), State::Broken, gap.why.to_string());
+                vital.saw(
+                    Condition::Engine,
+                    host.into(),
+                    State::Broken,
+                    gap.why.to_string(),
+                );
             }
             return Some(vital);
         }
@@ -76,23 +100,34 @@ fn from_inside(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
     let reported = format!("its engine reports the state {}", info.swarm.state.as_str());
     let health = match info.swarm.state {
         LocalState::Active => {
-            observe::set_up(host).into_iter().for_each(|hop| _ = vital.add(hop));
-            return Some(
-                vital.with(Health::NotTried, "its engine answers, and only a leader knows if it is Ready"),
-            );
+            observe::set_up(host)
+                .into_iter()
+                .for_each(|hop| _ = vital.add(hop));
+            return Some(vital.with(
+                Health::NotTried,
+                "its engine answers, and only a leader knows if it is Ready",
+            ));
         }
         LocalState::Inactive => return None,
         LocalState::Locked => Health::Broken,
         _ => Health::NotTried,
     };
-    vital.saw(Condition::Membership, host.into(), State::Broken, reported.clone());
+    vital.saw(
+        Condition::Membership,
+        host.into(),
+        State::Broken,
+        reported.clone(),
+    );
     Some(vital.with(health, reported))
 }
 
 /// Whether no dockerd runs, long after the boot.
 fn is_stopped(host: &Host, ctx: &CheckContext<'_>) -> bool {
     host.engine.get().is_ok_and(|engine| {
-        engine.running().is_none() && engine.booted.is_none_or(|at| ctx.age_of(Some(at)) > BOOT_TIME)
+        engine.running().is_none()
+            && engine
+                .booted
+                .is_none_or(|at| ctx.age_of(Some(at)) > BOOT_TIME)
     })
 }
 
@@ -103,14 +138,24 @@ fn control(ctx: &CheckContext<'_>) -> Option<Vital> {
         Fact::Unseen(gap) => gap,
         Fact::Seen(nodes) => {
             let leader = nodes.iter().find(|node| node.is_leader());
-            let leader = leader.map_or("a leader".to_owned(), |node| format!("the leader {}", node.name));
+            let leader = leader.map_or("a leader".to_owned(), |node| {
+                format!("the leader {}", node.name)
+            });
             return Some(new(&nodes.source).with(Health::Holds, format!("{leader} answers")));
         }
     };
     ctx.snapshot.hosts.first()?.own_id()?;
     let mut vital = new(&gap.source).with(Health::NotTried, gap.why.to_string());
-    if matches!(gap.why, GapReason::Refused { .. } | GapReason::TimedOut { .. }) {
-        vital.saw(Condition::Quorum, Subject::Cluster, State::Broken, gap.why.to_string());
+    if matches!(
+        gap.why,
+        GapReason::Refused { .. } | GapReason::TimedOut { .. }
+    ) {
+        vital.saw(
+            Condition::Quorum,
+            Subject::Cluster,
+            State::Broken,
+            gap.why.to_string(),
+        );
     }
     if matches!(&gap.why, GapReason::Refused { what, .. } if shows(Kind::Leaderless, what)) {
         vital.health = Health::Broken;

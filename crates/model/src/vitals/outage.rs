@@ -13,7 +13,11 @@ pub enum Outage {
     /// with which dockerd reserves the port does, so a probe that passes proves nothing.
     MeshBypassed { node: NodeName, port: Flow },
     /// A node cannot send or receive this, to or from these peers or any.
-    Link { node: NodeName, peers: Vec<NodeName>, channel: Channel },
+    Link {
+        node: NodeName,
+        peers: Vec<NodeName>,
+        channel: Channel,
+    },
     /// The clients on a node do not reach a service through its VIP.
     Vip { node: NodeName, service: String },
     /// The service lacks tasks.
@@ -23,7 +27,10 @@ pub enum Outage {
 impl Outage {
     /// No port of the routing mesh works on this node.
     pub fn of_mesh(node: &NodeName) -> Self {
-        Self::Mesh { node: node.clone(), port: None }
+        Self::Mesh {
+            node: node.clone(),
+            port: None,
+        }
     }
 
     /// The node whose tables or log it was inferred from.
@@ -48,15 +55,26 @@ impl Vitals {
                 tried.retain(|(_, health)| *health == Health::Broken);
                 tried
             }
-            Outage::Link { node, peers, channel } => self.over_link(node, peers, *channel),
+            Outage::Link {
+                node,
+                peers,
+                channel,
+            } => self.over_link(node, peers, *channel),
             Outage::Vip { node, service } => {
-                let of_node =
-                    self.connections().filter(|(vital, to)| vital.vantage == *node && to.server == *service);
-                let by_vip = of_node
-                    .filter(|(vital, _)| vital.raw_hops().iter().any(|hop| hop.condition == Condition::Vip));
+                let of_node = self
+                    .connections()
+                    .filter(|(vital, to)| vital.vantage == *node && to.server == *service);
+                let by_vip = of_node.filter(|(vital, _)| {
+                    vital
+                        .raw_hops()
+                        .iter()
+                        .any(|hop| hop.condition == Condition::Vip)
+                });
                 by_vip.map(|(vital, _)| (vital, vital.health)).collect()
             }
-            Outage::Service(name) => Vec::from_iter(self.of_service(name).map(|vital| (vital, vital.health))),
+            Outage::Service(name) => {
+                Vec::from_iter(self.of_service(name).map(|vital| (vital, vital.health)))
+            }
         }
     }
 
@@ -64,8 +82,9 @@ impl Vitals {
     fn through_mesh(&self, node: &NodeName, port: Option<Flow>) -> Vec<(&Vital, Health)> {
         let place = Subject::Node(node.clone());
         let mut tried = Vec::new();
-        for (vital, _, _) in
-            self.ports().filter(|(vital, _, own)| port.is_none_or(|port| port == *own) && !vital.is_unused)
+        for (vital, _, _) in self
+            .ports()
+            .filter(|(vital, _, own)| port.is_none_or(|port| port == *own) && !vital.is_unused)
         {
             if vital.failed_hops().any(|hop| hop.subject == place) {
                 tried.push((vital, Health::Broken));
@@ -80,15 +99,30 @@ impl Vitals {
     }
 
     /// An echo over an overlay passes the rules of both nodes in both directions. A connection shows only its own direction.
-    fn over_link(&self, node: &NodeName, peers: &[NodeName], wanted: Channel) -> Vec<(&Vital, Health)> {
+    fn over_link(
+        &self,
+        node: &NodeName,
+        peers: &[NodeName],
+        wanted: Channel,
+    ) -> Vec<(&Vital, Health)> {
         let is_meant = |peer: &NodeName| peers.is_empty() || peers.contains(peer);
         let (mut tried, mut has_inbound) = (Vec::new(), false);
         for vital in self.iter() {
-            let Part::Link { from, to, channel } = &vital.part else { continue };
-            if *channel == wanted && (from == node && is_meant(to) || to == node && is_meant(from)) {
+            let Part::Link { from, to, channel } = &vital.part else {
+                continue;
+            };
+            if *channel == wanted && (from == node && is_meant(to) || to == node && is_meant(from))
+            {
                 has_inbound |= to == node;
                 let has_failed = vital.failed_hops().next().is_some();
-                tried.push((vital, if has_failed { Health::Broken } else { vital.health }));
+                tried.push((
+                    vital,
+                    if has_failed {
+                        Health::Broken
+                    } else {
+                        vital.health
+                    },
+                ));
             }
         }
         if wanted != Channel::Overlay && !has_inbound {

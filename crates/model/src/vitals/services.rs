@@ -13,15 +13,23 @@ use std::collections::BTreeSet;
 use swarm_facts::service::Service;
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
-    let Ok(services) = ctx.snapshot.services.get() else { return Vec::new() };
+    let Ok(services) = ctx.snapshot.services.get() else {
+        return Vec::new();
+    };
     let observer = Observer::of_swarm(ctx.snapshot);
-    let new =
-        |service: &Service, source| Vital::new(Part::Service(service.name.clone()), observer.clone(), source);
+    let new = |service: &Service, source| {
+        Vital::new(
+            Part::Service(service.name.clone()),
+            observer.clone(),
+            source,
+        )
+    };
     // A task on a node that is down stays listed as running, so it takes both lists.
     let tasks = match ctx.snapshot.nodes.get().and(ctx.snapshot.tasks.get()) {
         Ok(tasks) => tasks,
         Err(gap) => {
-            let unseen = |service| new(service, &gap.source).with(Health::NotTried, gap.why.to_string());
+            let unseen =
+                |service| new(service, &gap.source).with(Health::NotTried, gap.why.to_string());
             return services.iter().map(unseen).collect();
         }
     };
@@ -36,7 +44,9 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
             }
             _ => false,
         };
-        new(service, &tasks.source).with(health, evidence).open_if(is_open)
+        new(service, &tasks.source)
+            .with(health, evidence)
+            .open_if(is_open)
     };
     services.iter().map(measure).collect()
 }
@@ -45,27 +55,37 @@ fn judge(service: &Service, state: &ServiceState, ctx: &CheckContext<'_>) -> (He
     let (name, wanted, running) = (&service.name, state.wanted, state.running.len());
     let starting = |evidence| (Health::Starting, evidence);
     match (&state.phase, state.version) {
-        (_, Version::Paused) => {
-            (Health::Broken, format!("swarm paused the update{}", last_error(service, ctx)))
-        }
+        (_, Version::Paused) => (
+            Health::Broken,
+            format!("swarm paused the update{}", last_error(service, ctx)),
+        ),
         (Phase::Failed(failure), _) => {
             let reason = match failure {
                 Failure::Exiting(_) => "its tasks keep failing",
                 Failure::Stuck(_) => "the others do not start",
                 Failure::NotReplaced => "swarm starts no other",
             };
-            (Health::Broken, format!("{}, and {reason}{}", count(state), last_error(service, ctx)))
+            (
+                Health::Broken,
+                format!("{}, and {reason}{}", count(state), last_error(service, ctx)),
+            )
         }
         (Phase::AfterCrash, _) => starting(format!("{name} has only just restarted after a crash")),
-        (Phase::Starting, _) if service.job => starting(format!("the job {name} has not completed yet")),
+        (Phase::Starting, _) if service.job => {
+            starting(format!("the job {name} has not completed yet"))
+        }
         (Phase::Starting, _) => starting(format!("{name} runs {running} of {wanted} tasks so far")),
-        (Phase::Ended, _) => (Health::NotTried, "its program has ended, and may be meant to".to_owned()),
+        (Phase::Ended, _) => (
+            Health::NotTried,
+            "its program has ended, and may be meant to".to_owned(),
+        ),
         (Phase::JustStarted, Version::Present | Version::RolledBack) => {
             starting(format!("{name} has only just started"))
         }
-        (_, Version::Changing) => {
-            starting(format!("{name} runs the new version in {} of {wanted} tasks", state.up_to_date))
-        }
+        (_, Version::Changing) => starting(format!(
+            "{name} runs the new version in {} of {wanted} tasks",
+            state.up_to_date
+        )),
         (_, Version::RolledBack) if service.update_state().is_in_progress() => {
             starting(format!("{name} is being rolled back"))
         }
@@ -88,7 +108,13 @@ fn count(state: &ServiceState) -> String {
 /// Whether a missing task is on a node that has just come back.
 fn waits_for_node(service: &Service, settling: &Settling, ctx: &CheckContext<'_>) -> bool {
     let slots = slots(service, ctx);
-    let waiting = slots.iter().filter(|slot| slot.running().is_none()).filter_map(|slot| slot.current());
+    let waiting = slots
+        .iter()
+        .filter(|slot| slot.running().is_none())
+        .filter_map(|slot| slot.current());
     let nodes = nodes_of(waiting, ctx);
-    settling.returns.iter().any(|back| nodes.contains(&back.node))
+    settling
+        .returns
+        .iter()
+        .any(|back| nodes.contains(&back.node))
 }

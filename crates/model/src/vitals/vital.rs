@@ -15,7 +15,11 @@ pub enum Part {
     /// A leader answers.
     Control,
     /// Packets of one kind pass between two nodes.
-    Link { from: NodeName, to: NodeName, channel: Channel },
+    Link {
+        from: NodeName,
+        to: NodeName,
+        channel: Channel,
+    },
     /// The wanted tasks run in the present version, or it is at rest on purpose.
     Service(String),
     /// A published port answers on each node that should serve it.
@@ -27,7 +31,11 @@ pub enum Part {
     /// A client reaches a server that it uses.
     Dependency(Connection),
     /// A node of a clustered application has started and joined.
-    Member { service: String, name: String, program: &'static str },
+    Member {
+        service: String,
+        name: String,
+        program: &'static str,
+    },
 }
 
 /// What nodes send each other.
@@ -120,7 +128,11 @@ impl Vital {
     }
 
     pub(super) fn with(self, health: Health, evidence: impl Into<String>) -> Self {
-        Self { health, evidence: evidence.into(), ..self }
+        Self {
+            health,
+            evidence: evidence.into(),
+            ..self
+        }
     }
 
     /// The same where a run cannot pass until it holds.
@@ -136,7 +148,10 @@ impl Vital {
         state: State,
         evidence: impl Into<String>,
     ) -> &mut Observation {
-        self.add(self.observer().reads(condition, subject, Ok((state, evidence.into()))))
+        self.add(
+            self.observer()
+                .reads(condition, subject, Ok((state, evidence.into()))),
+        )
     }
 
     pub(super) fn add(&mut self, hop: Observation) -> &mut Observation {
@@ -146,7 +161,10 @@ impl Vital {
     }
 
     fn observer(&self) -> Observer {
-        Observer { vantage: self.vantage.clone(), at: self.at }
+        Observer {
+            vantage: self.vantage.clone(),
+            at: self.at,
+        }
     }
 
     /// What it means for a verdict.
@@ -161,13 +179,17 @@ impl Vital {
     /// The vital as a whole, as one observation.
     pub fn observation(&self) -> Observation {
         let reading = Ok((self.state(), self.evidence.clone()));
-        self.observer().reads(self.part.condition(), self.part.subject(), reading)
+        self.observer()
+            .reads(self.part.condition(), self.part.subject(), reading)
     }
 
     /// What was seen on the way. A hop that fails is broken only if the vital is: it may be starting, or not matter.
     pub fn hops(&self) -> impl Iterator<Item = Observation> {
         let is_broken = self.state() == State::Broken;
-        self.hops.iter().cloned().map(move |hop| if is_broken { hop } else { hop.in_doubt() })
+        self.hops
+            .iter()
+            .cloned()
+            .map(move |hop| if is_broken { hop } else { hop.in_doubt() })
     }
 
     /// The same as they were seen.
@@ -181,7 +203,11 @@ impl Vital {
     }
 
     /// Whether a probe got through at this hop.
-    pub(super) fn probe_passed(&self, condition: Condition, subject: &Subject) -> Option<&Observation> {
+    pub(super) fn probe_passed(
+        &self,
+        condition: Condition,
+        subject: &Subject,
+    ) -> Option<&Observation> {
         self.hops.iter().find(|hop| {
             (hop.condition, &hop.subject, hop.state, hop.basis)
                 == (condition, subject, State::Holds, Basis::Probe)
@@ -214,22 +240,38 @@ impl Vital {
             Health::Starting => GapReason::Starting { what },
             _ => GapReason::Undecidable { what },
         };
-        Gap { source: self.source.clone(), why }
+        Gap {
+            source: self.source.clone(),
+            why,
+        }
     }
 
     pub fn as_evidence(&self) -> Evidence {
-        Evidence::Value { source: self.source.clone(), shown: self.evidence.clone() }
+        Evidence::Value {
+            source: self.source.clone(),
+            shown: self.evidence.clone(),
+        }
     }
 
     /// Of several results for one part, the greatest counts.
     pub(super) fn rank(&self) -> impl Ord + use<> {
         let has_failed = self.failed_hops().next().is_some();
         let is_trouble = self.health > Health::NotTried || has_failed;
-        (is_trouble, is_trouble.then_some(self.health), !self.is_unused, self.health == Health::Holds)
+        (
+            is_trouble,
+            is_trouble.then_some(self.health),
+            !self.is_unused,
+            self.health == Health::Holds,
+        )
     }
 
     pub(super) fn withhold(&mut self, withheld: &Withheld) {
-        for text in self.hops.iter_mut().map(|hop| &mut hop.evidence).chain([&mut self.evidence]) {
+        for text in self
+            .hops
+            .iter_mut()
+            .map(|hop| &mut hop.evidence)
+            .chain([&mut self.evidence])
+        {
             *text = withheld.mask(text);
         }
     }
@@ -237,7 +279,10 @@ impl Vital {
 
 impl Part {
     pub fn tcp_port(workload: &str, number: u16) -> Self {
-        Self::Port { workload: workload.to_owned(), port: Flow::tcp(number) }
+        Self::Port {
+            workload: workload.to_owned(),
+            port: Flow::tcp(number),
+        }
     }
 
     /// The word for its kind.
@@ -259,11 +304,16 @@ impl Part {
         match self {
             Self::Node(node) => Subject::Node(node.clone()),
             Self::Control => Subject::Cluster,
-            Self::Link { from, to, .. } => Subject::Link { from: from.clone(), to: to.clone() },
-            Self::Service(name) | Self::Port { workload: name, .. } | Self::Member { service: name, .. } => {
-                Subject::workload(name)
+            Self::Link { from, to, .. } => Subject::Link {
+                from: from.clone(),
+                to: to.clone(),
+            },
+            Self::Service(name)
+            | Self::Port { workload: name, .. }
+            | Self::Member { service: name, .. } => Subject::workload(name),
+            Self::Route(connection) | Self::Dependency(connection) => {
+                Subject::workload(&connection.client)
             }
-            Self::Route(connection) | Self::Dependency(connection) => Subject::workload(&connection.client),
             Self::Site(site) => site.entrance.clone(),
         }
     }
@@ -273,9 +323,18 @@ impl Part {
         match self {
             Self::Node(_) => &[Condition::Ready],
             Self::Control => &[Condition::Quorum],
-            Self::Link { channel: Channel::Manager, .. } => &[Condition::ManagerPort],
-            Self::Link { channel: Channel::GossipTcp | Channel::GossipUdp, .. } => &[Condition::GossipPort],
-            Self::Link { channel: Channel::Overlay, .. } => &[Condition::Overlay],
+            Self::Link {
+                channel: Channel::Manager,
+                ..
+            } => &[Condition::ManagerPort],
+            Self::Link {
+                channel: Channel::GossipTcp | Channel::GossipUdp,
+                ..
+            } => &[Condition::GossipPort],
+            Self::Link {
+                channel: Channel::Overlay,
+                ..
+            } => &[Condition::Overlay],
             Self::Service(_) => &[Condition::Replicas],
             Self::Port { .. } => &[Condition::Entrance, Condition::Mesh],
             Self::Route(_) | Self::Dependency(_) => &[Condition::Reach],
@@ -296,7 +355,9 @@ impl Part {
             Self::Link { from, to, channel } => format!("{channel} passes from {from} to {to}"),
             Self::Service(name) => format!("{name} runs"),
             Self::Port { workload, port } => format!("port {} of {workload} works", port.port),
-            Self::Route(to) | Self::Dependency(to) => format!("{} reaches {}", to.client, to.target),
+            Self::Route(to) | Self::Dependency(to) => {
+                format!("{} reaches {}", to.client, to.target)
+            }
             Self::Site(site) => format!("the request for {} succeeds", site.host),
             Self::Member { name, program, .. } => format!("{program} in {name} is in service"),
         }
@@ -307,10 +368,16 @@ impl Part {
         match self {
             Self::Node(node) => format!("{node} does not take part in the swarm"),
             Self::Control => "no leader answers".to_owned(),
-            Self::Link { from, to, channel } => format!("{channel} does not pass from {from} to {to}"),
+            Self::Link { from, to, channel } => {
+                format!("{channel} does not pass from {from} to {to}")
+            }
             Self::Service(name) => format!("{name} does not run all its tasks"),
-            Self::Port { workload, port } => format!("port {} of {workload} does not work", port.port),
-            Self::Route(to) | Self::Dependency(to) => format!("{} cannot reach {}", to.client, to.target),
+            Self::Port { workload, port } => {
+                format!("port {} of {workload} does not work", port.port)
+            }
+            Self::Route(to) | Self::Dependency(to) => {
+                format!("{} cannot reach {}", to.client, to.target)
+            }
             Self::Site(site) => format!("the request for {} fails", site.host),
             Self::Member { name, program, .. } => format!("{program} in {name} is not in service"),
         }

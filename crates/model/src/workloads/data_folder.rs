@@ -7,7 +7,13 @@ use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::app::version;
 
 /// Variables and options that name another folder.
-const ELSEWHERE: &[&str] = &["PGDATA", "--datadir", "--dbpath", "INFLUXD_BOLT_PATH", "RABBITMQ_MNESIA_BASE"];
+const ELSEWHERE: &[&str] = &[
+    "PGDATA",
+    "--datadir",
+    "--dbpath",
+    "INFLUXD_BOLT_PATH",
+    "RABBITMQ_MNESIA_BASE",
+];
 
 /// A volume that is mounted above or below that folder.
 pub fn flaws(service: &Workload<'_>, _: &[Workload<'_>]) -> Vec<Flaw> {
@@ -16,7 +22,12 @@ pub fn flaws(service: &Workload<'_>, _: &[Workload<'_>]) -> Vec<Flaw> {
 
 fn flaw(service: &Workload<'_>) -> Option<Flaw> {
     let folder = folder(service)?;
-    let targets = || service.mounts.iter().map(|mount| (mount, mount.value.target.trim_end_matches('/')));
+    let targets = || {
+        service
+            .mounts
+            .iter()
+            .map(|mount| (mount, mount.value.target.trim_end_matches('/')))
+    };
     if targets().any(|(_, target)| target == folder) {
         return None;
     }
@@ -47,9 +58,16 @@ fn flaw(service: &Workload<'_>) -> Option<Flaw> {
         summary: format!("{name} mounts a volume at {target}, but {effect}"),
         settings: vec![Setting {
             line: *line,
-            value: format!("{} is mounted at {target}, and not at {folder}", mount.source),
+            value: format!(
+                "{} is mounted at {target}, and not at {folder}",
+                mount.source
+            ),
         }],
-        confidence: if version(service.image).is_some() { Confidence::High } else { Confidence::Medium },
+        confidence: if version(service.image).is_some() {
+            Confidence::High
+        } else {
+            Confidence::Medium
+        },
         title: format!("Mount the volume of {name} at {folder}"),
         edit: format!("mount it at {folder}, and move the data of an existing volume there first"),
         // The update replaces the task, so it is not printed as a command to paste.
@@ -65,23 +83,33 @@ fn flaw(service: &Workload<'_>) -> Option<Flaw> {
 }
 
 fn is_below(path: &str, folder: &str) -> bool {
-    folder.len() > 1 && path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))
+    folder.len() > 1
+        && path
+            .strip_prefix(folder)
+            .is_some_and(|rest| rest.starts_with('/'))
 }
 
 /// Where the image of a service stores its data.
 fn folder(service: &Workload<'_>) -> Option<&'static str> {
     let image = service.image;
     let elsewhere = |text: &str| ELSEWHERE.iter().any(|words| text.starts_with(words));
-    if service.env.keys().copied().any(elsewhere) || service.command.iter().any(|word| elsewhere(word)) {
+    if service.env.keys().copied().any(elsewhere)
+        || service.command.iter().any(|word| elsewhere(word))
+    {
         return None;
     }
-    let path = image.trim_start_matches("docker.io/").trim_start_matches("library/");
+    let path = image
+        .trim_start_matches("docker.io/")
+        .trim_start_matches("library/");
     // The tag of `postgres:` comes from a variable that is not set.
     let (name, tag) = path.split_once([':', '@']).unwrap_or((path, "latest"));
     if tag.is_empty() {
         return None;
     }
     let major = version(image).map_or(u32::MAX, |version| version.0);
-    let known = PROGRAMS.data_folders.iter().rfind(|it| it.image == name && major >= it.since)?;
+    let known = PROGRAMS
+        .data_folders
+        .iter()
+        .rfind(|it| it.image == name && major >= it.since)?;
     Some(&known.folder)
 }

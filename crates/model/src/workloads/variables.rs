@@ -18,10 +18,15 @@ impl Mistake {
     /// The mistake in one entry of a service with this image.
     pub fn in_entry(variable: &str, value: &str, image: &str) -> Option<Self> {
         let is_name = |name: &str| {
-            !name.is_empty() && name.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char))
+            !name.is_empty()
+                && name
+                    .chars()
+                    .all(|char| char.is_ascii_alphanumeric() || "._-".contains(char))
         };
         if value.is_empty()
-            && variable.split_once(':').is_some_and(|(name, rest)| is_name(name) && !rest.is_empty())
+            && variable
+                .split_once(':')
+                .is_some_and(|(name, rest)| is_name(name) && !rest.is_empty())
         {
             return Some(Self::Colon);
         }
@@ -31,8 +36,11 @@ impl Mistake {
         if !value.starts_with("/run/secrets/") {
             return None;
         }
-        let repository =
-            image.trim_start_matches("docker.io/").trim_start_matches("library/").split([':', '@']).next()?;
+        let repository = image
+            .trim_start_matches("docker.io/")
+            .trim_start_matches("library/")
+            .split([':', '@'])
+            .next()?;
         reads_file_variables(repository, variable).then_some(Self::PathAsValue)
     }
 }
@@ -40,7 +48,10 @@ impl Mistake {
 impl<'a> Workload<'a> {
     /// The entries of its environment that have this mistake.
     pub fn variables_with(&self, mistake: Mistake) -> Vec<(&'a str, &Setting<&'a str>)> {
-        let entries = self.env.iter().map(|(variable, setting)| (*variable, setting));
+        let entries = self
+            .env
+            .iter()
+            .map(|(variable, setting)| (*variable, setting));
         entries
             .filter(|(variable, setting)| {
                 Mistake::in_entry(variable, setting.value, self.image) == Some(mistake)

@@ -37,14 +37,26 @@ pub struct Mount<'a> {
 impl<'a> Workload<'a> {
     /// A service of a stack file.
     pub fn planned(service: &'a StackService) -> Self {
-        let text = |it: &'a WithLine<String>| WithLine { line: it.line, value: it.value.as_str() };
-        let map = |map: &'a BTreeMap<String, WithLine<String>>| {
-            map.iter().map(|(key, it)| (key.as_str(), text(it))).collect::<BTreeMap<_, _>>()
+        let text = |it: &'a WithLine<String>| WithLine {
+            line: it.line,
+            value: it.value.as_str(),
         };
-        let mounts = service.mounts.iter().map(|WithLine { line, value }| WithLine {
-            line: *line,
-            value: Mount { bind: value.bind, source: &value.source, target: &value.target },
-        });
+        let map = |map: &'a BTreeMap<String, WithLine<String>>| {
+            map.iter()
+                .map(|(key, it)| (key.as_str(), text(it)))
+                .collect::<BTreeMap<_, _>>()
+        };
+        let mounts = service
+            .mounts
+            .iter()
+            .map(|WithLine { line, value }| WithLine {
+                line: *line,
+                value: Mount {
+                    bind: value.bind,
+                    source: &value.source,
+                    target: &value.target,
+                },
+            });
         let mut networks: Vec<String> = service.networks().map(str::to_owned).collect();
         if networks.is_empty() {
             networks.push("default".to_owned());
@@ -65,13 +77,22 @@ impl<'a> Workload<'a> {
 
     /// A service of the swarm.
     pub fn running(service: &'a Service, ctx: &CheckContext<'_>) -> Self {
-        let text = |value: &'a String| WithLine { line: 0, value: value.as_str() };
+        let text = |value: &'a String| WithLine {
+            line: 0,
+            value: value.as_str(),
+        };
         let map = |map: &'a BTreeMap<String, String>| {
-            map.iter().map(|(key, it)| (key.as_str(), text(it))).collect::<BTreeMap<_, _>>()
+            map.iter()
+                .map(|(key, it)| (key.as_str(), text(it)))
+                .collect::<BTreeMap<_, _>>()
         };
         let mounts = service.mounts.iter().map(|mount| WithLine {
             line: 0,
-            value: Mount { bind: mount.kind == "bind", source: &mount.source, target: &mount.target },
+            value: Mount {
+                bind: mount.kind == "bind",
+                source: &mount.source,
+                target: &mount.target,
+            },
         });
         Self {
             name: text(&service.name),
@@ -81,7 +102,11 @@ impl<'a> Workload<'a> {
             env: map(&service.env),
             labels: map(&service.labels),
             mounts: mounts.collect(),
-            networks: service.networks.iter().map(|id| network_name(id, ctx)).collect(),
+            networks: service
+                .networks
+                .iter()
+                .map(|id| network_name(id, ctx))
+                .collect(),
             secret_files: &service.secret_files,
             has_several_tasks: service.replicas.is_none_or(|replicas| replicas > 1),
         }
@@ -94,6 +119,9 @@ impl<'a> Workload<'a> {
 
     /// A fact about the whole service, as evidence.
     pub fn shown(&self, text: String) -> Setting<String> {
-        WithLine { line: self.name.line, value: text }
+        WithLine {
+            line: self.name.line,
+            value: text,
+        }
     }
 }

@@ -13,21 +13,23 @@ static VOCABULARY: LazyLock<BTreeSet<&str>> =
 const TOP_LEVEL: &str = "app arpa biz cloud com company corp dev digital edu example gov home info internal intra intranet invalid \
                          lan local localdomain mil net network online org private site systems tech test xyz";
 /// Two letters that more often end the name of a file or of a property than a domain.
-const NO_COUNTRY: &str = "db fs go gz id ip js ko lb md ms ns on os pb py rb rs sh so to ts tx rx ui up xz";
+const NO_COUNTRY: &str =
+    "db fs go gz id ip js ko lb md ms ns on os pb py rb rs sh so to ts tx rx ui up xz";
 /// How the names of files end.
-const EXTENSIONS: &str =
-    "cfg cnf conf crt env ini jar js json log pem php properties py rb sh sock sql toml txt xml yaml yml";
+const EXTENSIONS: &str = "cfg cnf conf crt env ini jar js json log pem php properties py rb sh sock sql toml txt xml yaml yml";
 /// Units behind a number.
 const UNITS: &str = "% b d g gb gi gib h k kb ki kib m mb mi mib min ms ns s t tb us";
 
 /// Whether a list of words, separated by blanks, has this one in any case.
 pub(super) fn is_among(list: &str, word: &str) -> bool {
-    list.split_whitespace().any(|other| other.eq_ignore_ascii_case(word))
+    list.split_whitespace()
+        .any(|other| other.eq_ignore_ascii_case(word))
 }
 
 /// The runs of letters and digits in a text.
 pub(super) fn runs(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|char: char| !char.is_ascii_alphanumeric()).filter(|run| !run.is_empty())
+    text.split(|char: char| !char.is_ascii_alphanumeric())
+        .filter(|run| !run.is_empty())
 }
 
 /// How often a run changes between letters and digits, or from a small letter to a capital.
@@ -46,7 +48,10 @@ pub(crate) fn is_random(run: &str) -> bool {
 }
 
 fn has_only(word: &str, marks: &str) -> bool {
-    !word.is_empty() && word.chars().all(|it| it.is_ascii_alphanumeric() || it == ATOM || marks.contains(it))
+    !word.is_empty()
+        && word
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || it == ATOM || marks.contains(it))
 }
 
 /// Whether it is written as the names of variables, labels and options are.
@@ -83,9 +88,12 @@ pub(super) fn is_number(word: &str, any_length: bool) -> bool {
     let word = word.strip_prefix(['-', 'v']).unwrap_or(word);
     let digits = word.trim_end_matches(|char: char| char.is_ascii_alphabetic() || char == '%');
     let is_small = |part: &str| {
-        let is_round = |it: u64| it.is_multiple_of(1 << 16) || part.trim_end_matches('0').len() <= 3;
+        let is_round =
+            |it: u64| it.is_multiple_of(1 << 16) || part.trim_end_matches('0').len() <= 3;
         part.bytes().all(|byte| byte.is_ascii_digit())
-            && part.parse().is_ok_and(|it| any_length || it <= 65_535 || is_round(it))
+            && part
+                .parse()
+                .is_ok_and(|it| any_length || it <= 65_535 || is_round(it))
     };
     let most = if digits.contains('-') { 2 } else { 4 };
     (digits.len() == word.len() || is_among(UNITS, &word[digits.len()..]))
@@ -105,7 +113,9 @@ pub(super) fn is_address(word: &str) -> bool {
 
 /// Whether it is a name in the DNS with a top-level domain that is in wide use.
 pub fn is_domain(word: &str) -> bool {
-    let Some((before, last)) = word.rsplit_once('.') else { return false };
+    let Some((before, last)) = word.rsplit_once('.') else {
+        return false;
+    };
     let is_country = last.len() == 2 && last.bytes().all(|byte| byte.is_ascii_lowercase());
     has_only(before, "-_.")
         && !before.split('.').any(str::is_empty)
@@ -114,5 +124,8 @@ pub fn is_domain(word: &str) -> bool {
 
 /// Whether it is the name of a file.
 pub(super) fn is_file(word: &str) -> bool {
-    is_plain(word) && word.rsplit_once('.').is_some_and(|(_, end)| is_among(EXTENSIONS, end))
+    is_plain(word)
+        && word
+            .rsplit_once('.')
+            .is_some_and(|(_, end)| is_among(EXTENSIONS, end))
 }

@@ -35,7 +35,10 @@ impl ValueKind {
     pub(super) fn new(name: &str, is_setting: fn(&str) -> bool) -> Self {
         let words = words(name);
         let is_word = |word: &&String| !word.bytes().all(|byte| byte.is_ascii_digit());
-        let last = words.iter().rfind(is_word).map(|word| word.trim_end_matches(char::is_numeric));
+        let last = words
+            .iter()
+            .rfind(is_word)
+            .map(|word| word.trim_end_matches(char::is_numeric));
         let is = |list: &str| last.is_some_and(|last| is_among(list, last));
         if is_secret(name) || is(SECRET) {
             Self::Secret

@@ -61,8 +61,16 @@ impl Harmless {
     /// `names` are those of services, hosts and the like, which stay wherever they stand. `is_setting` tells the names whose
     /// values are plain words.
     pub fn new(names: impl IntoIterator<Item = String>, is_setting: fn(&str) -> bool) -> Self {
-        let names = names.into_iter().filter(|name| !name.is_empty()).map(|name| name.to_ascii_lowercase());
-        Self { names: names.collect(), is_setting, withheld: Withheld::default(), hosts: BTreeSet::new() }
+        let names = names
+            .into_iter()
+            .filter(|name| !name.is_empty())
+            .map(|name| name.to_ascii_lowercase());
+        Self {
+            names: names.collect(),
+            is_setting,
+            withheld: Withheld::default(),
+            hosts: BTreeSet::new(),
+        }
     }
 
     /// The value of a variable, a label or an option.
@@ -70,12 +78,21 @@ impl Harmless {
         let kind = ValueKind::new(name, self.is_setting);
         // A whole file is more than its name says.
         let is_file = kind != ValueKind::Secret && value.trim().contains('\n');
-        self.learnt(name, if is_file { ValueKind::Other } else { kind }, value, Syntax::Value)
+        self.learnt(
+            name,
+            if is_file { ValueKind::Other } else { kind },
+            value,
+            Syntax::Value,
+        )
     }
 
     /// The name of a variable, a label or an option.
     pub fn name(&mut self, name: &str) -> String {
-        if is_identifier(name.trim()) { name.to_owned() } else { self.value("", name) }
+        if is_identifier(name.trim()) {
+            name.to_owned()
+        } else {
+            self.value("", name)
+        }
     }
 
     /// `NAME=value`, or a name alone.
@@ -100,15 +117,25 @@ impl Harmless {
 
     /// An argument, behind these other ones.
     pub fn argument(&mut self, before: &[String], argument: &str) -> String {
-        let is_shell =
-            |program: &str| is_among("sh bash ash dash zsh", program.rsplit('/').next().unwrap_or(""));
+        let is_shell = |program: &str| {
+            is_among(
+                "sh bash ash dash zsh",
+                program.rsplit('/').next().unwrap_or(""),
+            )
+        };
         match before {
             [first] if is_among("CMD CMD-SHELL", first) => self.command(argument),
             [.., shell, flag] if is_shell(shell) && flag.starts_with('-') => self.command(argument),
             [.., flag] if flag.starts_with('-') && !flag.contains(['=', ' ']) => {
                 let kind = ValueKind::new(flag.trim_start_matches('-'), self.is_setting);
-                let is_flag = argument.starts_with("--") || argument.starts_with('-') && argument.len() == 2;
-                self.learnt(flag, if is_flag { ValueKind::Other } else { kind }, argument, Syntax::Value)
+                let is_flag =
+                    argument.starts_with("--") || argument.starts_with('-') && argument.len() == 2;
+                self.learnt(
+                    flag,
+                    if is_flag { ValueKind::Other } else { kind },
+                    argument,
+                    Syntax::Value,
+                )
             }
             _ => self.learnt(
                 before.last().map_or("", String::as_str),
@@ -136,7 +163,10 @@ impl Harmless {
 
     /// The words that were kept as names of hosts.
     pub fn hosts(&self) -> impl Iterator<Item = &str> {
-        self.hosts.iter().map(String::as_str).filter(|host| !host.contains(ATOM))
+        self.hosts
+            .iter()
+            .map(String::as_str)
+            .filter(|host| !host.contains(ATOM))
     }
 
     /// What is kept of a value. The rest is remembered, with the name or the argument before it.
@@ -148,21 +178,31 @@ impl Harmless {
 
     fn text(&mut self, outer: ValueKind, text: &str, syntax: Syntax) -> String {
         let (text, atoms) = self.without_atoms(outer, text);
-        let mut context =
-            Context { outer, named: None, is_first: syntax == Syntax::Command, tail_bytes: 0, syntax };
+        let mut context = Context {
+            outer,
+            named: None,
+            is_first: syntax == Syntax::Command,
+            tail_bytes: 0,
+            syntax,
+        };
         let mut kept = String::with_capacity(text.len());
         for line in text.split_inclusive('\n') {
             if syntax == Syntax::File {
                 let mut words = line.split_whitespace();
-                context.is_first = words.next().is_some_and(|it| it.starts_with(char::is_alphabetic))
+                context.is_first = words
+                    .next()
+                    .is_some_and(|it| it.starts_with(char::is_alphabetic))
                     && words.next().is_some();
             }
-            let values = line.trim_end_matches(|char: char| !char.is_ascii_alphanumeric() && char != ATOM);
+            let values =
+                line.trim_end_matches(|char: char| !char.is_ascii_alphanumeric() && char != ATOM);
             context.tail_bytes = line.len() - values.len();
             let is_location = syntax == Syntax::File && line.trim_start().starts_with("location ");
             let mut rest = line;
             while let Some(start) = rest.find(|char: char| !char.is_whitespace()) {
-                let end = rest[start..].find(char::is_whitespace).map_or(rest.len(), |length| start + length);
+                let end = rest[start..]
+                    .find(char::is_whitespace)
+                    .map_or(rest.len(), |length| start + length);
                 let chunk = self.chunk(&mut context, &rest[start..end], &rest[end..]);
                 // One mark for several words hides how many there are.
                 if !(chunk == WITHHELD && kept.ends_with(WITHHELD)) {
@@ -178,7 +218,9 @@ impl Harmless {
         let mut atoms = atoms.into_iter();
         let mut parts = kept.split(ATOM);
         let first = parts.next().unwrap_or_default().to_owned();
-        parts.fold(first, |whole, part| whole + &atoms.next().unwrap_or_default() + part)
+        parts.fold(first, |whole, part| {
+            whole + &atoms.next().unwrap_or_default() + part
+        })
     }
 
     /// What stands between two blanks; `after` is the rest of its line.
@@ -228,7 +270,11 @@ impl Harmless {
             context.named = None;
         }
         // The marks and digits between withheld words are part of the same secret.
-        let kept = if has_marks && !has_meaning { self.mark(inner) } else { kept };
+        let kept = if has_marks && !has_meaning {
+            self.mark(inner)
+        } else {
+            kept
+        };
         format!("{}{kept}{}", &chunk[..start], &chunk[start + inner.len()..])
     }
 
@@ -242,8 +288,11 @@ impl Harmless {
         is_tag: bool,
     ) -> Option<String> {
         let is_first = std::mem::take(&mut context.is_first);
-        let follows =
-            if behind.is_empty() { after.trim_start() } else { behind.trim_start_matches(['"', '\'', '\\']) };
+        let follows = if behind.is_empty() {
+            after.trim_start()
+        } else {
+            behind.trim_start_matches(['"', '\'', '\\'])
+        };
         let is_assigned = follows.starts_with('=');
         if context.kind() == ValueKind::Secret
             && (context.outer == ValueKind::Secret
@@ -257,7 +306,10 @@ impl Harmless {
         }
         if let Some(flag) = self.flag(word, is_assigned) {
             let name = word.trim_start_matches('-');
-            let name = name.strip_prefix(['D', 'E']).filter(|name| name.contains('.')).unwrap_or(name);
+            let name = name
+                .strip_prefix(['D', 'E'])
+                .filter(|name| name.contains('.'))
+                .unwrap_or(name);
             context.named = Some(ValueKind::new(name, self.is_setting));
             return Some(flag);
         }
@@ -278,7 +330,11 @@ impl Harmless {
         if is_key || context.syntax == Syntax::File {
             context.named = Some(ValueKind::new(name, self.is_setting));
         }
-        (is_key || name.split('/').all(|part| part.is_empty() || is_plain(part))).then(|| word.to_owned())
+        (is_key
+            || name
+                .split('/')
+                .all(|part| part.is_empty() || is_plain(part)))
+        .then(|| word.to_owned())
     }
 
     /// The text with [`ATOM`] for each variable, template and mark, and what each stands for.
@@ -291,7 +347,11 @@ impl Harmless {
             let in_word = plain.ends_with(|char: char| char.is_ascii_alphanumeric());
             let (length, atom) = self.atom(kind, rest, in_word).unzip();
             let length = length.unwrap_or(1);
-            plain.push_str(&atom.as_ref().map_or_else(|| rest[..length].to_owned(), |_| ATOM.to_string()));
+            plain.push_str(
+                &atom
+                    .as_ref()
+                    .map_or_else(|| rest[..length].to_owned(), |_| ATOM.to_string()),
+            );
             atoms.extend(atom);
             rest = &rest[length..];
         }
@@ -310,30 +370,47 @@ impl Harmless {
         }
         if let Some(template) = near.strip_prefix("{{") {
             let inner = template.split_once("}}")?.0;
-            let is_harmless =
-                !inner.contains('\n') && runs(inner).all(|run| is_identifier(run) && run.len() < 24);
-            return if is_harmless { whole(inner.len() + 4) } else { None };
+            let is_harmless = !inner.contains('\n')
+                && runs(inner).all(|run| is_identifier(run) && run.len() < 24);
+            return if is_harmless {
+                whole(inner.len() + 4)
+            } else {
+                None
+            };
         }
         let name = near.strip_prefix("$$").or_else(|| near.strip_prefix('$'))?;
-        let length =
-            |text: &str| text.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(text.len());
+        let length = |text: &str| {
+            text.find(|it: char| !it.is_ascii_alphanumeric() && it != '_')
+                .unwrap_or(text.len())
+        };
         let Some(braced) = name.strip_prefix('{') else {
             let variable = &name[..length(name)];
             let is_harmless =
                 is_variable(variable) || !in_word && variable.len() > 2 && is_ordinary(variable);
-            return if is_harmless { whole(near.len() - name.len() + variable.len()) } else { None };
+            return if is_harmless {
+                whole(near.len() - name.len() + variable.len())
+            } else {
+                None
+            };
         };
         let inner = braced.split_once('}')?.0;
         let (variable, default) = inner.split_at(length(inner));
-        let operator = [":-", ":?", "-", "?"].into_iter().find(|it| default.starts_with(it)).unwrap_or("");
+        let operator = [":-", ":?", "-", "?"]
+            .into_iter()
+            .find(|it| default.starts_with(it))
+            .unwrap_or("");
         let start = near.len() - braced.len() + variable.len() + operator.len();
         let default = &default[operator.len()..];
         if !is_identifier(variable) {
             return None;
         }
         // A sentence after `?` is an error message, and never becomes a value.
-        let is_word =
-            |run: &str| run.len() < 16 && run.chars().all(|char| char.is_ascii_alphabetic() || char == '_');
+        let is_word = |run: &str| {
+            run.len() < 16
+                && run
+                    .chars()
+                    .all(|char| char.is_ascii_alphabetic() || char == '_')
+        };
         if operator.ends_with('?') && default.contains(' ') && runs(default).all(is_word) {
             return whole(start + default.len() + 1);
         }
@@ -343,21 +420,30 @@ impl Harmless {
         };
         Some((
             start + default.len() + 1,
-            format!("{}{}}}", &text[..start], self.text(kind, default, Syntax::Value)),
+            format!(
+                "{}{}}}",
+                &text[..start],
+                self.text(kind, default, Syntax::Value)
+            ),
         ))
     }
 }
 
 impl Context {
     fn kind(&self) -> ValueKind {
-        if self.outer != ValueKind::Secret { self.named.unwrap_or(self.outer) } else { self.outer }
+        if self.outer != ValueKind::Secret {
+            self.named.unwrap_or(self.outer)
+        } else {
+            self.outer
+        }
     }
 }
 
 /// Whether the first word is an account under which a server runs. Nobody logs in with it.
 fn begins_with_system_account(text: &str) -> bool {
-    let mut rests =
-        ["nginx", "nobody", "www-data"].into_iter().filter_map(|account| text.strip_prefix(account));
+    let mut rests = ["nginx", "nobody", "www-data"]
+        .into_iter()
+        .filter_map(|account| text.strip_prefix(account));
     rests.any(|rest| rest.starts_with([' ', ';', '\n']))
 }
 

@@ -1,8 +1,8 @@
 //! What is kept of one word.
 
 use super::forms::{
-    is_address, is_among, is_domain, is_file, is_identifier, is_number, is_ordinary, is_plain, is_port,
-    is_switch, runs,
+    is_address, is_among, is_domain, is_file, is_identifier, is_number, is_ordinary, is_plain,
+    is_port, is_switch, runs,
 };
 use super::kind::ValueKind;
 use super::{ATOM, Harmless, WITHHELD};
@@ -20,8 +20,11 @@ fn is_worded(part: &str) -> bool {
 impl Harmless {
     /// The harmless parts of a word; `None` where it has none.
     pub(super) fn word(&mut self, kind: ValueKind, word: &str) -> Option<String> {
-        let is_operator = runs(word).next().is_none() && word.chars().filter(|it| *it != ATOM).count() <= 2;
-        if is_switch(word) || is_operator && word.chars().all(|char| char.is_ascii() || char == ATOM) {
+        let is_operator =
+            runs(word).next().is_none() && word.chars().filter(|it| *it != ATOM).count() <= 2;
+        if is_switch(word)
+            || is_operator && word.chars().all(|char| char.is_ascii() || char == ATOM)
+        {
             return Some(word.to_owned());
         }
         if let Some((scheme, rest)) = word.split_once("://") {
@@ -29,18 +32,35 @@ impl Harmless {
             return is_scheme.then(|| format!("{scheme}://{}", self.url(kind, scheme, rest)));
         }
         if kind == ValueKind::Secret {
-            return word.starts_with("/run/secrets/").then(|| self.path(word, is_plain));
+            return word
+                .starts_with("/run/secrets/")
+                .then(|| self.path(word, is_plain));
         }
-        if is_address(word) || is_number(word, kind == ValueKind::Quantity) || self.is_name(kind, word) {
+        if is_address(word)
+            || is_number(word, kind == ValueKind::Quantity)
+            || self.is_name(kind, word)
+        {
             return Some(word.to_owned());
         }
         if let Some((user, host)) = word.rsplit_once('@') {
-            let user =
-                self.name_or_mark(if kind == ValueKind::Choice { kind } else { ValueKind::Other }, user);
+            let user = self.name_or_mark(
+                if kind == ValueKind::Choice {
+                    kind
+                } else {
+                    ValueKind::Other
+                },
+                user,
+            );
             return Some(format!("{user}@{}", self.located(kind, host)?));
         }
-        if ["/", "./", "../", "~/"].iter().any(|start| word.trim_start_matches(ATOM).starts_with(start)) {
-            let paths: Vec<_> = word.split(':').map(|path| self.path(path, is_plain)).collect();
+        if ["/", "./", "../", "~/"]
+            .iter()
+            .any(|start| word.trim_start_matches(ATOM).starts_with(start))
+        {
+            let paths: Vec<_> = word
+                .split(':')
+                .map(|path| self.path(path, is_plain))
+                .collect();
             return Some(paths.join(":"));
         }
         self.located(kind, word)
@@ -49,28 +69,47 @@ impl Harmless {
     /// An option without a value that is attached to it; `None` where the word is no option.
     pub(super) fn flag(&mut self, word: &str, has_value: bool) -> Option<String> {
         let name = word.strip_prefix('-').filter(|name| !is_address(name))?;
-        let first = name.trim_start_matches('-').chars().next().filter(char::is_ascii_alphabetic)?;
-        let is_long = name.starts_with('-') || has_value || ATTACHED.iter().any(|it| word.starts_with(it));
+        let first = name
+            .trim_start_matches('-')
+            .chars()
+            .next()
+            .filter(char::is_ascii_alphabetic)?;
+        let is_long =
+            name.starts_with('-') || has_value || ATTACHED.iter().any(|it| word.starts_with(it));
         let is_letters = name.chars().all(|char| char.is_ascii_alphabetic());
         // `-fsSL` are several options, and `-retry-join` is one. These letters take passwords.
         let is_short = name.len() <= 2 || is_letters && name.len() <= 5 && !"apPw".contains(first);
-        let is_words = name.contains(['-', '.']) && !name.contains(char::is_numeric) && first != 'p';
+        let is_words =
+            name.contains(['-', '.']) && !name.contains(char::is_numeric) && first != 'p';
         if is_identifier(name) && (is_long || is_short || is_words || is_ordinary(name)) {
             return Some(word.to_owned());
         }
         let attached = name.strip_prefix(first)?;
-        let kind = if "apPwu".contains(first) { ValueKind::Secret } else { ValueKind::Other };
-        Some(format!("-{first}{}", self.word(kind, attached).unwrap_or_else(|| self.mark(attached))))
+        let kind = if "apPwu".contains(first) {
+            ValueKind::Secret
+        } else {
+            ValueKind::Other
+        };
+        Some(format!(
+            "-{first}{}",
+            self.word(kind, attached)
+                .unwrap_or_else(|| self.mark(attached))
+        ))
     }
 
     /// Whether a word is a name that is known, or that the kind expects.
     fn is_name(&mut self, kind: ValueKind, word: &str) -> bool {
-        let is_host = is_domain(word) && is_identifier(word) || kind == ValueKind::Host && is_plain(word);
+        let is_host =
+            is_domain(word) && is_identifier(word) || kind == ValueKind::Host && is_plain(word);
         if is_host {
             self.hosts.insert(word.to_owned());
         }
         let of_tasks = word.strip_prefix("tasks.").is_some_and(is_plain);
-        is_host || of_tasks || self.knows(word) || is_file(word) || kind.takes_words() && is_plain(word)
+        is_host
+            || of_tasks
+            || self.knows(word)
+            || is_file(word)
+            || kind.takes_words() && is_plain(word)
     }
 
     /// Whether a word is one of the given names, with or without a number, or an ordinary word.
@@ -84,7 +123,11 @@ impl Harmless {
 
     fn name_or_mark(&mut self, kind: ValueKind, word: &str) -> String {
         let is_empty = word.chars().all(|char| char == ATOM);
-        if is_empty || self.is_name(kind, word) { word.to_owned() } else { self.mark(word) }
+        if is_empty || self.is_name(kind, word) {
+            word.to_owned()
+        } else {
+            self.mark(word)
+        }
     }
 
     /// What follows the scheme of a URL.
@@ -105,7 +148,9 @@ impl Harmless {
             _ if is_domain(host) || kind == ValueKind::Secret => self.path(path, is_ordinary),
             _ => self.path(path, is_worded),
         };
-        let authority = self.authority(ValueKind::Host, authority).unwrap_or_else(|| self.mark(authority));
+        let authority = self
+            .authority(ValueKind::Host, authority)
+            .unwrap_or_else(|| self.mark(authority));
         format!("{user}{authority}{path}")
     }
 
@@ -113,7 +158,11 @@ impl Harmless {
     fn located(&mut self, kind: ValueKind, word: &str) -> Option<String> {
         let (authority, path) = word.split_at(word.find('/').unwrap_or(word.len()));
         let is_address = is_address(authority) || is_number(authority, false);
-        let authority = if is_address { authority.to_owned() } else { self.authority(kind, authority)? };
+        let authority = if is_address {
+            authority.to_owned()
+        } else {
+            self.authority(kind, authority)?
+        };
         let is_harmless = match authority.split_once(':') {
             _ if kind == ValueKind::Choice => is_plain,
             Some((_, "")) => is_plain,
@@ -131,7 +180,8 @@ impl Harmless {
         let is_login = !rest.is_empty()
             && (is_among(USERS, host) && !self.knows(host)
                 || ValueKind::new(host, |_| false) == ValueKind::Secret);
-        let has_port = matches!(rest[..], [port] if is_port(port)) && !host.contains(char::is_uppercase);
+        let has_port =
+            matches!(rest[..], [port] if is_port(port)) && !host.contains(char::is_uppercase);
         if is_login && kind != ValueKind::Host && !self.names.contains(host) {
             return None;
         }
@@ -144,9 +194,14 @@ impl Harmless {
         let mut kept = host.to_owned();
         for part in rest {
             let is_tag = kind == ValueKind::Choice && is_plain(part);
-            let is_kept = part.is_empty() || is_port(part) || is_address(part) || is_tag || self.knows(part);
+            let is_kept =
+                part.is_empty() || is_port(part) || is_address(part) || is_tag || self.knows(part);
             kept.push(':');
-            kept += &if is_kept { part.to_owned() } else { self.mark(part) };
+            kept += &if is_kept {
+                part.to_owned()
+            } else {
+                self.mark(part)
+            };
         }
         Some(kept)
     }

@@ -10,7 +10,8 @@ pub(super) fn sql_value(text: &str, at: usize) -> Option<Range<usize>> {
         before.len() >= word.len()
             && before.as_bytes()[before.len() - word.len()..].eq_ignore_ascii_case(word.as_bytes())
     };
-    (word("password") || word("identified by")).then(|| at + 1..bare_end(text, at + 1, |b| b == b'\''))
+    (word("password") || word("identified by"))
+        .then(|| at + 1..bare_end(text, at + 1, |b| b == b'\''))
 }
 
 /// `host:port:database:user:password`, a line of `.pgpass`.
@@ -37,16 +38,24 @@ pub(super) fn pgpass(here: &Cursor<'_>) -> Option<Range<usize>> {
 ///
 /// That is netrc, keepalived and HAProxy.
 pub(super) fn directive(here: &Cursor<'_>) -> Option<Range<usize>> {
-    const NAMES: [&str; 4] = ["password ", "insecure-password ", "masterpass ", "auth_pass "];
+    const NAMES: [&str; 4] = [
+        "password ",
+        "insecure-password ",
+        "masterpass ",
+        "auth_pass ",
+    ];
     const REACH: usize = 200;
     let (text, at) = (here.text, here.at);
     let name = NAMES.iter().find(|name| begins(&text[at..], name))?;
     let start = at + name.len();
     let end = bare_end(text, start, |b| b.is_ascii_whitespace());
-    let is_alone = here.is_first_word(at) && matches!(text.as_bytes().get(end), None | Some(b'\n' | b'\r'));
-    let before = text.get(here.line.max(at.saturating_sub(REACH))..at).unwrap_or_default();
-    let has_user =
-        before.ends_with(' ') && (before.contains("login ") || before.trim_start().starts_with("user "));
+    let is_alone =
+        here.is_first_word(at) && matches!(text.as_bytes().get(end), None | Some(b'\n' | b'\r'));
+    let before = text
+        .get(here.line.max(at.saturating_sub(REACH))..at)
+        .unwrap_or_default();
+    let has_user = before.ends_with(' ')
+        && (before.contains("login ") || before.trim_start().starts_with("user "));
     (is_alone || has_user).then_some(start..end)
 }
 
@@ -61,7 +70,14 @@ pub(super) fn redis_directive(here: &Cursor<'_>) -> Option<Range<usize>> {
         ("auth-pass ", 1),
     ];
     /// What stands before a directive, and not before its name in a sentence.
-    const BEFORE: [&str; 6] = ["\"", "'", "echo ", "sentinel ", "config set ", "CONFIG SET "];
+    const BEFORE: [&str; 6] = [
+        "\"",
+        "'",
+        "echo ",
+        "sentinel ",
+        "config set ",
+        "CONFIG SET ",
+    ];
     let (text, at) = (here.text, here.at);
     let (name, words) = NAMES.iter().find(|(name, _)| begins(&text[at..], name))?;
     if !here.is_first_word(at) && !BEFORE.iter().any(|before| text[..at].ends_with(before)) {

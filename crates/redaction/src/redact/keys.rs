@@ -6,10 +6,18 @@ use std::ops::Range;
 /// `SWMTKN-1-…` lets anyone join, `SWMKEY-1-…` unlocks a manager. Their first number is a version.
 pub(super) fn swarm_secret(text: &str, at: usize) -> Option<Range<usize>> {
     let rest = &text[at..];
-    let number = rest.strip_prefix("SWMTKN-").or_else(|| rest.strip_prefix("SWMKEY-"))?;
-    let secret = number.trim_start_matches(|c: char| c.is_ascii_digit()).strip_prefix('-')?;
+    let number = rest
+        .strip_prefix("SWMTKN-")
+        .or_else(|| rest.strip_prefix("SWMKEY-"))?;
+    let secret = number
+        .trim_start_matches(|c: char| c.is_ascii_digit())
+        .strip_prefix('-')?;
     let start = text.len() - secret.len();
-    Some(start..run(text, start, |b| b.is_ascii_alphanumeric() || b"-_+/=".contains(&b)))
+    Some(
+        start..run(text, start, |b| {
+            b.is_ascii_alphanumeric() || b"-_+/=".contains(&b)
+        }),
+    )
 }
 
 /// `Keys:[[37 252 …] […]]`, which networkdb logs with its configuration (`NetworkDB.clusterInit`).
@@ -55,8 +63,15 @@ pub(super) fn private_key(text: &str, at: usize) -> Option<Range<usize>> {
     let mut end = start + block.unwrap_or(0);
     while block.is_none() {
         // A line is of the block if nothing but base64 is on it; in a string its end is written `\n`.
-        let line_end = run(text, end, |b| b.is_ascii_alphanumeric() || b"+/=\\".contains(&b));
-        if end > start && !matches!(text.as_bytes().get(line_end), None | Some(b'\n' | b'\r' | b'"')) {
+        let line_end = run(text, end, |b| {
+            b.is_ascii_alphanumeric() || b"+/=\\".contains(&b)
+        });
+        if end > start
+            && !matches!(
+                text.as_bytes().get(line_end),
+                None | Some(b'\n' | b'\r' | b'"')
+            )
+        {
             break;
         }
         end = run(text, line_end, |b| matches!(b, b'\n' | b'\r'));

@@ -14,8 +14,12 @@ pub(super) fn assigned(here: &Cursor<'_>) -> Option<Range<usize>> {
     // The working directory has the name of a password, and begins with a stroke.
     let is_password =
         text[name.clone()].eq_ignore_ascii_case("pwd") && !text[at + 1..].starts_with(['/', '"']);
-    let is_pair = || &text[name.clone()] == "value" && attribute(text[..name.start].trim_end()).is_some();
-    if !is_password && !is_secret(&text[name.clone()]) && !is_pair() && !is_jaas_user(text, name.clone())
+    let is_pair =
+        || &text[name.clone()] == "value" && attribute(text[..name.start].trim_end()).is_some();
+    if !is_password
+        && !is_secret(&text[name.clone()])
+        && !is_pair()
+        && !is_jaas_user(text, name.clone())
         || text[at + 1..].starts_with("-----BEGIN ")
     {
         return None;
@@ -24,7 +28,11 @@ pub(super) fn assigned(here: &Cursor<'_>) -> Option<Range<usize>> {
     if text[at + 1..].starts_with('=') && text[name.clone()].contains(".labels.") {
         return None;
     }
-    let start = if is_spaced { run(text, at + 1, |b| b == b' ') } else { at + 1 };
+    let start = if is_spaced {
+        run(text, at + 1, |b| b == b' ')
+    } else {
+        at + 1
+    };
     if let Some(opened) = Quote::before(text, name.start) {
         return Some(start..opened.end(text, start));
     }
@@ -49,11 +57,20 @@ fn is_jaas_user(text: &str, name: Range<usize>) -> bool {
 
 /// A key of the object `tokens` in the configuration of Consul.
 fn is_consul_token(text: &str, name: Range<usize>) -> bool {
-    const KEYS: [&str; 7] =
-        ["master", "initial_management", "agent", "agent_master", "agent_recovery", "default", "replication"];
+    const KEYS: [&str; 7] = [
+        "master",
+        "initial_management",
+        "agent",
+        "agent_master",
+        "agent_recovery",
+        "default",
+        "replication",
+    ];
     let is_open = |(_, object): (&str, &str)| !object.contains('}');
     KEYS.contains(&&text[name.clone()])
-        && context(text, name.start).rsplit_once("\"tokens").is_some_and(is_open)
+        && context(text, name.start)
+            .rsplit_once("\"tokens")
+            .is_some_and(is_open)
 }
 
 /// `--password value`, be it in a command, in a list of JSON or YAML.
@@ -63,7 +80,9 @@ pub(super) fn flag_value(here: &Cursor<'_>) -> Option<Range<usize>> {
         return None;
     }
     let start = run(text, at, |b| b == b'-');
-    let end = run(text, start, |b| b.is_ascii_alphanumeric() || b"-_.".contains(&b));
+    let end = run(text, start, |b| {
+        b.is_ascii_alphanumeric() || b"-_.".contains(&b)
+    });
     let name = &text[start..end];
     if !is_secret(name) || name.ends_with("stdin") {
         return None;
@@ -74,12 +93,14 @@ pub(super) fn flag_value(here: &Cursor<'_>) -> Option<Range<usize>> {
             let opened = Quote::after(text, next_item(text, closed.start)?)?;
             opened.start..opened.end(text, opened.start)
         }
-        None if text[end..].starts_with(' ') => {
-            value(here, run(text, end, |b| b == b' '), |b| b.is_ascii_whitespace())
-        }
+        None if text[end..].starts_with(' ') => value(here, run(text, end, |b| b == b' '), |b| {
+            b.is_ascii_whitespace()
+        }),
         None if is_in_list => {
             let closed = end + usize::from(text[end..].starts_with('\''));
-            value(here, next_item(text, closed)?, |b| b.is_ascii_whitespace() || b",]".contains(&b))
+            value(here, next_item(text, closed)?, |b| {
+                b.is_ascii_whitespace() || b",]".contains(&b)
+            })
         }
         None => return None,
     };
@@ -101,7 +122,11 @@ pub(super) fn json_value(text: &str, at: usize) -> Option<Range<usize>> {
         is_value && pair_name(text, opening.start).is_some_and(is_secret)
     };
     let is_password = text[name.clone()].eq_ignore_ascii_case("pwd");
-    if !is_password && !is_secret(&text[name.clone()]) && !is_pair() && !is_consul_token(text, name.clone()) {
+    if !is_password
+        && !is_secret(&text[name.clone()])
+        && !is_pair()
+        && !is_consul_token(text, name.clone())
+    {
         return None;
     }
     let start = run(text, at + 1, |b| b.is_ascii_whitespace());
@@ -119,9 +144,14 @@ fn pair_name(text: &str, at: usize) -> Option<&str> {
     let closed = Quote::before(text, before.len())?;
     let name = name_before(text, closed.start);
     let opening = Quote::before(text, name.start)?;
-    let key = text[..opening.start].trim_end().strip_suffix(':')?.trim_end();
+    let key = text[..opening.start]
+        .trim_end()
+        .strip_suffix(':')?
+        .trim_end();
     let key = name_before(text, Quote::before(text, key.len())?.start);
-    let is_name = ["name", "key"].iter().any(|word| text[key.clone()].eq_ignore_ascii_case(word));
+    let is_name = ["name", "key"]
+        .iter()
+        .any(|word| text[key.clone()].eq_ignore_ascii_case(word));
     is_name.then(|| &text[name])
 }
 
@@ -142,23 +172,31 @@ pub(super) fn yaml_value(here: &Cursor<'_>) -> Option<Range<usize>> {
     if !is_secret(&text[name.clone()]) && !is_pair {
         return None;
     }
-    let escaped = text[..name.start].trim_end_matches([' ', '-']).ends_with("\\n");
+    let escaped = text[..name.start]
+        .trim_end_matches([' ', '-'])
+        .ends_with("\\n");
     let begins_string = text[..name.start].ends_with('"') && named.contains("passw");
     let is_alone = here.is_first_word(name.start) || escaped || begins_string;
     // `{name: value, ...}` stands on one line.
     let is_flow = text[here.line..name.start].trim_end().ends_with(['{', ',']);
     let is_header = named.starts_with("x-")
-        || ["authorization", "-auth", "-token", "api-key", "cookie"].iter().any(|end| named.ends_with(end));
+        || ["authorization", "-auth", "-token", "api-key", "cookie"]
+            .iter()
+            .any(|end| named.ends_with(end));
     let start = run(text, at + 1, |b| b == b' ');
     if is_alone && let Some(block) = yaml_block(text, name.start - here.line, start) {
         return Some(block);
     }
-    (is_alone || is_header || is_flow).then(|| value(here, start, |byte| is_flow && b",}".contains(&byte)))
+    (is_alone || is_header || is_flow)
+        .then(|| value(here, start, |byte| is_flow && b",}".contains(&byte)))
 }
 
 /// The lines behind `name: |` that are indented deeper than the name.
 fn yaml_block(text: &str, indent: usize, at: usize) -> Option<Range<usize>> {
-    let mark = text[at..].strip_prefix(['|', '>'])?.trim_start_matches(['+', '-']).strip_prefix('\n')?;
+    let mark = text[at..]
+        .strip_prefix(['|', '>'])?
+        .trim_start_matches(['+', '-'])
+        .strip_prefix('\n')?;
     let first = text.len() - mark.len();
     let spaces = |from: usize| run(text, from, |b| b == b' ') - from;
     let mut end = first;
@@ -173,10 +211,16 @@ fn yaml_block(text: &str, indent: usize, at: usize) -> Option<Range<usize>> {
 /// The value of `name:` on the line before the key that begins here.
 fn pair_line(text: &str, at: usize) -> Option<&str> {
     let before = text[..at].trim_end_matches([' ', '\t']);
-    let before = before.strip_suffix('\n').or_else(|| before.strip_suffix("\\n"))?;
+    let before = before
+        .strip_suffix('\n')
+        .or_else(|| before.strip_suffix("\\n"))?;
     let name = name_before(text, before.trim_end_matches(['"', '\'']).len());
-    let key = text[..name.start].trim_end_matches([' ', '"', '\'']).strip_suffix(':')?;
-    ["name", "key"].contains(&&text[name_before(text, key.len())]).then(|| &text[name])
+    let key = text[..name.start]
+        .trim_end_matches([' ', '"', '\''])
+        .strip_suffix(':')?;
+    ["name", "key"]
+        .contains(&&text[name_before(text, key.len())])
+        .then(|| &text[name])
 }
 
 /// `map[password:value user:x]` and `{Password:value User:x}`, as Go's `%v` and `%+v` print them.
@@ -186,14 +230,17 @@ pub(super) fn go_value(here: &Cursor<'_>) -> Option<Range<usize>> {
     let before = text[..name.start].bytes().next_back()?;
     // `${NAME:-default}` is a variable of a shell or a compose file.
     let is_variable = text[..name.start].ends_with("${");
-    let starts = matches!(before, b'[' | b'{') && !is_variable || before == b' ' && here.has_bracket;
+    let starts =
+        matches!(before, b'[' | b'{') && !is_variable || before == b' ' && here.has_bracket;
     if !starts || text[at + 1..].starts_with([' ', ':', '/']) || !is_secret(&text[name]) {
         return None;
     }
     if let Some(opened) = Quote::after(text, at + 1) {
         return Some(opened.start..opened.end(text, opened.start));
     }
-    let end = bare_end(text, at + 1, |b| b.is_ascii_whitespace() || b"]},".contains(&b));
+    let end = bare_end(text, at + 1, |b| {
+        b.is_ascii_whitespace() || b"]},".contains(&b)
+    });
     (end > at + 1).then_some(at + 1..end)
 }
 
@@ -214,5 +261,7 @@ fn attribute(before: &str) -> Option<&str> {
     let value = before.strip_suffix('"')?;
     let near = &value[floor(value, value.len().saturating_sub(LONGEST))..];
     let (rest, name) = near.rsplit_once('"')?;
-    (rest.ends_with("name=") || rest.ends_with("key=")).then_some(name).filter(|name| is_secret(name))
+    (rest.ends_with("name=") || rest.ends_with("key="))
+        .then_some(name)
+        .filter(|name| is_secret(name))
 }

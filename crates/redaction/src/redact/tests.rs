@@ -19,8 +19,14 @@ fn takes_out_swarm_tokens_and_unlock_keys() {
         "join --token SWMTKN-1-57oalk76-cl1y7jls5 10.0.0.1:2377",
         "join --token SWMTKN-1-*** 10.0.0.1:2377",
     );
-    redacts(r#"{"Worker":"SWMTKN-2-57oalk76-cl1y7jls5"}"#, r#"{"Worker":"SWMTKN-2-***"}"#);
-    redacts("SWMKEY-1-7c37Cc8654o6p38HnroywCi19pllOnGtb+dZ/oX2VA", "SWMKEY-1-***");
+    redacts(
+        r#"{"Worker":"SWMTKN-2-57oalk76-cl1y7jls5"}"#,
+        r#"{"Worker":"SWMTKN-2-***"}"#,
+    );
+    redacts(
+        "SWMKEY-1-7c37Cc8654o6p38HnroywCi19pllOnGtb+dZ/oX2VA",
+        "SWMKEY-1-***",
+    );
     leaves("invalid join token: must start with SWMTKN-1-");
     leaves("SWMTKN");
 }
@@ -41,14 +47,38 @@ fn takes_out_gossip_keys() {
 fn takes_out_what_follows_a_flag() {
     redacts("tool --password hunter2 -v", "tool --password *** -v");
     redacts("tool --password 'hunter 2' -v", "tool --password '***' -v");
-    redacts(r#"["tool","--api-token","hunter2","-v"]"#, r#"["tool","--api-token","***","-v"]"#);
-    redacts("[\n  \"--password\",\n  \"hunter2\"\n]", "[\n  \"--password\",\n  \"***\"\n]");
-    redacts(r#"{"c":"[\"--password\", \"hunter2\"]"}"#, r#"{"c":"[\"--password\", \"***\"]"}"#);
-    redacts("command: [--password, hunter2, -v]", "command: [--password, ***, -v]");
-    redacts("command: ['--password', 'hunter2']", "command: ['--password', '***']");
-    redacts("- --password\n  - hunter2\n  - -v", "- --password\n  - ***\n  - -v");
-    redacts("redis-server --requirepass hunter2", "redis-server --requirepass ***");
-    redacts("labels: {a: b, api.token: hunter2, c: d}", "labels: {a: b, api.token: ***, c: d}");
+    redacts(
+        r#"["tool","--api-token","hunter2","-v"]"#,
+        r#"["tool","--api-token","***","-v"]"#,
+    );
+    redacts(
+        "[\n  \"--password\",\n  \"hunter2\"\n]",
+        "[\n  \"--password\",\n  \"***\"\n]",
+    );
+    redacts(
+        r#"{"c":"[\"--password\", \"hunter2\"]"}"#,
+        r#"{"c":"[\"--password\", \"***\"]"}"#,
+    );
+    redacts(
+        "command: [--password, hunter2, -v]",
+        "command: [--password, ***, -v]",
+    );
+    redacts(
+        "command: ['--password', 'hunter2']",
+        "command: ['--password', '***']",
+    );
+    redacts(
+        "- --password\n  - hunter2\n  - -v",
+        "- --password\n  - ***\n  - -v",
+    );
+    redacts(
+        "redis-server --requirepass hunter2",
+        "redis-server --requirepass ***",
+    );
+    redacts(
+        "labels: {a: b, api.token: hunter2, c: d}",
+        "labels: {a: b, api.token: ***, c: d}",
+    );
     leaves("docker login --password-stdin registry.example.com");
     leaves("docker stack deploy --with-registry-auth -c stack.yml");
     leaves("tool --token-file /run/token");
@@ -75,7 +105,10 @@ fn takes_out_private_keys() {
         r#"{"k":"-----BEGIN PRIVATE KEY-----\nMHc\n-----END PRIVATE KEY-----\n"}"#,
         r#"{"k":"-----BEGIN PRIVATE KEY-----***-----END PRIVATE KEY-----\n"}"#,
     );
-    redacts(r#"{"k":"-----BEGIN PRIVATE KEY-----\nMHc"}"#, r#"{"k":"-----BEGIN PRIVATE KEY-----***"}"#);
+    redacts(
+        r#"{"k":"-----BEGIN PRIVATE KEY-----\nMHc"}"#,
+        r#"{"k":"-----BEGIN PRIVATE KEY-----***"}"#,
+    );
     redacts(
         "-----BEGIN PRIVATE KEY-----\nMHc\nMHd\nAug  2 10:11:12 h x: y",
         "-----BEGIN PRIVATE KEY-----***Aug  2 10:11:12 h x: y",
@@ -89,14 +122,26 @@ fn takes_out_private_keys() {
 
 #[test]
 fn takes_out_passwords_of_urls() {
-    redacts("proxy http://user:pa@ss@host:3128/x", "proxy http://***@host:3128/x");
+    redacts(
+        "proxy http://user:pa@ss@host:3128/x",
+        "proxy http://***@host:3128/x",
+    );
     redacts("https://ghp_0123@github.com", "https://***@github.com");
     redacts(r#""amqp://u:p@h""#, r#""amqp://***@h""#);
     redacts("amqp://u:p/a@h", "amqp://***@h");
     redacts("amqp://u:two: words@h/x", "amqp://***@h/x");
-    redacts("DSN=user:hunter2@tcp(db:3306)/app", "DSN=user:***@tcp(db:3306)/app");
-    redacts("http_proxy=u:hunter2@proxy:3128", "http_proxy=u:***@proxy:3128");
-    redacts("mail=${MAIL:-admin@example.com}", "mail=${MAIL:-***@example.com}");
+    redacts(
+        "DSN=user:hunter2@tcp(db:3306)/app",
+        "DSN=user:***@tcp(db:3306)/app",
+    );
+    redacts(
+        "http_proxy=u:hunter2@proxy:3128",
+        "http_proxy=u:***@proxy:3128",
+    );
+    redacts(
+        "mail=${MAIL:-admin@example.com}",
+        "mail=${MAIL:-***@example.com}",
+    );
     for text in [
         "ssh://root@host",
         "http://host/a@b:c",
@@ -119,12 +164,21 @@ fn takes_out_the_values_of_secret_names() {
     redacts("password=\"hunter 2\" x", "password=\"***\" x");
     redacts("password='hunter 2' x", "password='***' x");
     redacts("-e 'DB_PASSWORD=hunter 2' x", "-e 'DB_PASSWORD=***' x");
-    redacts("{Action=login, token=abc, x=1}", "{Action=login, token=***, x=1}");
-    redacts("[DB_PASSWORD=hunter2 PATH=/bin]", "[DB_PASSWORD=*** PATH=/bin]");
+    redacts(
+        "{Action=login, token=abc, x=1}",
+        "{Action=login, token=***, x=1}",
+    );
+    redacts(
+        "[DB_PASSWORD=hunter2 PATH=/bin]",
+        "[DB_PASSWORD=*** PATH=/bin]",
+    );
     redacts("GET /x?token=abc", "GET /x?token=***");
     redacts("api_key = abc", "api_key = ***");
     redacts("server=db;pwd=hunter2", "server=db;pwd=***");
-    redacts("ALTER USER x PASSWORD 'hunter 2'", "ALTER USER x PASSWORD '***'");
+    redacts(
+        "ALTER USER x PASSWORD 'hunter 2'",
+        "ALTER USER x PASSWORD '***'",
+    );
     redacts("-H 'X-Api-Key: hunter2' x", "-H 'X-Api-Key: ***");
     redacts("DB_PASSWORD: hunter 2\nx: 1", "DB_PASSWORD: ***\nx: 1");
     redacts("  - password: \"a\"", "  - password: \"***\"");
@@ -135,15 +189,36 @@ fn takes_out_the_values_of_secret_names() {
 #[test]
 fn takes_secrets_out_of_json_and_leaves_it_json() {
     for (text, wanted) in [
-        (r#"{"auth": "dXNlcjpw", "x": 1}"#, r#"{"auth": "***", "x": 1}"#),
-        (r#"{"Env":["DB_PASSWORD=hunter 2","PATH=/bin"]}"#, r#"{"Env":["DB_PASSWORD=***","PATH=/bin"]}"#),
+        (
+            r#"{"auth": "dXNlcjpw", "x": 1}"#,
+            r#"{"auth": "***", "x": 1}"#,
+        ),
+        (
+            r#"{"Env":["DB_PASSWORD=hunter 2","PATH=/bin"]}"#,
+            r#"{"Env":["DB_PASSWORD=***","PATH=/bin"]}"#,
+        ),
         (r#"["TOKEN=a\"b\\","x"]"#, r#"["TOKEN=***","x"]"#),
         (r#"["x TOKEN=a\\\"b"]"#, r#"["x TOKEN=***\"b"]"#),
-        (r#"["{\"password\":\"a\\\"b\",\"x\":1}"]"#, r#"["{\"password\":\"***\",\"x\":1}"]"#),
-        (r#"["[\"A_TOKEN=x y\",\"B=z\"]"]"#, r#"["[\"A_TOKEN=***\",\"B=z\"]"]"#),
-        (r#"{"Password":"","auth":null,"token":5}"#, r#"{"Password":"","auth":null,"token":5}"#),
-        (r#"["x TOKEN=","y",",TOKEN=",{"z":1}]"#, r#"["x TOKEN=","y",",TOKEN=",{"z":1}]"#),
-        (r#"["a=b\npassword=c\nd=e"]"#, r#"["a=b\npassword=***\nd=e"]"#),
+        (
+            r#"["{\"password\":\"a\\\"b\",\"x\":1}"]"#,
+            r#"["{\"password\":\"***\",\"x\":1}"]"#,
+        ),
+        (
+            r#"["[\"A_TOKEN=x y\",\"B=z\"]"]"#,
+            r#"["[\"A_TOKEN=***\",\"B=z\"]"]"#,
+        ),
+        (
+            r#"{"Password":"","auth":null,"token":5}"#,
+            r#"{"Password":"","auth":null,"token":5}"#,
+        ),
+        (
+            r#"["x TOKEN=","y",",TOKEN=",{"z":1}]"#,
+            r#"["x TOKEN=","y",",TOKEN=",{"z":1}]"#,
+        ),
+        (
+            r#"["a=b\npassword=c\nd=e"]"#,
+            r#"["a=b\npassword=***\nd=e"]"#,
+        ),
     ] {
         redacts(text, wanted);
         assert!(serde_json::from_str::<Value>(wanted).is_ok(), "{wanted}");
@@ -152,9 +227,15 @@ fn takes_secrets_out_of_json_and_leaves_it_json() {
 
 #[test]
 fn nothing_is_missed_in_the_lines_that_are_skipped() {
-    let samples = [include_str!("../../corpus/secrets.txt"), include_str!("../../corpus/harmless.txt")];
-    let lines: Vec<_> =
-        samples.iter().flat_map(|text| text.lines()).map(|line| line.replace('⏎', "\n")).collect();
+    let samples = [
+        include_str!("../../corpus/secrets.txt"),
+        include_str!("../../corpus/harmless.txt"),
+    ];
+    let lines: Vec<_> = samples
+        .iter()
+        .flat_map(|text| text.lines())
+        .map(|line| line.replace('⏎', "\n"))
+        .collect();
     let all = |text: &str| redact_parts(text, std::iter::once(0..text.len())).into_owned();
     let mut mutator = Mutator::new(11);
     for round in 0..10_000 {
@@ -203,16 +284,43 @@ fn the_time_grows_as_the_text_does() {
 
 #[test]
 fn takes_out_shapes_of_other_tools() {
-    redacts("labels map[password:hunter2 user:x]", "labels map[password:*** user:x]");
-    redacts("config {Password:hunter2 User:x}", "config {Password:*** User:x}");
-    redacts(r#"{"name":"DB_PASSWORD","value":"hunter2"}"#, r#"{"name":"DB_PASSWORD","value":"***"}"#);
-    redacts("- name: DB_PASSWORD\n  value: hunter2\n", "- name: DB_PASSWORD\n  value: ***\n");
-    redacts(r#"{"c":"db:\n  password: hunter2\n  x: 1"}"#, r#"{"c":"db:\n  password: ***\n  x: 1"}"#);
-    redacts(r#"{"encrypt": "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="}"#, r#"{"encrypt": "***"}"#);
-    redacts("db.example.com:5432:app:bob:hunter2", "db.example.com:5432:app:bob:***");
-    redacts("machine example.com login bob password hunter2", "machine example.com login bob password ***");
+    redacts(
+        "labels map[password:hunter2 user:x]",
+        "labels map[password:*** user:x]",
+    );
+    redacts(
+        "config {Password:hunter2 User:x}",
+        "config {Password:*** User:x}",
+    );
+    redacts(
+        r#"{"name":"DB_PASSWORD","value":"hunter2"}"#,
+        r#"{"name":"DB_PASSWORD","value":"***"}"#,
+    );
+    redacts(
+        "- name: DB_PASSWORD\n  value: hunter2\n",
+        "- name: DB_PASSWORD\n  value: ***\n",
+    );
+    redacts(
+        r#"{"c":"db:\n  password: hunter2\n  x: 1"}"#,
+        r#"{"c":"db:\n  password: ***\n  x: 1"}"#,
+    );
+    redacts(
+        r#"{"encrypt": "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="}"#,
+        r#"{"encrypt": "***"}"#,
+    );
+    redacts(
+        "db.example.com:5432:app:bob:hunter2",
+        "db.example.com:5432:app:bob:***",
+    );
+    redacts(
+        "machine example.com login bob password hunter2",
+        "machine example.com login bob password ***",
+    );
     redacts("tool --user root:hunter2 -v", "tool --user root:*** -v");
-    redacts("https://hooks.slack.com/services/T0/B0/abc", "https://hooks.slack.com/services/***");
+    redacts(
+        "https://hooks.slack.com/services/T0/B0/abc",
+        "https://hooks.slack.com/services/***",
+    );
     redacts("key sk-0123456789abcdefghijkl end", "key *** end");
     redacts("<password>hunter2</password>", "<password>***</password>");
     redacts("DB_PW=hunter2 DBPASS=hunter2", "DB_PW=*** DBPASS=***");
@@ -247,11 +355,13 @@ fn leaves_what_is_no_secret() {
 /// A JSON text of strings within strings, with `hunter2` for every secret.
 fn generated(mutator: &mut Mutator) -> String {
     const PIECES: &[&str] = &[
-        "a", " ", "\"", "\\", "\\\\", "\n", "é", "=", ":", "x=1", ",", "'", "}", "]", "&", "/bin", "\\\"",
-        "\\n",
+        "a", " ", "\"", "\\", "\\\\", "\n", "é", "=", ":", "x=1", ",", "'", "}", "]", "&", "/bin",
+        "\\\"", "\\n",
     ];
     let mut any = |most: usize| -> String {
-        (0..mutator.below(most)).map(|_| PIECES[mutator.below(PIECES.len())]).collect()
+        (0..mutator.below(most))
+            .map(|_| PIECES[mutator.below(PIECES.len())])
+            .collect()
     };
     let (before, after) = (any(4), any(4));
     let entry = format!("DB_PASSWORD={}hunter2{}", before, after);
@@ -276,7 +386,10 @@ fn finds_secrets_in_strings_within_strings() {
         let text = generated(&mut mutator);
         let once = redact(&text);
         assert!(!once.contains("hunter2"), "{text}\n{once}");
-        assert!(serde_json::from_str::<Value>(&once).is_ok(), "{text}\n{once}");
+        assert!(
+            serde_json::from_str::<Value>(&once).is_ok(),
+            "{text}\n{once}"
+        );
         assert_eq!(redact(&once), once, "{text}");
     }
 }
@@ -295,7 +408,10 @@ fn survives_anything_and_leaves_json_json() {
         let once = redact(&text);
         assert_eq!(redact(&once), once, "{text}");
         if serde_json::from_str::<Value>(&text).is_ok() {
-            assert!(serde_json::from_str::<Value>(&once).is_ok(), "{text}\n{once}");
+            assert!(
+                serde_json::from_str::<Value>(&once).is_ok(),
+                "{text}\n{once}"
+            );
         }
     }
 }

@@ -20,8 +20,13 @@ pub(super) fn userinfo(text: &str, at: usize) -> Option<Range<usize>> {
     let Some(info) = rest[..end].rfind('@') else {
         // A password with a stroke in it, which leaves no number behind the colon.
         let port = rest[..end].split_once(':')?.1;
-        let whole = start + run(rest, 0, |b| b.is_ascii_graphic() && !b"\"'<>`\\".contains(&b));
-        let info = text[start..whole].rfind('@').or_else(|| with_spaces(rest, end))?;
+        let whole = start
+            + run(rest, 0, |b| {
+                b.is_ascii_graphic() && !b"\"'<>`\\".contains(&b)
+            });
+        let info = text[start..whole]
+            .rfind('@')
+            .or_else(|| with_spaces(rest, end))?;
         let is_port = !port.is_empty() && port.bytes().all(|b| b.is_ascii_digit());
         return (!is_port).then_some(start..start + info);
     };
@@ -32,12 +37,17 @@ pub(super) fn userinfo(text: &str, at: usize) -> Option<Range<usize>> {
 /// The `@` behind a password with spaces, of which the first is at `space`. What begins like a port or a variable is none.
 fn with_spaces(rest: &str, space: usize) -> Option<usize> {
     let (user, begun) = rest[..space].split_once(':')?;
-    let is_port =
-        begun.trim_end_matches(|c: char| c.is_ascii_punctuation()).bytes().all(|b| b.is_ascii_digit());
-    if is_port || begun.starts_with(['$', '%', '{']) || user.starts_with('[') || user.contains("${") {
+    let is_port = begun
+        .trim_end_matches(|c: char| c.is_ascii_punctuation())
+        .bytes()
+        .all(|b| b.is_ascii_digit());
+    if is_port || begun.starts_with(['$', '%', '{']) || user.starts_with('[') || user.contains("${")
+    {
         return None;
     }
-    let end = run(rest, space, |b| !b.is_ascii_control() && !b"\"'<>`\\/".contains(&b));
+    let end = run(rest, space, |b| {
+        !b.is_ascii_control() && !b"\"'<>`\\/".contains(&b)
+    });
     rest[..end].rfind('@')
 }
 

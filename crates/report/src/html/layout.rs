@@ -40,26 +40,60 @@ impl Layout {
                 _ => 390.0,
             };
             let card = Some(Point { x: 132.0, y: 50.0 });
-            return Self { number, columns: 1, ring: true, pitch: 0.0, row: 0.0, card, width: WIDTH, height };
+            return Self {
+                number,
+                columns: 1,
+                ring: true,
+                pitch: 0.0,
+                row: 0.0,
+                card,
+                width: WIDTH,
+                height,
+            };
         }
         if number <= MAX_LISTED {
             let (columns, row) = (4, 84.0);
             let card = Some(Point { x: 112.0, y: 48.0 });
             let (pitch, height) = (WIDTH / columns as f64, rows(columns) * row);
-            return Self { number, columns, ring: false, pitch, row, card, width: WIDTH, height };
+            return Self {
+                number,
+                columns,
+                ring: false,
+                pitch,
+                row,
+                card,
+                width: WIDTH,
+                height,
+            };
         }
         let columns = ((number as f64 * 1.4).sqrt().ceil() as usize).clamp(10, 32);
         let pitch = WIDTH / columns as f64;
         let height = (rows(columns) * pitch).ceil();
-        Self { number, columns, ring: false, pitch, row: pitch, card: None, width: WIDTH, height }
+        Self {
+            number,
+            columns,
+            ring: false,
+            pitch,
+            row: pitch,
+            card: None,
+            width: WIDTH,
+            height,
+        }
     }
 
     pub(super) fn point(&self, at: usize) -> Point {
         let middle = self.width / 2.0;
-        let half = if self.number == 3 { 195.0 } else { self.height / 2.0 };
+        let half = if self.number == 3 {
+            195.0
+        } else {
+            self.height / 2.0
+        };
         if !self.ring {
             let (column, row) = (at % self.columns, at / self.columns);
-            return Point { x: (column as f64 + 0.5) * self.pitch, y: (row as f64 + 0.5) * self.row };
+            return Point {
+                x: (column as f64 + 0.5) * self.pitch,
+                y: (row as f64 + 0.5) * self.row,
+            };
         }
         let (wide, high) = match self.number {
             1 => (0.0, 0.0),
@@ -69,7 +103,10 @@ impl Layout {
         // The first stands at the top, and of two the first at the left.
         let start = if self.number == 2 { 0.5 } else { 0.75 };
         let angle = (at as f64 / self.number.max(1) as f64 + start) * TAU;
-        Point { x: middle + wide * angle.cos(), y: half + high * angle.sin() }
+        Point {
+            x: middle + wide * angle.cos(),
+            y: half + high * angle.sin(),
+        }
     }
 }
 
@@ -81,7 +118,10 @@ mod tests {
     fn every_node_is_in_the_picture_and_none_on_another() {
         for number in [1, 2, 3, 5, 8, 9, 40, 41, 100, 500, 2000] {
             let layout = Layout::new(number);
-            let size = layout.card.unwrap_or(Point { x: layout.pitch * 0.92, y: layout.pitch * 0.92 });
+            let size = layout.card.unwrap_or(Point {
+                x: layout.pitch * 0.92,
+                y: layout.pitch * 0.92,
+            });
             let points: Vec<Point> = (0..number).map(|at| layout.point(at)).collect();
             for (at, one) in points.iter().enumerate() {
                 assert!(
@@ -93,7 +133,8 @@ mod tests {
                     "{number}: {one:?}"
                 );
                 let clear = |other: &Point| {
-                    (one.x - other.x).abs() >= size.x - 0.1 || (one.y - other.y).abs() >= size.y - 0.1
+                    (one.x - other.x).abs() >= size.x - 0.1
+                        || (one.y - other.y).abs() >= size.y - 0.1
                 };
                 assert!(points.iter().skip(at + 1).all(clear), "{number}: {one:?}");
             }

@@ -57,26 +57,40 @@ pub(super) struct Picture<'a> {
 impl<'a> Picture<'a> {
     pub(super) fn new(diagnosis: &'a Diagnosis) -> Self {
         let map = &diagnosis.map;
-        let labels: BTreeMap<&str, usize> =
-            map.spots.iter().enumerate().map(|(at, map_node)| (map_node.label.as_str(), at)).collect();
+        let labels: BTreeMap<&str, usize> = map
+            .spots
+            .iter()
+            .enumerate()
+            .map(|(at, map_node)| (map_node.label.as_str(), at))
+            .collect();
         let mut spots: Vec<Health> = map.spots.iter().map(standing).collect();
         let mut links = BTreeMap::new();
         let mut broken = BTreeMap::new();
         for link in map.links.iter().filter(|link| link.from != link.to) {
             worsen(&mut links, link.from, link.to, quality(link));
             if let Some(label) = label(link) {
-                broken.entry((link.from.min(link.to), link.from.max(link.to))).or_insert(label);
+                broken
+                    .entry((link.from.min(link.to), link.from.max(link.to)))
+                    .or_insert(label);
             }
         }
         let mut answers = vec![None; spots.len()];
         for link in &map.links {
-            for path in link.paths.iter().filter(|path| path.state != State::Unknown) {
+            for path in link
+                .paths
+                .iter()
+                .filter(|path| path.state != State::Unknown)
+            {
                 if let Some(answer) = answers.get_mut(link.to) {
                     *answer = Some(answer.unwrap_or_default() || path.state == State::Proven);
                 }
             }
         }
-        for (map_node, _) in spots.iter_mut().zip(answers).filter(|(_, answer)| *answer == Some(false)) {
+        for (map_node, _) in spots
+            .iter_mut()
+            .zip(answers)
+            .filter(|(_, answer)| *answer == Some(false))
+        {
             // It was tested, and nothing answered.
             *map_node = Health::Error;
         }
@@ -89,7 +103,9 @@ impl<'a> Picture<'a> {
         }
         // A node that is down or silent may only be cut off by the one at fault.
         if culprits.iter().any(|(_, health)| *health == Health::Error) {
-            spots.iter_mut().for_each(|map_node| *map_node = Health::Warning.min(*map_node));
+            spots
+                .iter_mut()
+                .for_each(|map_node| *map_node = Health::Warning.min(*map_node));
         }
         for (at, health) in culprits {
             spots[at] = spots[at].max(health);
@@ -112,11 +128,17 @@ impl<'a> Picture<'a> {
             .iter_mut()
             .chain(links.iter_mut().map(|(_, health)| health))
             .for_each(|health| *health = (*health).min(limit));
-        Self { map, spots, links, labels: broken }
+        Self {
+            map,
+            spots,
+            links,
+            labels: broken,
+        }
     }
 
     pub(super) fn shows_trouble(&self) -> bool {
-        self.links.values().any(|health| *health > Health::Healthy) || self.spots.contains(&Health::Error)
+        self.links.values().any(|health| *health > Health::Healthy)
+            || self.spots.contains(&Health::Error)
     }
 
     /// The unhealthy nodes, each with how many of the paths to and from it are broken.
@@ -131,26 +153,49 @@ impl<'a> Picture<'a> {
             }
         }
         let all = self.map.spots.iter().zip(&self.spots).zip(ways);
-        all.filter(|((_, health), _)| **health > Health::Healthy).map(|((map_node, _), (broken, all))| {
-            let ways = if broken > 0 { format!(" ({broken} of {all} paths broken)") } else { String::new() };
-            (map_node, ways)
-        })
+        all.filter(|((_, health), _)| **health > Health::Healthy)
+            .map(|((map_node, _), (broken, all))| {
+                let ways = if broken > 0 {
+                    format!(" ({broken} of {all} paths broken)")
+                } else {
+                    String::new()
+                };
+                (map_node, ways)
+            })
     }
 
     pub(super) fn draw(&self, out: &mut dyn Write) -> io::Result<()> {
         let layout = Layout::new(self.map.spots.len());
-        let managers = self.map.spots.iter().filter(|map_node| map_node.role <= Role::Manager).count();
+        let managers = self
+            .map
+            .spots
+            .iter()
+            .filter(|map_node| map_node.role <= Role::Manager)
+            .count();
         let alt = format!(
             "{} nodes, {managers} of them managers; {} unhealthy; {} of {} paths between nodes broken",
             self.map.spots.len(),
             self.unhealthy().count(),
-            self.links.values().filter(|health| **health == Health::Error).count(),
+            self.links
+                .values()
+                .filter(|health| **health == Health::Error)
+                .count(),
             self.links.len(),
         );
         let (width, height) = (layout.width, layout.height);
-        writeln!(out, r#"<svg viewBox="0 0 {width} {height}" role="img" aria-label="{}">"#, markup(&alt))?;
+        writeln!(
+            out,
+            r#"<svg viewBox="0 0 {width} {height}" role="img" aria-label="{}">"#,
+            markup(&alt)
+        )?;
         self.ways(&layout, out)?;
-        let spots = || self.map.spots.iter().zip(self.spots.iter().copied()).enumerate();
+        let spots = || {
+            self.map
+                .spots
+                .iter()
+                .zip(self.spots.iter().copied())
+                .enumerate()
+        };
         for (at, (map_node, health)) in spots() {
             match layout.card {
                 Some(size) => card(map_node, health, layout.point(at), size, out)?,
@@ -217,7 +262,10 @@ impl<'a> Picture<'a> {
             )?;
             if unhealthy && !many {
                 // The curve passes half way between the chord and its handle.
-                let (x, y) = ((a.x + b.x) / 4.0 + middle.x / 2.0, (a.y + b.y) / 4.0 + middle.y / 2.0);
+                let (x, y) = (
+                    (a.x + b.x) / 4.0 + middle.x / 2.0,
+                    (a.y + b.y) / 4.0 + middle.y / 2.0,
+                );
                 let (left, right, top, bottom) = (x - 7.0, x + 7.0, y - 7.0, y + 7.0);
                 writeln!(
                     out,
@@ -226,9 +274,16 @@ impl<'a> Picture<'a> {
                 if let Some(label) = self.labels.get(&(*from, *to)) {
                     let text = markup(label);
                     // The diagonals of four nodes cross in the middle: the level one has its label above.
-                    let y = if (a.x - b.x).abs() > (a.y - b.y).abs() { y - 14.0 } else { y + 24.0 };
+                    let y = if (a.x - b.x).abs() > (a.y - b.y).abs() {
+                        y - 14.0
+                    } else {
+                        y + 24.0
+                    };
                     for class in ["edge halo", "edge"] {
-                        writeln!(out, r#"<text class="{class}" x="{x:.1}" y="{y:.1}">{text}</text>"#)?;
+                        writeln!(
+                            out,
+                            r#"<text class="{class}" x="{x:.1}" y="{y:.1}">{text}</text>"#
+                        )?;
                     }
                 }
             }
@@ -239,7 +294,12 @@ impl<'a> Picture<'a> {
 
 /// What is broken between two nodes: a dead engine, a dead host, or the lowest layer of the data plane that is blocked.
 fn label(link: &Link) -> Option<String> {
-    let state = |layer: Layer| link.paths.iter().find(|path| path.layer == layer).map(|path| path.state);
+    let state = |layer: Layer| {
+        link.paths
+            .iter()
+            .find(|path| path.layer == layer)
+            .map(|path| path.state)
+    };
     let broken = |layer: &Layer| state(*layer) == Some(State::Refuted);
     let refused = link.paths.iter().any(|path| path.refused);
     if broken(&Layer::GossipTcp) && broken(&Layer::Icmp) {
@@ -258,11 +318,16 @@ fn label(link: &Link) -> Option<String> {
         Layer::Clock,
         Layer::Icmp,
     ];
-    order.iter().find(|layer| broken(layer)).map(|layer| format!("{layer} ✗"))
+    order
+        .iter()
+        .find(|layer| broken(layer))
+        .map(|layer| format!("{layer} ✗"))
 }
 
 fn worsen(links: &mut BTreeMap<(usize, usize), Health>, from: usize, to: usize, health: Health) {
-    let entry = links.entry((from.min(to), from.max(to))).or_insert(Health::Unknown);
+    let entry = links
+        .entry((from.min(to), from.max(to)))
+        .or_insert(Health::Unknown);
     *entry = health.max(*entry);
 }
 
@@ -301,25 +366,46 @@ fn role(map_node: &MapNode) -> String {
 }
 
 fn title(map_node: &MapNode) -> String {
-    let addr = map_node.addr.as_ref().filter(|addr| **addr != map_node.label);
+    let addr = map_node
+        .addr
+        .as_ref()
+        .filter(|addr| **addr != map_node.label);
     let addr = addr.map(|addr| format!(", {addr}")).unwrap_or_default();
     markup(&format!("{}{addr}: {}", map_node.label, role(map_node)))
 }
 
 fn classes(map_node: &MapNode, health: Health) -> String {
-    let manager = if map_node.role <= Role::Manager { " manager" } else { "" };
+    let manager = if map_node.role <= Role::Manager {
+        " manager"
+    } else {
+        ""
+    };
     format!("{}{manager}", health.class())
 }
 
-fn card(map_node: &MapNode, health: Health, at: Point, size: Point, out: &mut dyn Write) -> io::Result<()> {
+fn card(
+    map_node: &MapNode,
+    health: Health,
+    at: Point,
+    size: Point,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     // Managers are square, all others are round.
-    let round = if map_node.role <= Role::Manager { 6.0 } else { size.y / 2.0 };
+    let round = if map_node.role <= Role::Manager {
+        6.0
+    } else {
+        size.y / 2.0
+    };
     let symbol = match health {
         Health::Error => "✗ ",
         Health::Warning => "! ",
         Health::Healthy | Health::Unknown => "",
     };
-    let star = if map_node.role == Role::Leader { "★ " } else { "" };
+    let star = if map_node.role == Role::Leader {
+        "★ "
+    } else {
+        ""
+    };
     let name = clean(&map_node.label, false);
     let name = markup(&cut(&name, if size.x > 120.0 { 13 } else { 11 }, false));
     let (x, y) = (at.x - size.x / 2.0, at.y - size.y / 2.0);
@@ -341,9 +427,19 @@ fn card(map_node: &MapNode, health: Health, at: Point, size: Point, out: &mut dy
     )
 }
 
-fn dot(map_node: &MapNode, health: Health, at: Point, pitch: f64, out: &mut dyn Write) -> io::Result<()> {
+fn dot(
+    map_node: &MapNode,
+    health: Health,
+    at: Point,
+    pitch: f64,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     let radius = pitch * if health > Health::Healthy { 0.46 } else { 0.32 };
-    let corner = if map_node.role <= Role::Manager { 0.0 } else { radius };
+    let corner = if map_node.role <= Role::Manager {
+        0.0
+    } else {
+        radius
+    };
     writeln!(
         out,
         r#"<g class="dot {}"><title>{}</title><rect class="shape" x="{:.1}" y="{:.1}" width="{:.1}" height="{:.1}" rx="{corner:.1}"/></g>"#,
@@ -359,7 +455,11 @@ fn dot(map_node: &MapNode, health: Health, at: Point, pitch: f64, out: &mut dyn 
 /// The name of an unhealthy node, above it or, in the first row, below it.
 fn name(map_node: &MapNode, at: Point, layout: &Layout, out: &mut dyn Write) -> io::Result<()> {
     let above = at.y > layout.pitch;
-    let y = if above { at.y - layout.pitch * 0.6 } else { at.y + layout.pitch * 1.2 };
+    let y = if above {
+        at.y - layout.pitch * 0.6
+    } else {
+        at.y + layout.pitch * 1.2
+    };
     // At the edges a centred name would be cut off.
     let anchor = match at.x / layout.width {
         ..0.15 => "start",

@@ -105,7 +105,11 @@ pub(super) fn index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
     writeln!(out, r#"<nav><ol class="index">"#)?;
     for (at, group) in grouping::grouped(&diagnosis.findings).iter().enumerate() {
         let Cause { finding, .. } = group.first;
-        let headline = if group.others.is_empty() { finding.summary.clone() } else { group.sentence() };
+        let headline = if group.others.is_empty() {
+            finding.summary.clone()
+        } else {
+            group.sentence()
+        };
         writeln!(
             out,
             r##"<li class="{}"><a href="#finding-{}">{}</a> <span class="about">· <bdi>{}</bdi></span></li>"##,
@@ -120,10 +124,18 @@ pub(super) fn index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
 
 /// The hops of a broken path, as a chain that ends at the broken one.
 fn path(hops: &[String], out: &mut dyn Write) -> io::Result<()> {
-    let Some((broken, working)) = hops.split_last() else { return Ok(()) };
+    let Some((broken, working)) = hops.split_last() else {
+        return Ok(());
+    };
     write!(out, r#"<ol class="path">"#)?;
-    working.iter().try_for_each(|hop| write!(out, "<li>✓ <bdi>{}</bdi></li>", markup(hop)))?;
-    writeln!(out, r#"<li class="broken">✗ <bdi>{}</bdi></li></ol>"#, markup(broken))
+    working
+        .iter()
+        .try_for_each(|hop| write!(out, "<li>✓ <bdi>{}</bdi></li>", markup(hop)))?;
+    writeln!(
+        out,
+        r#"<li class="broken">✗ <bdi>{}</bdi></li></ol>"#,
+        markup(broken)
+    )
 }
 
 fn proofs(pieces: &[Evidence], taken: Timestamp, out: &mut dyn Write) -> io::Result<()> {
@@ -158,8 +170,15 @@ fn steps(steps: &[Step], out: &mut dyn Write) -> io::Result<()> {
     writeln!(out, r#"<ol class="steps">"#)?;
     for step in steps {
         let (node, text) = (markup(&step.target().to_string()), prose(&step.text()));
-        write!(out, r#"<li><span class="where">On <bdi>{node}</bdi>:</span> {text}"#)?;
-        let commands: Vec<String> = step.commands().iter().map(|command| markup(command)).collect();
+        write!(
+            out,
+            r#"<li><span class="where">On <bdi>{node}</bdi>:</span> {text}"#
+        )?;
+        let commands: Vec<String> = step
+            .commands()
+            .iter()
+            .map(|command| markup(command))
+            .collect();
         if !commands.is_empty() {
             write!(out, "\n<pre>{}</pre>", commands.join("\n"))?;
         }
@@ -182,13 +201,24 @@ pub(super) fn next(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()>
 pub(super) fn paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     let map = &diagnosis.map;
     let few = map.links.len() <= FEW;
-    let ill = map.links.iter().filter(|link| link.state() == State::Refuted).count();
+    let ill = map
+        .links
+        .iter()
+        .filter(|link| link.state() == State::Refuted)
+        .count();
     if map.links.is_empty() || (!few && ill == 0) {
         return Ok(());
     }
-    let title = if few { "Network paths" } else { "Broken network paths" };
-    let layers: BTreeSet<Layer> =
-        map.links.iter().flat_map(|link| link.paths.iter().map(|path| path.layer)).collect();
+    let title = if few {
+        "Network paths"
+    } else {
+        "Broken network paths"
+    };
+    let layers: BTreeSet<Layer> = map
+        .links
+        .iter()
+        .flat_map(|link| link.paths.iter().map(|path| path.layer))
+        .collect();
     writeln!(
         out,
         "<section>\n<h2>{title}</h2>\n<div class=\"scroll\">\n<table>\n<thead><tr><th>from</th><th>to</th>"
@@ -197,17 +227,37 @@ pub(super) fn paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
         write!(out, "<th>{layer}</th>")?;
     }
     writeln!(out, "</tr></thead>\n<tbody>")?;
-    let label = |at: usize| map.spots.get(at).map(|map_node| markup(&map_node.label)).unwrap_or_default();
-    let listed = map.links.iter().filter(|link| few || link.state() == State::Refuted).take(MANY);
+    let label = |at: usize| {
+        map.spots
+            .get(at)
+            .map(|map_node| markup(&map_node.label))
+            .unwrap_or_default()
+    };
+    let listed = map
+        .links
+        .iter()
+        .filter(|link| few || link.state() == State::Refuted)
+        .take(MANY);
     for link in listed {
-        write!(out, "<tr><td>{}</td><td>{}</td>", label(link.from), label(link.to))?;
+        write!(
+            out,
+            "<tr><td>{}</td><td>{}</td>",
+            label(link.from),
+            label(link.to)
+        )?;
         for layer in &layers {
             match link.paths.iter().find(|path| path.layer == *layer) {
                 Some(path) => {
-                    let (class, symbol) =
-                        if path.state == State::Refuted { ("ill", "✗") } else { ("well", "✓") };
+                    let (class, symbol) = if path.state == State::Refuted {
+                        ("ill", "✗")
+                    } else {
+                        ("well", "✓")
+                    };
                     let (why, says) = (markup(&path.why), markup(&path.says));
-                    write!(out, r#"<td class="{class}" title="{why}">{symbol} {says}</td>"#)?;
+                    write!(
+                        out,
+                        r#"<td class="{class}" title="{why}">{symbol} {says}</td>"#
+                    )?;
                 }
                 None => write!(out, "<td></td>")?,
             }
@@ -226,7 +276,10 @@ pub(super) fn ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<
     if !diagnosis.ignored.is_empty() {
         writeln!(out, "<section>\n<h2>Ignored</h2>\n<ul class=\"plain\">")?;
         for Ignored { finding, excuse } in &diagnosis.ignored {
-            let until = excuse.until.map(|until| format!("until {until}, ")).unwrap_or_default();
+            let until = excuse
+                .until
+                .map(|until| format!("until {until}, "))
+                .unwrap_or_default();
             writeln!(
                 out,
                 r#"<li>{} on <bdi>{}</bdi>: {}<br>{} ({until}{})</li>"#,
@@ -239,15 +292,27 @@ pub(super) fn ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<
         }
         writeln!(out, "</ul>\n</section>")?;
     }
-    diagnosis.notes.iter().try_for_each(|note| writeln!(out, "<p>Note: {}.</p>", markup(note)))
+    diagnosis
+        .notes
+        .iter()
+        .try_for_each(|note| writeln!(out, "<p>Note: {}.</p>", markup(note)))
 }
 
 /// The checks without a finding: incomplete ones by reason, skipped and passed ones.
 pub(super) fn checks(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     incomplete(diagnosis, out)?;
-    let of = |status: Status| diagnosis.verdicts.iter().filter(move |verdict| verdict.status == status);
+    let of = |status: Status| {
+        diagnosis
+            .verdicts
+            .iter()
+            .filter(move |verdict| verdict.status == status)
+    };
     let skipped = of(Status::Skipped).map(|verdict| {
-        let reasons: BTreeSet<String> = verdict.unknown.iter().map(|(_, gap)| gap.why.to_string()).collect();
+        let reasons: BTreeSet<String> = verdict
+            .unknown
+            .iter()
+            .map(|(_, gap)| gap.why.to_string())
+            .collect();
         (verdict, reasons.into_iter().collect::<Vec<_>>().join("; "))
     });
     listed("skipped", skipped.collect(), out)?;
@@ -276,7 +341,11 @@ fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     }
     let mut reasons: Vec<_> = reasons.into_iter().collect();
     reasons.sort_by_key(|(_, (_, checks))| std::cmp::Reverse(checks.len()));
-    writeln!(out, "<section>\n<h2>{} incomplete</h2>", count(diagnosis.open().count(), "check"))?;
+    writeln!(
+        out,
+        "<section>\n<h2>{} incomplete</h2>",
+        count(diagnosis.open().count(), "check")
+    )?;
     for (reason, (origins, checks)) in reasons {
         let origins: Vec<&str> = origins.into_iter().collect();
         writeln!(
@@ -304,7 +373,12 @@ fn listed(how: &str, checks: Vec<(&Verdict, String)>, out: &mut dyn Write) -> io
         count(checks.len(), "check")
     )?;
     for (verdict, text) in checks {
-        writeln!(out, "<li>{}: {}</li>", check_id(&verdict.check), prose(&text))?;
+        writeln!(
+            out,
+            "<li>{}: {}</li>",
+            check_id(&verdict.check),
+            prose(&text)
+        )?;
     }
     writeln!(out, "</ul>\n</details>")
 }

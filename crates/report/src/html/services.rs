@@ -12,28 +12,57 @@ use swarm_terminal::text::markup;
 const MAX_DRAWN: usize = 120;
 
 pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    let Some(map) = diagnosis.services.as_ref().filter(|map| !map.services.is_empty()) else { return Ok(()) };
+    let Some(map) = diagnosis
+        .services
+        .as_ref()
+        .filter(|map| !map.services.is_empty())
+    else {
+        return Ok(());
+    };
     writeln!(out, "<section id=\"services\">\n<h2>Services</h2>")?;
     writeln!(
         out,
         r#"<p class="about">Connections: ✓ a probe connects · ✗ broken · ? not tested<br>Services: red is at fault, yellow is affected, green was seen to run, grey was not</p><div class="cards">"#
     )?;
     let troubles = &troubles(map, diagnosis);
-    let (single, trees): (Vec<_>, Vec<_>) = map.trees().into_iter().partition(|tree| tree.below.is_empty());
+    let (single, trees): (Vec<_>, Vec<_>) = map
+        .trees()
+        .into_iter()
+        .partition(|tree| tree.below.is_empty());
     for tree in trees.iter().take(MAX_DRAWN) {
         writeln!(out, r#"<ul class="tree">{}</ul>"#, item(tree, troubles))?;
     }
-    let chips: String = single.iter().take(MAX_DRAWN).map(|tree| whole(tree.service, troubles)).collect();
-    writeln!(out, "</div>{}<p>{chips}{}</p>", more(trees.len()), more(single.len()))?;
+    let chips: String = single
+        .iter()
+        .take(MAX_DRAWN)
+        .map(|tree| whole(tree.service, troubles))
+        .collect();
+    writeln!(
+        out,
+        "</div>{}<p>{chips}{}</p>",
+        more(trees.len()),
+        more(single.len())
+    )?;
 
     let mut nodes = BTreeMap::<_, BTreeMap<usize, usize>>::new();
     for (at, service) in map.services.iter().enumerate() {
-        service.tasks.iter().for_each(|node| *nodes.entry(node).or_default().entry(at).or_default() += 1);
+        service
+            .tasks
+            .iter()
+            .for_each(|node| *nodes.entry(node).or_default().entry(at).or_default() += 1);
     }
     writeln!(out, r#"<h2>Tasks on each node</h2><div class="cards">"#)?;
     for (node, tasks) in nodes.iter().take(MAX_DRAWN) {
         let chips = tasks.iter().take(MAX_DRAWN).map(|(at, count)| {
-            chip(&map.services[*at], &if *count > 1 { format!("×{count}") } else { String::new() }, troubles)
+            chip(
+                &map.services[*at],
+                &if *count > 1 {
+                    format!("×{count}")
+                } else {
+                    String::new()
+                },
+                troubles,
+            )
         });
         writeln!(
             out,
@@ -79,7 +108,11 @@ fn troubles<'a>(map: &'a ServiceMap, diagnosis: &'a Diagnosis) -> Troubles<'a> {
 }
 
 fn more(all: usize) -> String {
-    if all > MAX_DRAWN { format!("and {} more", all - MAX_DRAWN) } else { String::new() }
+    if all > MAX_DRAWN {
+        format!("and {} more", all - MAX_DRAWN)
+    } else {
+        String::new()
+    }
 }
 
 fn look(state: State) -> (&'static str, &'static str) {
@@ -92,30 +125,56 @@ fn look(state: State) -> (&'static str, &'static str) {
 
 fn item(branch: &Branch<'_>, troubles: &Troubles<'_>) -> String {
     let (tone, symbol) = branch.hop.map_or(("open", ""), look);
-    let below: String = branch.below.iter().map(|next| item(next, troubles)).collect();
-    let below = if below.is_empty() { below } else { format!("<ul>{below}</ul>") };
-    format!(r#"<li class="{tone}"><b>{symbol}</b> {}{below}</li>"#, whole(branch.service, troubles))
+    let below: String = branch
+        .below
+        .iter()
+        .map(|next| item(next, troubles))
+        .collect();
+    let below = if below.is_empty() {
+        below
+    } else {
+        format!("<ul>{below}</ul>")
+    };
+    format!(
+        r#"<li class="{tone}"><b>{symbol}</b> {}{below}</li>"#,
+        whole(branch.service, troubles)
+    )
 }
 
 fn whole(service: &Mapped, troubles: &Troubles<'_>) -> String {
-    let ports: String = service.ports.iter().take(6).map(|port| format!(" <b>:{port}</b>")).collect();
-    chip(service, &format!("{}/{}{ports}", service.tasks.len(), service.wanted), troubles)
+    let ports: String = service
+        .ports
+        .iter()
+        .take(6)
+        .map(|port| format!(" <b>:{port}</b>"))
+        .collect();
+    chip(
+        service,
+        &format!("{}/{}{ports}", service.tasks.len(), service.wanted),
+        troubles,
+    )
 }
 
 fn chip(service: &Mapped, after: &str, troubles: &Troubles<'_>) -> String {
     let runs = service.state() == State::Holds && !service.tasks.is_empty();
-    let health = troubles.get(service.name.as_str()).copied().unwrap_or(if runs {
-        Health::Healthy
-    } else {
-        Health::Unknown
-    });
+    let health = troubles
+        .get(service.name.as_str())
+        .copied()
+        .unwrap_or(if runs {
+            Health::Healthy
+        } else {
+            Health::Unknown
+        });
     let mark = match health {
         Health::Error => " ✗",
         Health::Warning => " !",
         Health::Healthy | Health::Unknown => "",
     };
-    let title =
-        service.error.as_ref().map(|error| format!(r#" title="{}""#, markup(error))).unwrap_or_default();
+    let title = service
+        .error
+        .as_ref()
+        .map(|error| format!(r#" title="{}""#, markup(error)))
+        .unwrap_or_default();
     format!(
         r#"<span class="chip {}"{title}><bdi>{}</bdi> {after}{mark}</span> "#,
         health.class(),

@@ -8,13 +8,21 @@ use swarm_terminal::text::{markup, utc};
 const MAX_SHOWN: usize = 30;
 
 pub(super) fn write(timeline: Option<&Timeline>, out: &mut dyn Write) -> io::Result<()> {
-    let Some(Timeline { window, episodes, .. }) = timeline else { return Ok(()) };
+    let Some(Timeline {
+        window, episodes, ..
+    }) = timeline
+    else {
+        return Ok(());
+    };
     let left_out = episodes.len().saturating_sub(MAX_SHOWN);
     let episodes = &episodes[left_out..];
-    let Some(from) = episodes.first().map(|first| first.start.max(window.since)) else { return Ok(()) };
+    let Some(from) = episodes.first().map(|first| first.start.max(window.since)) else {
+        return Ok(());
+    };
     let whole = window.until.duration_since(from).as_secs_f64().max(1.0);
-    let percent =
-        |at: swarm_facts::Timestamp| (100.0 * at.duration_since(from).as_secs_f64() / whole).clamp(0.0, 99.5);
+    let percent = |at: swarm_facts::Timestamp| {
+        (100.0 * at.duration_since(from).as_secs_f64() / whole).clamp(0.0, 99.5)
+    };
     writeln!(out, "<section>\n<h2>What happened</h2>")?;
     writeln!(
         out,
@@ -23,21 +31,50 @@ pub(super) fn write(timeline: Option<&Timeline>, out: &mut dyn Write) -> io::Res
     for episode in episodes {
         let left = percent(episode.start);
         let width = (percent(episode.end.unwrap_or(window.until)) - left).max(0.5);
-        let tone = if episode.kind.is_failure() { "warn" } else { "info" };
+        let tone = if episode.kind.is_failure() {
+            "warn"
+        } else {
+            "info"
+        };
         let style = format!(
             "position:absolute;height:100%;left:{left:.2}%;width:{width:.2}%;background:var(--{tone})"
         );
-        writeln!(out, r#"<span title="{}" style="{style}"></span>"#, markup(&episode.what))?;
+        writeln!(
+            out,
+            r#"<span title="{}" style="{style}"></span>"#,
+            markup(&episode.what)
+        )?;
     }
-    writeln!(out, "</div>\n<p class=\"facts\">{} to {}</p>\n<ul>", utc(from), utc(window.until))?;
+    writeln!(
+        out,
+        "</div>\n<p class=\"facts\">{} to {}</p>\n<ul>",
+        utc(from),
+        utc(window.until)
+    )?;
     for episode in episodes {
-        let end = episode.end.map_or("onwards".to_owned(), |end| end.strftime("to %T").to_string());
-        let cause = episode.cause.as_ref().map(|cause| format!(" ({cause})")).unwrap_or_default();
-        let text = [format!("{}{cause}", episode.what)].into_iter().chain(episode.effects.iter().cloned());
+        let end = episode.end.map_or("onwards".to_owned(), |end| {
+            end.strftime("to %T").to_string()
+        });
+        let cause = episode
+            .cause
+            .as_ref()
+            .map(|cause| format!(" ({cause})"))
+            .unwrap_or_default();
+        let text = [format!("{}{cause}", episode.what)]
+            .into_iter()
+            .chain(episode.effects.iter().cloned());
         let text = markup(&text.collect::<Vec<_>>().join("; "));
-        writeln!(out, "<li><strong>{} {end}</strong> <bdi>{text}</bdi></li>", episode.start.strftime("%T"))?;
+        writeln!(
+            out,
+            "<li><strong>{} {end}</strong> <bdi>{text}</bdi></li>",
+            episode.start.strftime("%T")
+        )?;
     }
-    let more = if left_out > 0 { format!("{left_out} earlier episodes, ") } else { String::new() };
+    let more = if left_out > 0 {
+        format!("{left_out} earlier episodes, ")
+    } else {
+        String::new()
+    };
     writeln!(
         out,
         "</ul>\n<p><code>swarm-doctor timeline</code> shows {more}the evidence and the holes in the logs.</p>\n</section>"

@@ -6,7 +6,11 @@ use swarm_terminal::text::misleads;
 
 /// Writes a document; `pretty` on many lines, else on one.
 pub(crate) fn write(value: &impl Serialize, pretty: bool, out: &mut dyn Write) -> io::Result<()> {
-    let text = if pretty { serde_json::to_string_pretty(value)? } else { serde_json::to_string(value)? };
+    let text = if pretty {
+        serde_json::to_string_pretty(value)?
+    } else {
+        serde_json::to_string(value)?
+    };
     out.write_all(visible(&text).as_bytes())?;
     out.write_all(b"\n")
 }
@@ -39,8 +43,14 @@ mod tests {
             let mut out = Vec::new();
             write(&value, pretty, &mut out).unwrap();
             let text = String::from_utf8(out).unwrap();
-            assert!(!text.chars().any(|char| char != '\n' && misleads(char)), "{text:?}");
-            assert_eq!(serde_json::from_str::<serde_json::Value>(&text).unwrap(), value);
+            assert!(
+                !text.chars().any(|char| char != '\n' && misleads(char)),
+                "{text:?}"
+            );
+            assert_eq!(
+                serde_json::from_str::<serde_json::Value>(&text).unwrap(),
+                value
+            );
         }
     }
 }

@@ -74,15 +74,26 @@ pub(super) struct Action {
 
 pub(crate) fn top(cause: &Cause) -> OneFinding<'_> {
     // The remedy of the cause resolves its consequences, so theirs is left out.
-    let consequence = |finding| OneFinding { remedy: None, ..one(finding) };
+    let consequence = |finding| OneFinding {
+        remedy: None,
+        ..one(finding)
+    };
     let consequences = cause.consequences.iter().map(consequence).collect();
-    OneFinding { consequences: Some(consequences), ..one(&cause.finding) }
+    OneFinding {
+        consequences: Some(consequences),
+        ..one(&cause.finding)
+    }
 }
 
 pub(super) fn excused(ignored: &Ignored) -> Excused<'_> {
     let excuse = &ignored.excuse;
     let until = excuse.until.map(|until| until.to_string());
-    Excused { finding: one(&ignored.finding), reason: &excuse.reason, until, by: &excuse.by }
+    Excused {
+        finding: one(&ignored.finding),
+        reason: &excuse.reason,
+        until,
+        by: &excuse.by,
+    }
 }
 
 fn one(finding: &Finding) -> OneFinding<'_> {
@@ -113,11 +124,24 @@ pub(crate) fn certainty(confidence: Confidence) -> &'static str {
 
 fn proof(evidence: &Evidence) -> Proof<'_> {
     let (kind, source, line, at, text) = match evidence {
-        Evidence::Line { source, line, at, text } => ("line", source, Some(*line), *at, text),
+        Evidence::Line {
+            source,
+            line,
+            at,
+            text,
+        } => ("line", source, Some(*line), *at, text),
         Evidence::Value { source, shown } => ("value", source, None, None, shown),
         Evidence::Absent { source, what } => ("absent", source, None, None, what),
     };
-    Proof { kind, need: source.need, artifact: &source.artifact, origin: &source.origin, line, at, text }
+    Proof {
+        kind,
+        need: source.need,
+        artifact: &source.artifact,
+        origin: &source.origin,
+        line,
+        at,
+        text,
+    }
 }
 
 fn json_remedy(remedy: &Remedy) -> JsonRemedy<'_> {

@@ -16,8 +16,13 @@ pub(super) enum JsonSubject<'a> {
 pub(super) fn json_subject(subject: &Subject) -> JsonSubject<'_> {
     match subject {
         Subject::Cluster => JsonSubject::Cluster,
-        Subject::Node(name) => JsonSubject::Node { name: name.as_str() },
-        Subject::Link { from, to } => JsonSubject::Link { from: from.as_str(), to: to.as_str() },
+        Subject::Node(name) => JsonSubject::Node {
+            name: name.as_str(),
+        },
+        Subject::Link { from, to } => JsonSubject::Link {
+            from: from.as_str(),
+            to: to.as_str(),
+        },
         Subject::Service(name) => JsonSubject::Service { name },
         Subject::Network(name) => JsonSubject::Network { name },
     }

@@ -29,7 +29,11 @@ pub(super) fn end(verdict: &Verdict) -> CheckEnd<'_> {
         id: &verdict.check,
         title: &verdict.title,
         status: verdict.status.as_str(),
-        unknown: verdict.unknown.iter().map(|(subject, gap)| blank(subject, gap)).collect(),
+        unknown: verdict
+            .unknown
+            .iter()
+            .map(|(subject, gap)| blank(subject, gap))
+            .collect(),
     }
 }
 

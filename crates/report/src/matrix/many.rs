@@ -25,7 +25,11 @@ struct Document<'a> {
 
 /// Writes the matrices for programs, each as it is written alone.
 pub fn json(matrices: &[Matrix], out: &mut dyn Write) -> io::Result<()> {
-    let document = Document { schema: LAYOUT, version: env!("CARGO_PKG_VERSION"), matrices };
+    let document = Document {
+        schema: LAYOUT,
+        version: env!("CARGO_PKG_VERSION"),
+        matrices,
+    };
     crate::json::write(&document, true, out)
 }
 
@@ -35,12 +39,18 @@ pub fn table(matrices: &[Matrix], terminal: Terminal, out: &mut dyn Write) -> io
     let title = format!("Paths between {}", count(matrices.len(), "node"));
     writer.items(
         Indent(0, 2),
-        vec![Span::new(Style::Bold, title), Span::plain("from each row to each column")],
+        vec![
+            Span::new(Style::Bold, title),
+            Span::plain("from each row to each column"),
+        ],
     )?;
     for matrix in matrices {
         if let Some(why) = &matrix.why {
             let symbol = writer.symbol(super::symbol(State::Unknown));
-            writer.flow(Indent(0, 2), &[Span::plain(format!("{symbol} {}: {why}", matrix.host))])?;
+            writer.flow(
+                Indent(0, 2),
+                &[Span::plain(format!("{symbol} {}: {why}", matrix.host))],
+            )?;
         }
     }
     writer.blank()?;
@@ -48,21 +58,36 @@ pub fn table(matrices: &[Matrix], terminal: Terminal, out: &mut dyn Write) -> io
     notes(&mut writer, matrices)?;
     writer.blank()?;
     let tally = [State::Proven, State::Refuted, State::Unknown].map(|state| {
-        let number = matrices.iter().flat_map(Matrix::paths).filter(|path| path.state == state).count();
+        let number = matrices
+            .iter()
+            .flat_map(Matrix::paths)
+            .filter(|path| path.state == state)
+            .count();
         let words = match state {
             State::Proven => "ok",
             State::Refuted => "broken",
             State::Unknown | State::None => "unknown",
         };
-        let style = if number > 0 { super::style(state) } else { Style::Plain };
-        Span::new(style, format!("{} {number} {words}", writer.symbol(super::symbol(state))))
+        let style = if number > 0 {
+            super::style(state)
+        } else {
+            Style::Plain
+        };
+        Span::new(
+            style,
+            format!("{} {number} {words}", writer.symbol(super::symbol(state))),
+        )
     });
     writer.items(Indent(0, 2), tally.into())
 }
 
 /// The state of the paths to a node: one layer that is refuted makes them broken.
 fn worst(paths: &[Path]) -> State {
-    let of = |state| paths.iter().any(|path| path.state == state && path.layer != Layer::Icmp);
+    let of = |state| {
+        paths
+            .iter()
+            .any(|path| path.state == state && path.layer != Layer::Icmp)
+    };
     match () {
         () if of(State::Refuted) => State::Refuted,
         () if of(State::Proven) => State::Proven,
@@ -72,11 +97,19 @@ fn worst(paths: &[Path]) -> State {
 
 fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
     let mut nodes: BTreeSet<&str> = matrices.iter().map(|matrix| matrix.host.as_str()).collect();
-    nodes.extend(matrices.iter().flat_map(|matrix| &matrix.peers).map(|row| row.name.as_str()));
+    nodes.extend(
+        matrices
+            .iter()
+            .flat_map(|matrix| &matrix.peers)
+            .map(|row| row.name.as_str()),
+    );
     let all = nodes.len();
     if all > MAX_NODES {
         let broken = matrices.iter().flat_map(|matrix| {
-            let rows = matrix.peers.iter().filter(|row| worst(&row.paths) == State::Refuted);
+            let rows = matrix
+                .peers
+                .iter()
+                .filter(|row| worst(&row.paths) == State::Refuted);
             rows.flat_map(|row| [matrix.host.as_str(), row.name.as_str()])
         });
         nodes = broken
@@ -85,14 +118,20 @@ fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
             .into_iter()
             .take(MAX_NODES)
             .collect::<BTreeSet<_>>();
-        let text = format!("{all} nodes; only the {} with a broken path are shown", nodes.len());
+        let text = format!(
+            "{all} nodes; only the {} with a broken path are shown",
+            nodes.len()
+        );
         writer.flow(Indent(0, 2), &[Span::new(Style::Faint, text)])?;
     }
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Dynamic);
+    table
+        .load_style(presets::NOTHING)
+        .set_content_arrangement(ContentArrangement::Dynamic);
     table.set_width(u16::try_from(writer.room(0)).unwrap_or(u16::MAX));
     table.set_header(
-        std::iter::once("from".to_owned()).chain(nodes.iter().map(|node| writer.clean(node).into_owned())),
+        std::iter::once("from".to_owned())
+            .chain(nodes.iter().map(|node| writer.clean(node).into_owned())),
     );
     for from in &nodes {
         let matrix = matrices.iter().find(|matrix| matrix.host.as_str() == *from);
@@ -109,7 +148,10 @@ fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
         let cells: Vec<String> = nodes.iter().map(cell).collect();
         table.add_row(std::iter::once(writer.clean(from).into_owned()).chain(cells));
     }
-    let lines: Vec<String> = table.lines().map(|line| line.trim_end().to_owned()).collect();
+    let lines: Vec<String> = table
+        .lines()
+        .map(|line| line.trim_end().to_owned())
+        .collect();
     for (at, line) in lines.iter().enumerate() {
         let style = if at == 0 { Style::Faint } else { Style::Plain };
         writer.flow(Indent(0, 0), &[Span::solid(style, line.as_str())])?;
@@ -124,10 +166,17 @@ fn notes(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
         for matrix in matrices {
             for row in &matrix.peers {
                 let refuted = |path: &&Path| path.layer == layer && path.state == State::Refuted;
-                links.extend(row.paths.iter().find(refuted).map(|path| (matrix, row, path)));
+                links.extend(
+                    row.paths
+                        .iter()
+                        .find(refuted)
+                        .map(|path| (matrix, row, path)),
+                );
             }
         }
-        let Some((_, _, first)) = links.first() else { continue };
+        let Some((_, _, first)) = links.first() else {
+            continue;
+        };
         writer.blank()?;
         let mut named: Vec<String> = links
             .iter()

@@ -8,13 +8,23 @@ use swarm_terminal::text::columns;
 fn path(layer: Layer, state: State) -> Path {
     let (says, why) = match state {
         State::Proven => ("0.2 ms", "icmp echo open"),
-        State::Refuted => {
-            ("deaf here", "in 5.0 s 6 datagrams came and 2 went, and this machine answered none")
-        }
-        State::Unknown => ("no proof", "in 5.0 s 0 datagrams came and 1 went; listen for longer (--listen)"),
+        State::Refuted => (
+            "deaf here",
+            "in 5.0 s 6 datagrams came and 2 went, and this machine answered none",
+        ),
+        State::Unknown => (
+            "no proof",
+            "in 5.0 s 0 datagrams came and 1 went; listen for longer (--listen)",
+        ),
         State::None => ("", "it is no manager"),
     };
-    Path { layer, state, says: says.into(), refused: false, why: why.into() }
+    Path {
+        layer,
+        state,
+        says: says.into(),
+        refused: false,
+        why: why.into(),
+    }
 }
 
 fn sample() -> Matrix {
@@ -40,7 +50,17 @@ fn sample() -> Matrix {
 
 fn shown(matrix: &Matrix, width: u16, color: bool, ascii: bool) -> String {
     let mut out = Vec::new();
-    table(matrix, Terminal { width, color, ascii, ..Terminal::PLAIN }, &mut out).unwrap();
+    table(
+        matrix,
+        Terminal {
+            width,
+            color,
+            ascii,
+            ..Terminal::PLAIN
+        },
+        &mut out,
+    )
+    .unwrap();
     String::from_utf8(out).unwrap()
 }
 
@@ -58,24 +78,50 @@ fn matrix_looks_like_this() {
 fn it_fits_the_page_and_says_each_reason_once() {
     for width in [80, 120] {
         let shown = shown(&sample(), width, false, false);
-        assert!(shown.lines().all(|line| columns(line) <= usize::from(width)), "{shown}");
+        assert!(
+            shown
+                .lines()
+                .all(|line| columns(line) <= usize::from(width)),
+            "{shown}"
+        );
         assert!(shown.contains("Paths from node1"), "{shown}");
         assert_eq!(shown.matches("✗ 7946/tcp worker-2, ").count(), 1, "{shown}");
-        assert!(shown.contains("and 4 more") || shown.contains("4 more:"), "{shown}");
+        assert!(
+            shown.contains("and 4 more") || shown.contains("4 more:"),
+            "{shown}"
+        );
         assert_eq!(shown.contains("✗ deaf here"), width == 120, "{shown}");
-        assert!(shown.ends_with("✓ 30 ok · ✗ 20 broken · ? 20 unknown · - 20 n/a\n"), "{shown}");
+        assert!(
+            shown.ends_with("✓ 30 ok · ✗ 20 broken · ? 20 unknown · - 20 n/a\n"),
+            "{shown}"
+        );
     }
 }
 
 #[test]
 fn only_symbols_are_coloured_and_ascii_has_its_own() {
     let painted = shown(&sample(), 80, true, false);
-    assert!(painted.contains("\u{1b}[32m✓") && painted.contains("\u{1b}[1;31m✗"), "{painted}");
+    assert!(
+        painted.contains("\u{1b}[32m✓") && painted.contains("\u{1b}[1;31m✗"),
+        "{painted}"
+    );
     let mut bare = painted;
-    for code in ["\u{1b}[0m", "\u{1b}[1m", "\u{1b}[2m", "\u{1b}[1;31m", "\u{1b}[1;33m", "\u{1b}[32m"] {
+    for code in [
+        "\u{1b}[0m",
+        "\u{1b}[1m",
+        "\u{1b}[2m",
+        "\u{1b}[1;31m",
+        "\u{1b}[1;33m",
+        "\u{1b}[32m",
+    ] {
         bare = bare.replace(code, "");
     }
-    let trimmed = |text: &str| text.lines().map(str::trim_end).collect::<Vec<_>>().join("\n");
+    let trimmed = |text: &str| {
+        text.lines()
+            .map(str::trim_end)
+            .collect::<Vec<_>>()
+            .join("\n")
+    };
     assert_eq!(trimmed(&bare), trimmed(&shown(&sample(), 80, false, false)));
     assert!(shown(&sample(), 80, false, true).is_ascii());
 }
@@ -84,15 +130,30 @@ fn only_symbols_are_coloured_and_ascii_has_its_own() {
 fn programs_get_what_the_schema_says() {
     let schema: Value = serde_json::from_str(MATRIX_SCHEMA).unwrap();
     let validator = jsonschema::validator_for(&schema).unwrap();
-    for matrix in [sample(), Matrix { peers: Vec::new(), why: Some("alone".into()), ..sample() }] {
+    for matrix in [
+        sample(),
+        Matrix {
+            peers: Vec::new(),
+            why: Some("alone".into()),
+            ..sample()
+        },
+    ] {
         let mut out = Vec::new();
         json(&matrix, &mut out).unwrap();
         let document: Value = serde_json::from_slice(&out).unwrap();
-        let errors: Vec<_> = validator.iter_errors(&document).map(|error| error.to_string()).collect();
+        let errors: Vec<_> = validator
+            .iter_errors(&document)
+            .map(|error| error.to_string())
+            .collect();
         assert!(errors.is_empty(), "{errors:#?}");
     }
     let layers = serde_json::to_value(Layer::ALL.as_slice()).unwrap();
-    let states = serde_json::to_value([State::Proven, State::Refuted, State::Unknown, State::None]).unwrap();
-    let path = &schema["properties"]["peers"]["items"]["properties"]["paths"]["items"]["properties"];
-    assert_eq!((&path["layer"]["enum"], &path["state"]["enum"]), (&layers, &states));
+    let states =
+        serde_json::to_value([State::Proven, State::Refuted, State::Unknown, State::None]).unwrap();
+    let path =
+        &schema["properties"]["peers"]["items"]["properties"]["paths"]["items"]["properties"];
+    assert_eq!(
+        (&path["layer"]["enum"], &path["state"]["enum"]),
+        (&layers, &states)
+    );
 }

@@ -3,15 +3,16 @@
 use std::borrow::Cow;
 use swarm_facts::{FactGroup, Gap, GapReason, NodeName, Source};
 use swarm_model::{
-    BuiltIn, CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Meta, Remedy, Run, Step,
-    Subject,
+    BuiltIn, CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Meta, Remedy, Run,
+    Step, Subject,
 };
 
 /// Wider than any page, and still not to be wrapped.
 pub(crate) const LONG_COMMAND: &str = "docker service update --dns-add 10.0.0.2 --dns-add 10.0.0.3 --dns-rm 10.0.0.53 --dns-option timeout:2 web";
 
 /// Checks such as `list` and `explain` show.
-pub(crate) static CHECKS: &[&BuiltIn] = &[&STALE, &QUORUM, &PORTS, &DNS, &DISK, &CLOCK, &EVEN, &IPVS];
+pub(crate) static CHECKS: &[&BuiltIn] =
+    &[&STALE, &QUORUM, &PORTS, &DNS, &DISK, &CLOCK, &EVEN, &IPVS];
 
 macro_rules! sample {
     ($name:ident, $id:literal, $severity:ident, $title:literal, $needs:expr, $causes:expr, $run:expr) => {
@@ -113,11 +114,22 @@ sample!(
     "an even number of managers tolerates no more than one fewer",
     &[FactGroup::Nodes],
     &[],
-    |_, _| gap(FactGroup::Nodes, GapReason::NotApplicable { reason: "this node is a worker".into() })
+    |_, _| gap(
+        FactGroup::Nodes,
+        GapReason::NotApplicable {
+            reason: "this node is a worker".into()
+        }
+    )
 );
-sample!(IPVS, "host/ipvs-missing", Warning, "the kernel has no IPVS", &[FactGroup::Modules], &[], |_, _| Ok(
-    ()
-));
+sample!(
+    IPVS,
+    "host/ipvs-missing",
+    Warning,
+    "the kernel has no IPVS",
+    &[FactGroup::Modules],
+    &[],
+    |_, _| Ok(())
+);
 sample!(
     IPVS_MISSING,
     "host/ipvs-missing",
@@ -140,38 +152,68 @@ sample!(
 
 /// A line of a log that no page holds.
 pub(crate) fn long_line() -> String {
-    let line =
-        "level=error msg=\"fatal task error\" error=\"network sandbox join failed: subnet join failed\" ";
-    format!("{line}{}\nmodule=node/agent/taskmanager 節点=\u{202e}", "node.id=x7k2m9 ".repeat(24))
+    let line = "level=error msg=\"fatal task error\" error=\"network sandbox join failed: subnet join failed\" ";
+    format!(
+        "{line}{}\nmodule=node/agent/taskmanager 節点=\u{202e}",
+        "node.id=x7k2m9 ".repeat(24)
+    )
 }
 
 pub(super) fn source(need: FactGroup, artifact: &str, origin: &str) -> Source {
-    Source { need, artifact: artifact.into(), origin: origin.into() }
+    Source {
+        need,
+        artifact: artifact.into(),
+        origin: origin.into(),
+    }
 }
 
 fn value(need: FactGroup, origin: &str, shown: &str) -> Evidence {
-    Evidence::Value { source: source(need, "engine/x.json", origin), shown: shown.into() }
+    Evidence::Value {
+        source: source(need, "engine/x.json", origin),
+        shown: shown.into(),
+    }
 }
 
 fn gap(need: FactGroup, why: GapReason) -> CheckResult {
-    Err(Gap { source: source(need, "host/x.json", need.name()), why })
+    Err(Gap {
+        source: source(need, "host/x.json", need.name()),
+        why,
+    })
 }
 
 pub(super) fn denied(need: FactGroup) -> CheckResult {
-    gap(need, GapReason::Denied { what: "connect to /var/run/docker.sock".into() })
+    gap(
+        need,
+        GapReason::Denied {
+            what: "connect to /var/run/docker.sock".into(),
+        },
+    )
 }
 
 fn stale(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let subject = Subject::Node("m3".into());
-    let first = value(FactGroup::Nodes, "GET /nodes", "ManagerStatus.Addr 192.0.2.3:2377");
+    let first = value(
+        FactGroup::Nodes,
+        "GET /nodes",
+        "ManagerStatus.Addr 192.0.2.3:2377",
+    );
     let by_hand = |node: &str, text: &str, command: &str| {
-        Step::manual(swarm_model::Target::Node(node.into()), Effect::ResetsMembership, text, [command.into()])
+        Step::manual(
+            swarm_model::Target::Node(node.into()),
+            Effect::ResetsMembership,
+            text,
+            [command.into()],
+        )
     };
     let remedy = Remedy::new(
         "Rejoin the manager from its present address",
         "the swarm has one manager fewer until the node has joined again",
         vec![
-            by_hand("m1", "demote the node, from a manager that answers", "docker node demote m3"),
+            by_hand(
+                "m1",
+                "demote the node, from a manager that answers",
+                "docker node demote m3",
+            ),
             by_hand("m3", "leave the swarm", "docker swarm leave"),
             by_hand(
                 "m3",
@@ -180,35 +222,54 @@ fn stale(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             ),
         ],
     );
-    out.report(subject, "raft knows this manager as 192.0.2.3:2377, which no interface holds", first)
-        .with(value(
-            FactGroup::Interfaces,
-            "netlink",
-            "eth0 10.0.0.3/24, docker0 172.17.0.1/16, docker_gwbridge 172.18.0.1/16",
-        ))
-        .with(Evidence::Absent {
-            source: source(FactGroup::Interfaces, "host/interfaces.json", "netlink"),
-            what: "no interface with 192.0.2.3".into(),
-        })
-        .remedy(remedy);
+    out.report(
+        subject,
+        "raft knows this manager as 192.0.2.3:2377, which no interface holds",
+        first,
+    )
+    .with(value(
+        FactGroup::Interfaces,
+        "netlink",
+        "eth0 10.0.0.3/24, docker0 172.17.0.1/16, docker_gwbridge 172.18.0.1/16",
+    ))
+    .with(Evidence::Absent {
+        source: source(FactGroup::Interfaces, "host/interfaces.json", "netlink"),
+        what: "no interface with 192.0.2.3".into(),
+    })
+    .remedy(remedy);
     Ok(())
 }
 
 fn quorum(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let first = Evidence::Absent {
         source: source(FactGroup::Nodes, "engine/nodes.json", "GET /nodes"),
-        what: "answered 500: rpc error: code = Unknown desc = The swarm does not have a leader".into(),
+        what: "answered 500: rpc error: code = Unknown desc = The swarm does not have a leader"
+            .into(),
     };
-    out.report(Subject::Cluster, "1 of 3 managers answers, and 2 are needed", first);
+    out.report(
+        Subject::Cluster,
+        "1 of 3 managers answers, and 2 are needed",
+        first,
+    );
     Ok(())
 }
 
 fn ports(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for at in 1..=6 {
-        let link =
-            Subject::Link { from: NodeName("m3".into()), to: NodeName(format!("worker-{at}.example.net")) };
-        let first = value(FactGroup::Probes, "probe", &format!("10.0.0.{at}:7946/tcp filtered (no answer)"));
-        out.report(link, format!("10.0.0.{at} does not answer on 7946/tcp"), first);
+        let link = Subject::Link {
+            from: NodeName("m3".into()),
+            to: NodeName(format!("worker-{at}.example.net")),
+        };
+        let first = value(
+            FactGroup::Probes,
+            "probe",
+            &format!("10.0.0.{at}:7946/tcp filtered (no answer)"),
+        );
+        out.report(
+            link,
+            format!("10.0.0.{at} does not answer on 7946/tcp"),
+            first,
+        );
     }
     Ok(())
 }
@@ -216,7 +277,12 @@ fn ports(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn dns(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let subject = Subject::Service("evil\u{1b}]0;pwned\u{7}\u{202e}gnp".into());
     let log = source(FactGroup::EngineLog, "logs/messages", "/var/log/messages");
-    let first = Evidence::Line { source: log, line: 51_200, at: None, text: long_line() };
+    let first = Evidence::Line {
+        source: log,
+        line: 51_200,
+        at: None,
+        text: long_line(),
+    };
     let node = NodeName::from("m1");
     let remedy = Remedy::new(
         "Name servers that answer",
@@ -228,10 +294,18 @@ fn dns(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             [LONG_COMMAND.into()],
         )],
     );
-    out.report(subject, "10.0.0.53 has not answered 41 questions since 02:10", first)
-        .with(value(FactGroup::ResolvConf, "/etc/resolv.conf", "nameserver 10.0.0.53"))
-        .confidence(Confidence::Medium)
-        .remedy(remedy);
+    out.report(
+        subject,
+        "10.0.0.53 has not answered 41 questions since 02:10",
+        first,
+    )
+    .with(value(
+        FactGroup::ResolvConf,
+        "/etc/resolv.conf",
+        "nameserver 10.0.0.53",
+    ))
+    .confidence(Confidence::Medium)
+    .remedy(remedy);
     Ok(())
 }
 
@@ -249,7 +323,10 @@ fn ipvs(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     .remedy(Remedy::new(
         "Load the module",
         "services answer on their virtual addresses from then on",
-        vec![Step::LoadModule { node: swarm_model::Target::Node(node), module: "ip_vs".into() }],
+        vec![Step::LoadModule {
+            node: swarm_model::Target::Node(node),
+            module: "ip_vs".into(),
+        }],
     ));
     Ok(())
 }

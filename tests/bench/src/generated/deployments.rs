@@ -25,11 +25,18 @@ enum Version {
 }
 
 use Version::{
-    Crashes, CrashesAndRollsBack, Plain, Rejected, SlowRollout, SlowToBeHealthy, Unhealthy, Unschedulable,
+    Crashes, CrashesAndRollsBack, Plain, Rejected, SlowRollout, SlowToBeHealthy, Unhealthy,
+    Unschedulable,
 };
 
 const WORKING: [Version; 3] = [Plain, SlowRollout, SlowToBeHealthy];
-const BROKEN: [Version; 5] = [Crashes, CrashesAndRollsBack, Unhealthy, Rejected, Unschedulable];
+const BROKEN: [Version; 5] = [
+    Crashes,
+    CrashesAndRollsBack,
+    Unhealthy,
+    Rejected,
+    Unschedulable,
+];
 
 impl Version {
     fn service(self, release: u32) -> Value {
@@ -49,16 +56,21 @@ impl Version {
             SlowRollout => service["deploy"]["update_config"]["delay"] = json!("20s"),
             SlowToBeHealthy => service["healthcheck"] = health(30),
             Unhealthy => service["healthcheck"] = health(1),
-            CrashesAndRollsBack => service["deploy"]["update_config"]["failure_action"] = json!("rollback"),
+            CrashesAndRollsBack => {
+                service["deploy"]["update_config"]["failure_action"] = json!("rollback")
+            }
             Rejected => service["volumes"] = json!(["/missing:/data"]),
-            Unschedulable => service["deploy"]["placement"]["constraints"] = json!(["node.labels.ssd==true"]),
+            Unschedulable => {
+                service["deploy"]["placement"]["constraints"] = json!(["node.labels.ssd==true"])
+            }
         }
         service
     }
 
     /// Deploys it; returns the time just before.
     fn deploy(self, manager: &Node, stack: &str, release: u32) -> Result<String> {
-        let file = json!({"version": "3.9", "services": {"web": self.service(release)}}).to_string();
+        let file =
+            json!({"version": "3.9", "services": {"web": self.service(release)}}).to_string();
         manager.shell(
             r#"date +%s.%N; echo "$1" | docker stack deploy --resolve-image never -c - $2 > /dev/null"#,
             &[&file, stack],
@@ -88,7 +100,14 @@ pub fn deployments(
     seed: u64,
     progress: impl Fn(&str) + Sync,
 ) -> Result<Vec<String>> {
-    let scene = Scene::up(Swarm { managers: 1, workers: 1, nodes: 0 }, bench)?;
+    let scene = Scene::up(
+        Swarm {
+            managers: 1,
+            workers: 1,
+            nodes: 0,
+        },
+        bench,
+    )?;
     let (sender, wrong) = std::sync::mpsc::channel();
     let work = |lane: usize| {
         for number in (lane as u64..count).step_by(bench.jobs) {
@@ -100,16 +119,23 @@ pub fn deployments(
             }
         }
     };
-    std::thread::scope(|scope| (0..bench.jobs).for_each(|lane| drop(scope.spawn(move || work(lane)))));
+    std::thread::scope(|scope| {
+        (0..bench.jobs).for_each(|lane| drop(scope.spawn(move || work(lane))))
+    });
     Ok(wrong.try_iter().collect())
 }
 
 fn trial(manager: &Node, seed: u64, number: u64) -> Result<(bool, String)> {
-    let (random, stack, is_broken) =
-        (&mut Random::new(seed, number), format!("stack{number}"), number % 2 == 1);
+    let (random, stack, is_broken) = (
+        &mut Random::new(seed, number),
+        format!("stack{number}"),
+        number % 2 == 1,
+    );
     let version = *random.pick(if is_broken { &BROKEN[..] } else { &WORKING });
     let failure = *random.pick(&BROKEN);
-    let earlier = random.pick(&[vec![], vec![Plain], vec![Plain, failure]]).clone();
+    let earlier = random
+        .pick(&[vec![], vec![Plain], vec![Plain, failure]])
+        .clone();
     for (release, version) in (1..).zip(&earlier) {
         version.deploy(manager, &stack, release)?;
         std::thread::sleep(Duration::from_secs(12));
@@ -125,8 +151,15 @@ fn trial(manager: &Node, seed: u64, number: u64) -> Result<(bool, String)> {
     // The network may still be in use.
     drop(manager.docker(&["stack", "rm", &stack]));
 
-    let (delay, exit) = (answered - outcome?.parse::<f64>()?, answer.status.code().unwrap_or(-1));
-    let verdict = answer.stdout.lines().find(|line| !line.starts_with("Waiting")).unwrap_or_default();
+    let (delay, exit) = (
+        answered - outcome?.parse::<f64>()?,
+        answer.status.code().unwrap_or(-1),
+    );
+    let verdict = answer
+        .stdout
+        .lines()
+        .find(|line| !line.starts_with("Waiting"))
+        .unwrap_or_default();
     let line = format!(
         "{number}: {version:?} after {earlier:?}: exit {exit}, {delay:.1} s after the outcome: {verdict}"
     );

@@ -30,10 +30,17 @@ struct Losses {
 ///
 /// # Errors
 /// If a swarm cannot be set up.
-pub fn drains(bench: &Bench, count: u64, seed: u64, progress: impl Fn(&str)) -> Result<Vec<String>> {
+pub fn drains(
+    bench: &Bench,
+    count: u64,
+    seed: u64,
+    progress: impl Fn(&str),
+) -> Result<Vec<String>> {
     let scene = Scene::up(Swarm::default(), bench)?;
     let (lab, manager) = (&scene.lab, scene.lab.node("node1"));
-    let memory: u64 = manager.docker(&["info", "--format", "{{.MemTotal}}"])?.parse()?;
+    let memory: u64 = manager
+        .docker(&["info", "--format", "{{.MemTotal}}"])?
+        .parse()?;
     let mut wrong = Vec::new();
     for number in 0..count {
         let random = &mut Random::new(seed, number);
@@ -50,7 +57,9 @@ pub fn drains(bench: &Bench, count: u64, seed: u64, progress: impl Fn(&str)) -> 
             node.name()
         );
         progress(&line);
-        wrong.extend((predicted != real || earlier != later).then(|| format!("{line}\n{workloads:?}")));
+        wrong.extend(
+            (predicted != real || earlier != later).then(|| format!("{line}\n{workloads:?}")),
+        );
     }
     Ok(wrong)
 }
@@ -78,14 +87,24 @@ fn deploy(lab: &Lab, drained: &Node, workloads: &Workloads) -> Result<Vec<Task>>
 }
 
 fn predicted(manager: &Node, node: &str) -> Result<Losses> {
-    let report = Report::of(manager, &["preflight", "--drain", node, "--timeout=30s"].map(str::to_owned))?;
+    let report = Report::of(
+        manager,
+        &["preflight", "--drain", node, "--timeout=30s"].map(str::to_owned),
+    )?;
     let mut losses = Losses::default();
     for finding in report.findings() {
-        let service = finding["subject"]["name"].as_str().unwrap_or_default().to_owned();
+        let service = finding["subject"]["name"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned();
         match finding["check"].as_str() {
             Some("change/no-node-left") => {
-                let rest = finding["summary"].as_str().and_then(|summary| summary.split("would run ").nth(1));
-                let left = rest.and_then(|rest| rest.split(' ').next()).context("unknown prediction")?;
+                let rest = finding["summary"]
+                    .as_str()
+                    .and_then(|summary| summary.split("would run ").nth(1));
+                let left = rest
+                    .and_then(|rest| rest.split(' ').next())
+                    .context("unknown prediction")?;
                 losses.tasks_left.insert(service, left.parse()?);
             }
             Some("change/data-left-behind") => losses.data.extend([service]),
@@ -98,12 +117,17 @@ fn predicted(manager: &Node, node: &str) -> Result<Losses> {
 
 fn drain(lab: &Lab, node: &str, before: &[Task]) -> Result<Losses> {
     let data_before = data_by_slot(lab)?;
-    lab.node("node1").docker(&["node", "update", "--availability", "drain", node])?;
+    lab.node("node1")
+        .docker(&["node", "update", "--availability", "drain", node])?;
     let after = settled(lab)?;
     let mut losses = Losses::default();
     for Task { service, .. } in before {
-        let running =
-            |tasks: &[Task]| tasks.iter().filter(|task| task.service == *service && task.runs()).count();
+        let running = |tasks: &[Task]| {
+            tasks
+                .iter()
+                .filter(|task| task.service == *service && task.runs())
+                .count()
+        };
         if running(&after) >= running(before) {
             continue;
         }
@@ -114,8 +138,13 @@ fn drain(lab: &Lab, node: &str, before: &[Task]) -> Result<Losses> {
         }
     }
     for (slot, data) in data_by_slot(lab)? {
-        if data_before.get(&slot).is_some_and(|earlier| *earlier != data) {
-            losses.data.extend(slot.split('.').next().map(str::to_owned));
+        if data_before
+            .get(&slot)
+            .is_some_and(|earlier| *earlier != data)
+        {
+            losses
+                .data
+                .extend(slot.split('.').next().map(str::to_owned));
         }
     }
     Ok(losses)
@@ -128,7 +157,9 @@ fn data_by_slot(lab: &Lab) -> Result<BTreeMap<String, String>> {
     let mut all = BTreeMap::new();
     for node in lab.nodes() {
         for line in node.shell(READ, &[])?.lines() {
-            let (slot, data) = line.split_once(' ').context("a task has not signed its volume")?;
+            let (slot, data) = line
+                .split_once(' ')
+                .context("a task has not signed its volume")?;
             all.insert(slot.to_owned(), data.to_owned());
         }
     }
@@ -136,9 +167,13 @@ fn data_by_slot(lab: &Lab) -> Result<BTreeMap<String, String>> {
 }
 
 fn remove_services(lab: &Lab) -> Result<()> {
-    lab.node("node1").shell("docker service rm $(docker service ls -q)", &[])?;
+    lab.node("node1")
+        .shell("docker service rm $(docker service ls -q)", &[])?;
     lab.wait("empty nodes", PATIENCE, || {
-        Ok(lab.nodes().iter().all(|node| node.docker(&["ps", "-q"]).is_ok_and(|ids| ids.is_empty())))
+        Ok(lab
+            .nodes()
+            .iter()
+            .all(|node| node.docker(&["ps", "-q"]).is_ok_and(|ids| ids.is_empty())))
     })?;
     Ok(())
 }
@@ -146,16 +181,30 @@ fn remove_services(lab: &Lab) -> Result<()> {
 /// Types the `docker` commands of `preflight --reboot` for a node with this availability.
 fn availability_after_reboot_steps(manager: &Node, node: &str, earlier: &str) -> Result<String> {
     manager.docker(&["node", "update", "--availability", earlier, node])?;
-    let report = Report::of(manager, &["preflight", "--reboot", node, "--timeout=30s"].map(str::to_owned))?;
-    let steps = report.json["next"].as_array().filter(|steps| !steps.is_empty());
+    let report = Report::of(
+        manager,
+        &["preflight", "--reboot", node, "--timeout=30s"].map(str::to_owned),
+    )?;
+    let steps = report.json["next"]
+        .as_array()
+        .filter(|steps| !steps.is_empty());
     for step in steps.with_context(|| format!("the reboot has no steps: {:?}", report.lines()))? {
-        let commands =
-            step["commands"].as_array().into_iter().flatten().filter_map(|command| command.as_str());
+        let commands = step["commands"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|command| command.as_str());
         for command in commands.filter(|command| command.starts_with("docker ")) {
             manager.shell(command, &[])?;
         }
     }
-    manager.docker(&["node", "inspect", "--format", "{{.Spec.Availability}}", node])
+    manager.docker(&[
+        "node",
+        "inspect",
+        "--format",
+        "{{.Spec.Availability}}",
+        node,
+    ])
 }
 
 /// A line of `docker service ps`.
@@ -200,11 +249,18 @@ impl Task {
 fn tasks(manager: &Node) -> Result<Vec<Task>> {
     const LIST: &str = "docker service ps --no-trunc $(docker service ls -q) \
                         --format '{{.Name}}.{{.ID}}|{{.Node}}|{{.DesiredState}}|{{.CurrentState}}|{{.Error}}'";
-    manager.shell(LIST, &[])?.lines().map(Task::parse).collect::<Option<_>>().context("unknown list of tasks")
+    manager
+        .shell(LIST, &[])?
+        .lines()
+        .map(Task::parse)
+        .collect::<Option<_>>()
+        .context("unknown list of tasks")
 }
 
 fn lacks_image(service: &str, tasks: &[Task]) -> bool {
-    tasks.iter().any(|task| task.service == service && task.error.contains("lab/lone"))
+    tasks
+        .iter()
+        .any(|task| task.service == service && task.error.contains("lab/lone"))
 }
 
 /// The tasks, once each has rested in two lists in a row. Those without an image are replaced without an end.

@@ -43,7 +43,10 @@ impl Grade {
     /// Whether there is nothing better to wait for.
     #[must_use]
     pub fn is_right(self) -> bool {
-        matches!(self, Self::Named | Self::NamedHarmful | Self::Harmless | Self::Early | Self::Healed)
+        matches!(
+            self,
+            Self::Named | Self::NamedHarmful | Self::Harmless | Self::Early | Self::Healed
+        )
     }
 }
 
@@ -53,20 +56,35 @@ fn causes(lab: &Lab, program: &str) -> Result<Vec<Value>> {
     let collect = |node: &swarm_lab::Node| {
         let file = format!("/run/lab/{}.tar.zst", node.name());
         node.shell(r#"rm -f "$2"; "$1" collect -f "$2""#, &[program, &file])?;
-        first.write_file(&file, node.read_file(&file)?).map(|()| file)
+        first
+            .write_file(&file, node.read_file(&file)?)
+            .map(|()| file)
     };
     let files = std::thread::scope(|scope| {
-        let all: Vec<_> = lab.nodes().iter().map(|node| scope.spawn(|| collect(node))).collect();
+        let all: Vec<_> = lab
+            .nodes()
+            .iter()
+            .map(|node| scope.spawn(|| collect(node)))
+            .collect();
         all.into_iter()
-            .map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .map(|it| {
+                it.join()
+                    .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+            })
             .collect::<Result<Vec<_>>>()
     })?;
-    let words = [program, "merge", "-o", "json"].into_iter().chain(files.iter().map(String::as_str));
-    let report =
-        Report { exit: 0, json: serde_json::from_str(&first.exec(&words.collect::<Vec<_>>())?.stdout)? };
+    let words = [program, "merge", "-o", "json"]
+        .into_iter()
+        .chain(files.iter().map(String::as_str));
+    let report = Report {
+        exit: 0,
+        json: serde_json::from_str(&first.exec(&words.collect::<Vec<_>>())?.stdout)?,
+    };
     let is_red = |finding: &&Value| {
         let consequences = finding["consequences"].as_array().into_iter().flatten();
-        consequences.chain([*finding]).any(|it| it["severity"] == "error")
+        consequences
+            .chain([*finding])
+            .any(|it| it["severity"] == "error")
     };
     Ok(report.findings().filter(is_red).cloned().collect())
 }
@@ -88,9 +106,13 @@ pub(super) fn grade(
         layers_of(cause["check"].as_str().unwrap_or_default()).contains(&fault.layer)
             && fault.is_named_in(&line(cause))
     };
-    let is_first = causes.first().is_some_and(|cause| breaks.iter().any(|fault| names(cause, fault)));
+    let is_first = causes
+        .first()
+        .is_some_and(|cause| breaks.iter().any(|fault| names(cause, fault)));
     let is_exact = causes.len() == breaks.len()
-        && breaks.iter().all(|fault| causes.iter().any(|cause| names(cause, fault)));
+        && breaks
+            .iter()
+            .all(|fault| causes.iter().any(|cause| names(cause, fault)));
     let grade = match (is_red, causes.is_empty()) {
         (false, true) => Grade::Harmless,
         (false, false) if is_first => Grade::Early,

@@ -78,16 +78,24 @@ pub struct Trial {
 
 impl Generate {
     /// Runs the trials. An error is one that could not be carried out.
-    pub fn run(&self, bench: &Bench, progress: impl Fn(&Result<Trial>) + Sync) -> Vec<Result<Trial>> {
+    pub fn run(
+        &self,
+        bench: &Bench,
+        progress: impl Fn(&Result<Trial>) + Sync,
+    ) -> Vec<Result<Trial>> {
         let (next, done) = (AtomicU64::new(0), Mutex::new(Vec::new()));
         let work = || {
             let mut scene = None;
             while let number = next.fetch_add(1, Ordering::Relaxed)
                 && number < self.count
             {
-                let trial = self.trial(number, bench, &mut scene).with_context(|| format!("trial {number}"));
+                let trial = self
+                    .trial(number, bench, &mut scene)
+                    .with_context(|| format!("trial {number}"));
                 progress(&trial);
-                done.lock().unwrap_or_else(PoisonError::into_inner).push(trial);
+                done.lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .push(trial);
             }
         };
         thread::scope(|scope| (0..bench.jobs.max(1)).for_each(|_| drop(scope.spawn(work))));
@@ -114,10 +122,15 @@ impl Generate {
             oracle::wait_for_update(lab)?;
         }
         let symptom = until(NOTICED, || oracle::symptom(lab), Option::is_some);
-        let judge = |program| grade::grade(lab, program, &breaks, symptom.is_some(), self.layers_of);
+        let judge =
+            |program| grade::grade(lab, program, &breaks, symptom.is_some(), self.layers_of);
         let shown = Instant::now();
         let mut grade = judge(grade::DOCTOR)?;
-        let baseline = self.baseline.as_ref().map(|_| judge(grade::BASELINE)).transpose()?;
+        let baseline = self
+            .baseline
+            .as_ref()
+            .map(|_| judge(grade::BASELINE))
+            .transpose()?;
         let mut right_after = grade.0.is_right().then_some(0.0);
         if grade.0.is_right() && !self.hold.is_zero() {
             thread::sleep(self.hold);
@@ -126,7 +139,11 @@ impl Generate {
         // Swarm replaces a task that fails, and some faults go with it.
         let healed = symptom.is_some() && !grade.0.is_right() && oracle::symptom(lab).is_none();
         if !grade.0.is_right() {
-            bench.save(&scene, &format!("generated-{}-{number}", self.seed), "judged");
+            bench.save(
+                &scene,
+                &format!("generated-{}-{number}", self.seed),
+                "judged",
+            );
         }
         // Later answers do not change the grade.
         while right_after.is_none() && !healed && shown.elapsed() < NAMED {
@@ -147,9 +164,24 @@ impl Generate {
         let errors = || grade::errors(lab).unwrap_or_else(|error| vec![format!("{error:#}")]);
         let after_undo = recovered.then(|| until(RECOVERED * 4, errors, Vec::is_empty));
         let faults = breaks.iter().map(Break::to_string).collect();
-        *kept = after_undo.as_ref().is_some_and(Vec::is_empty).then_some(scene);
-        let (grade, baseline) = if healed { ((Grade::Healed, grade.1), None) } else { (grade, baseline) };
-        Ok(Trial { number, faults, symptom, grade, right_after, baseline, after_undo })
+        *kept = after_undo
+            .as_ref()
+            .is_some_and(Vec::is_empty)
+            .then_some(scene);
+        let (grade, baseline) = if healed {
+            ((Grade::Healed, grade.1), None)
+        } else {
+            (grade, baseline)
+        };
+        Ok(Trial {
+            number,
+            faults,
+            symptom,
+            grade,
+            right_after,
+            baseline,
+            after_undo,
+        })
     }
 }
 

@@ -51,17 +51,27 @@ pub(super) fn symptom(lab: &Lab) -> Option<String> {
             for task; do timeout 4 wget -q -O /dev/null http://$task:${port}big || { echo web does not reach $task; exit 1; }; done'
         curl -fsS -m 3 -o /dev/null "http://$1:8000/" || { echo the published port of $1 does not answer; exit 1; }"#;
     let nodes = lab.nodes();
-    let requests =
-        nodes.iter().zip(nodes.iter().cycle().skip(1)).map(|(node, next)| (node, REQUESTS, next.address()));
-    [(&nodes[0], LISTS, "")].into_iter().chain(requests).find_map(|(node, script, argument)| {
-        let command = node.command(&["sh", "-ec", script, "sh", argument]);
-        let said = match command.and_then(|command| command.timeout(Duration::from_secs(20)).run()) {
-            Ok(output) if output.success() => return None,
-            Ok(output) => {
-                output.stdout.lines().chain(output.stderr.lines()).next().unwrap_or_default().to_owned()
-            }
-            Err(_) => "no answer".to_owned(),
-        };
-        Some(format!("{}: {said}", node.name()))
-    })
+    let requests = nodes
+        .iter()
+        .zip(nodes.iter().cycle().skip(1))
+        .map(|(node, next)| (node, REQUESTS, next.address()));
+    [(&nodes[0], LISTS, "")]
+        .into_iter()
+        .chain(requests)
+        .find_map(|(node, script, argument)| {
+            let command = node.command(&["sh", "-ec", script, "sh", argument]);
+            let said =
+                match command.and_then(|command| command.timeout(Duration::from_secs(20)).run()) {
+                    Ok(output) if output.success() => return None,
+                    Ok(output) => output
+                        .stdout
+                        .lines()
+                        .chain(output.stderr.lines())
+                        .next()
+                        .unwrap_or_default()
+                        .to_owned(),
+                    Err(_) => "no answer".to_owned(),
+                };
+            Some(format!("{}: {said}", node.name()))
+        })
 }

@@ -36,7 +36,11 @@ impl Break {
     /// Whether a line of a report has one of its names.
     pub(super) fn is_named_in(&self, text: &str) -> bool {
         let mut words = text.split(|char: char| !char.is_ascii_alphanumeric() && char != '.');
-        words.any(|word| self.names.iter().any(|name| word == name || word.starts_with(&format!("{name}."))))
+        words.any(|word| {
+            self.names
+                .iter()
+                .any(|name| word == name || word.starts_with(&format!("{name}.")))
+        })
     }
 
     pub(super) fn make(&self, lab: &Lab) -> Result<()> {
@@ -99,19 +103,47 @@ pub(super) fn choose(lab: &Lab, random: &mut Random, count: usize) -> Result<Vec
         let (layer, part, services) = random.pick(&PARTS);
         // With two faults the manager stays, so that a setting can be changed.
         let node = random.pick(&lab.nodes()[usize::from(count > 1)..]);
-        let peers: Vec<&Node> = lab.nodes().iter().filter(|other| other.name() != node.name()).collect();
+        let peers: Vec<&Node> = lab
+            .nodes()
+            .iter()
+            .filter(|other| other.name() != node.name())
+            .collect();
         let peer = random.pick(&peers);
-        let on = if *layer == Layer::Service { "node1" } else { node.name() };
+        let on = if *layer == Layer::Service {
+            "node1"
+        } else {
+            node.name()
+        };
         // A setting replaces the tasks, and a fault inside one of them goes with it.
-        let of_same_service =
-            |other: &Break| services.iter().any(|service| other.names.iter().any(|name| name == service));
-        if chosen.iter().any(|other| other.on == on || of_same_service(other)) {
+        let of_same_service = |other: &Break| {
+            services
+                .iter()
+                .any(|service| other.names.iter().any(|name| name == service))
+        };
+        if chosen
+            .iter()
+            .any(|other| other.on == on || of_same_service(other))
+        {
             continue;
         }
         let (make, undo) = random.pick(&part(node, peer)?).clone();
-        let of_node = if *layer == Layer::Service { Vec::new() } else { vec![node.name(), node.address()] };
-        let names = of_node.into_iter().chain(services.iter().copied()).map(str::to_owned).collect();
-        chosen.push(Break { layer: *layer, on: on.to_owned(), names, make, undo });
+        let of_node = if *layer == Layer::Service {
+            Vec::new()
+        } else {
+            vec![node.name(), node.address()]
+        };
+        let names = of_node
+            .into_iter()
+            .chain(services.iter().copied())
+            .map(str::to_owned)
+            .collect();
+        chosen.push(Break {
+            layer: *layer,
+            on: on.to_owned(),
+            names,
+            make,
+            undo,
+        });
     }
     // A setting replaces the tasks, whose interfaces another fault may name.
     chosen.sort_by_key(|it| it.layer == Layer::Service);
@@ -128,8 +160,14 @@ fn interface(node: &Node, peer: &Node) -> Result<Ways> {
     Ok(vec![
         way("ip link set eth0 down", "ip link set eth0 up"),
         way("ip link set eth0 mtu 1100", "ip link set eth0 mtu 1500"),
-        way("ip link set eth0 arp off; ip neigh flush dev eth0", "ip link set eth0 arp on"),
-        way(format!("ip addr del {own}/24 dev eth0"), format!("ip addr add {own}/24 dev eth0")),
+        way(
+            "ip link set eth0 arp off; ip neigh flush dev eth0",
+            "ip link set eth0 arp on",
+        ),
+        way(
+            format!("ip addr del {own}/24 dev eth0"),
+            format!("ip addr add {own}/24 dev eth0"),
+        ),
         way(
             "ip link add br9 type bridge; ip link set eth0 master br9",
             format!("ip link del br9; ip link set eth0 address {mac}"),
@@ -138,7 +176,10 @@ fn interface(node: &Node, peer: &Node) -> Result<Ways> {
             format!("ip neigh replace {peer} dev eth0 lladdr 02:00:00:00:00:99 nud permanent"),
             format!("ip neigh del {peer} dev eth0"),
         ),
-        way(format!("ip addr add {peer}/32 dev lo"), format!("ip addr del {peer}/32 dev lo")),
+        way(
+            format!("ip addr add {peer}/32 dev lo"),
+            format!("ip addr del {peer}/32 dev lo"),
+        ),
     ])
 }
 
@@ -157,14 +198,20 @@ fn routes(node: &Node, peer: &Node) -> Result<Ways> {
         format!("{peer} dev docker_gwbridge"),
         format!("{peer} via 192.0.2.250"),
     ] {
-        ways.push(way(format!("ip route add {to}"), format!("ip route del {to}")));
+        ways.push(way(
+            format!("ip route add {to}"),
+            format!("ip route del {to}"),
+        ));
     }
     for rule in [
         format!("to {peer} blackhole"),
         format!("to {peer} unreachable"),
         "ipproto udp dport 4789 prohibit".to_owned(),
     ] {
-        ways.push(way(format!("ip rule add {rule}"), format!("ip rule del {rule}")));
+        ways.push(way(
+            format!("ip rule add {rule}"),
+            format!("ip rule del {rule}"),
+        ));
     }
     Ok(ways)
 }
@@ -172,17 +219,26 @@ fn routes(node: &Node, peer: &Node) -> Result<Ways> {
 /// A rule in a table of its own, in the namespace that `prefix` enters.
 fn rule(prefix: &str, hook: &str, rule: &str) -> (String, String) {
     // Before DNAT, so that the rule sees the published port.
-    let table =
-        format!("table inet site {{ chain guard {{ type filter hook {hook} priority -150; {rule}; }}; }}");
-    way(format!("{prefix}nft '{table}'"), format!("{prefix}nft delete table inet site"))
+    let table = format!(
+        "table inet site {{ chain guard {{ type filter hook {hook} priority -150; {rule}; }}; }}"
+    );
+    way(
+        format!("{prefix}nft '{table}'"),
+        format!("{prefix}nft delete table inet site"),
+    )
 }
 
 fn firewall(_: &Node, peer: &Node) -> Result<Ways> {
-    let mut ways =
-        vec![rule("", "forward", "tcp dport 8081 drop"), rule("", "prerouting", "tcp dport 8000 drop")];
-    for (hook, end) in
-        [("prerouting", "saddr"), ("input", "saddr"), ("output", "daddr"), ("postrouting", "daddr")]
-    {
+    let mut ways = vec![
+        rule("", "forward", "tcp dport 8081 drop"),
+        rule("", "prerouting", "tcp dport 8000 drop"),
+    ];
+    for (hook, end) in [
+        ("prerouting", "saddr"),
+        ("input", "saddr"),
+        ("output", "daddr"),
+        ("postrouting", "daddr"),
+    ] {
         let of_peer = format!("ip {end} {}", peer.address());
         for flow in [
             "tcp dport 2377",
@@ -203,10 +259,20 @@ fn engine(node: &Node, _: &Node) -> Result<Ways> {
     let mut ways = vec![
         way("/etc/init.d/docker stop", start),
         way(signal("STOP"), signal("CONT")),
-        way("sysctl -qw net.ipv4.ip_forward=0", "sysctl -qw net.ipv4.ip_forward=1"),
-        way("ip link set docker_gwbridge down", "ip link set docker_gwbridge up"),
+        way(
+            "sysctl -qw net.ipv4.ip_forward=0",
+            "sysctl -qw net.ipv4.ip_forward=1",
+        ),
+        way(
+            "ip link set docker_gwbridge down",
+            "ip link set docker_gwbridge up",
+        ),
     ];
-    for (table, chain) in [("nat", "DOCKER"), ("nat", "PREROUTING"), ("filter", "DOCKER")] {
+    for (table, chain) in [
+        ("nat", "DOCKER"),
+        ("nat", "PREROUTING"),
+        ("filter", "DOCKER"),
+    ] {
         let rules = node.shell(r#"iptables -t "$1" -S "$2""#, &[table, chain])?;
         for rule in rules
             .lines()
@@ -223,12 +289,17 @@ fn engine(node: &Node, _: &Node) -> Result<Ways> {
 }
 
 fn overlay(node: &Node, peer: &Node) -> Result<Ways> {
-    let namespace =
-        node.shell("ls /run/docker/netns/*-$(docker network inspect -f '{{.Id}}' app | cut -c 1-10)", &[])?;
+    let namespace = node.shell(
+        "ls /run/docker/netns/*-$(docker network inspect -f '{{.Id}}' app | cut -c 1-10)",
+        &[],
+    )?;
     let inside = format!("nsenter --net={namespace} ");
     let mut ways = vec![rule(&inside, "forward", "drop")];
     for link in node
-        .shell(&format!("{inside}ip -o link | sed -n 's/^[0-9]*: \\([^:@]*\\).*/\\1/p'"), &[])?
+        .shell(
+            &format!("{inside}ip -o link | sed -n 's/^[0-9]*: \\([^:@]*\\).*/\\1/p'"),
+            &[],
+        )?
         .lines()
         .filter(|it| it.starts_with("br") || it.starts_with("vxlan") || it.starts_with("veth"))
     {
@@ -240,7 +311,9 @@ fn overlay(node: &Node, peer: &Node) -> Result<Ways> {
         }
     }
     let entries = node.shell(&format!("{inside}bridge fdb show dev vxlan0"), &[])?;
-    let of_peer = entries.lines().filter(|entry| entry.contains(&format!("dst {} ", peer.address())));
+    let of_peer = entries
+        .lines()
+        .filter(|entry| entry.contains(&format!("dst {} ", peer.address())));
     let each = |verb: &str, to: &str| {
         let macs = of_peer.clone().filter_map(|entry| entry.split(' ').next());
         macs.map(|mac| format!("{inside}bridge fdb {verb} {mac} dev vxlan0 dst {to} self"))
@@ -265,9 +338,17 @@ fn task(node: &Node, service: &str) -> Result<Ways> {
     let replace = format!("docker rm -f {id} || true");
     let mut makes = vec![
         format!("docker pause {}", &id[..12]),
-        rule(&inside, "input", "tcp dport { 8080, 8081 } iifname != lo drop").0,
+        rule(
+            &inside,
+            "input",
+            "tcp dport { 8080, 8081 } iifname != lo drop",
+        )
+        .0,
     ];
-    let links = node.shell(&format!("{inside}ip -o -4 addr | awk '$2 != \"lo\" {{ print $2 }}'"), &[])?;
+    let links = node.shell(
+        &format!("{inside}ip -o -4 addr | awk '$2 != \"lo\" {{ print $2 }}'"),
+        &[],
+    )?;
     for link in links.lines() {
         makes.extend(
             [
@@ -279,12 +360,19 @@ fn task(node: &Node, service: &str) -> Result<Ways> {
         );
     }
     makes.push(rule(&inside, "output", "ip daddr 127.0.0.11 drop").0);
-    Ok(makes.into_iter().map(|make| (make, replace.clone())).collect())
+    Ok(makes
+        .into_iter()
+        .map(|make| (make, replace.clone()))
+        .collect())
 }
 
 fn updates(service: &str, options: &[(&str, &str)]) -> Ways {
-    let update = |option: &str| format!("docker service update -d --no-resolve-image {option} {service}");
-    options.iter().map(|(make, undo)| (update(make), update(undo))).collect()
+    let update =
+        |option: &str| format!("docker service update -d --no-resolve-image {option} {service}");
+    options
+        .iter()
+        .map(|(make, undo)| (update(make), update(undo)))
+        .collect()
 }
 
 fn settings_of_api() -> Ways {
@@ -297,8 +385,14 @@ fn settings_of_api() -> Ways {
             ("--env-add BIND=192.0.2.250:8080", bind),
             ("--network-rm app", "--network-add app"),
             ("--image lab/missing:1", "--image lab/busybox:1"),
-            ("--constraint-add node.labels.ssd==true", "--constraint-rm node.labels.ssd==true"),
-            ("--mount-add type=bind,src=/srv/missing,dst=/data", "--mount-rm /data"),
+            (
+                "--constraint-add node.labels.ssd==true",
+                "--constraint-rm node.labels.ssd==true",
+            ),
+            (
+                "--mount-add type=bind,src=/srv/missing,dst=/data",
+                "--mount-rm /data",
+            ),
             ("--read-only", "--read-only=false"),
             ("--user nosuchuser", "--user root"),
         ],
@@ -307,8 +401,10 @@ fn settings_of_api() -> Ways {
 
 fn settings_of_web() -> Ways {
     let url = "--env-add API_URL=http://api:8080/";
-    let (health, port) =
-        (format!("--health-cmd '{HEALTH}'"), "--publish-add mode=host,published=8000,target");
+    let (health, port) = (
+        format!("--health-cmd '{HEALTH}'"),
+        "--publish-add mode=host,published=8000,target",
+    );
     updates(
         "web",
         &[
@@ -317,9 +413,15 @@ fn settings_of_web() -> Ways {
             ("--env-add API_URL=http://app_api_1:8080/", url),
             ("--network-rm app", "--network-add app"),
             ("--host-add api:192.0.2.250", "--host-rm api:192.0.2.250"),
-            ("--health-cmd 'wget -q -O /dev/null http://127.0.0.1:80/'", &health),
+            (
+                "--health-cmd 'wget -q -O /dev/null http://127.0.0.1:80/'",
+                &health,
+            ),
             ("--health-cmd 'curl -f http://127.0.0.1:8081/'", &health),
-            ("--health-cmd 'wget -q -O /dev/null http://127.0.0.1:8081/missing'", &health),
+            (
+                "--health-cmd 'wget -q -O /dev/null http://127.0.0.1:8081/missing'",
+                &health,
+            ),
             (
                 &format!("--publish-rm mode=host,target=8081 {port}=80"),
                 &format!("--publish-rm mode=host,target=80 {port}=8081"),

@@ -43,12 +43,19 @@ struct Runs {
 ///
 /// # Errors
 /// If a lab does not start.
-pub fn reboots(bench: &Bench, count: u64, seed: u64, progress: impl Fn(&str)) -> Result<Vec<String>> {
+pub fn reboots(
+    bench: &Bench,
+    count: u64,
+    seed: u64,
+    progress: impl Fn(&str),
+) -> Result<Vec<String>> {
     let (mut failed, half) = (Vec::new(), count.div_ceil(2));
     for (managers, numbers) in [(1, 0..half), (3, half..count)] {
         let mut kept = None;
         for number in numbers {
-            let scene = kept.take().map_or_else(|| working_swarm(managers, bench), Ok)?;
+            let scene = kept
+                .take()
+                .map_or_else(|| working_swarm(managers, bench), Ok)?;
             let node = scene.lab.node(&format!("node{}", number % 3 + 1));
             let loses_power = *Random::new(seed, number).pick(&[false, false, true]);
             let reboot = Reboot {
@@ -60,8 +67,16 @@ pub fn reboots(bench: &Bench, count: u64, seed: u64, progress: impl Fn(&str)) ->
                 engine_answers: OnceLock::new(),
                 recovered: OnceLock::new(),
             };
-            let how = if loses_power { "loses power" } else { "reboots" };
-            progress(&format!("{number}: {} ({:?}, managers: {managers}) {how}", node.name(), node.role()));
+            let how = if loses_power {
+                "loses power"
+            } else {
+                "reboots"
+            };
+            progress(&format!(
+                "{number}: {} ({:?}, managers: {managers}) {how}",
+                node.name(),
+                node.role()
+            ));
             match reboot.observe(loses_power, bench, &progress) {
                 Ok(mistakes) => {
                     failed.extend(mistakes.first().map(|first| format!("{number}: {first}")));
@@ -75,28 +90,56 @@ pub fn reboots(bench: &Bench, count: u64, seed: u64, progress: impl Fn(&str)) ->
 }
 
 fn working_swarm(managers: usize, bench: &Bench) -> Result<Scene> {
-    let scene = Scene::start(Swarm { managers, workers: 3 - managers, nodes: 0 }, true, bench)?;
+    let scene = Scene::start(
+        Swarm {
+            managers,
+            workers: 3 - managers,
+            nodes: 0,
+        },
+        true,
+        bench,
+    )?;
     oracle::deploy(&scene.lab)?;
     Ok(scene)
 }
 
 impl Reboot<'_> {
     /// Carries it out while the doctor runs on that node and on the first other one. Returns the doctor's mistakes.
-    fn observe(&self, loses_power: bool, bench: &Bench, progress: impl Fn(&str)) -> Result<Vec<String>> {
-        let other = self.lab.node(if self.node.name() == "node1" { "node2" } else { "node1" });
+    fn observe(
+        &self,
+        loses_power: bool,
+        bench: &Bench,
+        progress: impl Fn(&str),
+    ) -> Result<Vec<String>> {
+        let other = self.lab.node(if self.node.name() == "node1" {
+            "node2"
+        } else {
+            "node1"
+        });
         thread::scope(|scope| {
             let watchers =
                 [self.node, other].map(|node| (node, scope.spawn(move || self.watch(node, bench))));
             let recovery = self.carry_out(loses_power);
             self.recovered.get_or_init(Instant::now);
-            progress(&format!("   the outage took {} s", self.began.elapsed().as_secs()));
+            progress(&format!(
+                "   the outage took {} s",
+                self.began.elapsed().as_secs()
+            ));
             let mut mistakes = Vec::new();
             for (node, watcher) in watchers {
-                let runs = watcher.join().map_err(|_| anyhow!("a watcher panicked"))??;
-                progress(&format!("   exit codes on {}: {}", node.name(), runs.exit_codes));
+                let runs = watcher
+                    .join()
+                    .map_err(|_| anyhow!("a watcher panicked"))??;
+                progress(&format!(
+                    "   exit codes on {}: {}",
+                    node.name(),
+                    runs.exit_codes
+                ));
                 mistakes.extend(runs.mistakes);
             }
-            mistakes.iter().for_each(|mistake| progress(&format!("   {mistake}")));
+            mistakes
+                .iter()
+                .for_each(|mistake| progress(&format!("   {mistake}")));
             recovery.map(|()| mistakes)
         })
     }
@@ -109,8 +152,9 @@ impl Reboot<'_> {
             self.node.reboot()?;
         }
         // No one can log in earlier.
-        self.lab
-            .wait("login", RECOVERY_LIMIT, || Ok(self.node.shell("systemctl is-active ssh", &[]).is_ok()))?;
+        self.lab.wait("login", RECOVERY_LIMIT, || {
+            Ok(self.node.shell("systemctl is-active ssh", &[]).is_ok())
+        })?;
         self.switched_on.get_or_init(|| ());
         self.node.wait_for_boot()?;
         self.engine_answers.get_or_init(|| ());
@@ -123,16 +167,21 @@ impl Reboot<'_> {
     /// Runs the doctor on one node, until the application has recovered and the doctor agrees.
     fn watch(&self, node: &Node, bench: &Bench) -> Result<Runs> {
         // The lab has neither IPVS nor a time service.
-        let arguments = ["run", "!host/ipvs-missing", "!host/clock-not-synchronised"].map(str::to_owned);
+        let arguments =
+            ["run", "!host/ipvs-missing", "!host/clock-not-synchronised"].map(str::to_owned);
         let mut runs = Runs::default();
         let mut next_run = self.began + RUN_INTERVAL;
         loop {
-            let since_recovery = self.recovered.get().map_or(Duration::ZERO, Instant::elapsed);
+            let since_recovery = self
+                .recovered
+                .get()
+                .map_or(Duration::ZERO, Instant::elapsed);
             if since_recovery > AFTERMATH && runs.exit_codes.ends_with('0') {
                 return Ok(runs);
             }
             if since_recovery > RECOVERY_LIMIT {
-                runs.mistakes.push(format!("{} does not pass after the recovery", node.name()));
+                runs.mistakes
+                    .push(format!("{} does not pass after the recovery", node.name()));
                 return Ok(runs);
             }
             let is_rebooted = node.name() == self.node.name();
@@ -146,14 +195,19 @@ impl Reboot<'_> {
             let is_away = !is_rebooted && self.engine_answers.get().is_none();
             let Recording { report, bundle } = Recording::of(node, &arguments)?;
             runs.exit_codes += &report.exit.to_string();
-            let is_false =
-                |cause: &&Value| cause["severity"] != "info" && !(is_away && self.is_absence(cause));
+            let is_false = |cause: &&Value| {
+                cause["severity"] != "info" && !(is_away && self.is_absence(cause))
+            };
             let mut mistakes: Vec<String> = report.findings().filter(is_false).map(line).collect();
             if report.exit == 0 && self.recovered.get().is_none() {
-                mistakes
-                    .extend(oracle::symptom(self.lab).map(|symptom| format!("exit code 0, but {symptom}")));
+                mistakes.extend(
+                    oracle::symptom(self.lab).map(|symptom| format!("exit code 0, but {symptom}")),
+                );
             }
-            if let Some(folder) = bench.record.as_ref().or((!mistakes.is_empty()).then_some(&bench.failures))
+            if let Some(folder) = bench
+                .record
+                .as_ref()
+                .or((!mistakes.is_empty()).then_some(&bench.failures))
             {
                 std::fs::create_dir_all(folder)?;
                 std::fs::write(
@@ -161,15 +215,21 @@ impl Reboot<'_> {
                     bundle,
                 )?;
             }
-            runs.mistakes
-                .extend(mistakes.iter().map(|mistake| format!("{} at {second} s: {mistake}", node.name())));
+            runs.mistakes.extend(
+                mistakes
+                    .iter()
+                    .map(|mistake| format!("{} at {second} s: {mistake}", node.name())),
+            );
         }
     }
 
     /// Whether a cause says no more than that the node is away, which is true until its engine is back.
     fn is_absence(&self, cause: &Value) -> bool {
-        const CHECKS: [&str; 3] =
-            ["swarm/node-down", "swarm/manager-unreachable", "network/peer-unreachable"];
+        const CHECKS: [&str; 3] = [
+            "swarm/node-down",
+            "swarm/manager-unreachable",
+            "network/peer-unreachable",
+        ];
         let text = line(cause);
         let names_node = text.contains(self.node.name()) || text.contains(self.node.address());
         names_node && CHECKS.iter().any(|check| cause["check"] == *check)

@@ -45,10 +45,16 @@ impl Workloads {
             "--restart-max-attempts 2",
             "--restart-max-attempts 1 --restart-window 10m",
         ];
-        let mut all = Self { lone_image: format!("lab/lone:{trial}"), ..Self::default() };
+        let mut all = Self {
+            lone_image: format!("lab/lone:{trial}"),
+            ..Self::default()
+        };
         for number in 1..=3 {
             let zone = random.pick(&["a", "b"]);
-            let _ = writeln!(all.script, "docker node update --label-add zone={zone} node{number}");
+            let _ = writeln!(
+                all.script,
+                "docker node update --label-add zone={zone} node{number}"
+            );
         }
         for number in 1..=6 {
             let kind = *random.pick(&[
@@ -62,7 +68,8 @@ impl Workloads {
                 WorkloadKind::Job,
             ]);
             let name = format!("{kind:?}{number}").to_lowercase();
-            let volume = format!("--container-label data --mount source={name}-{trial},target=/data");
+            let volume =
+                format!("--container-label data --mount source={name}-{trial},target=/data");
             let mut image = swarm_lab::IMAGE;
             let options = match kind {
                 WorkloadKind::Placed => (*random.pick(&placements)).to_owned(),
@@ -75,7 +82,9 @@ impl Workloads {
                 }
                 WorkloadKind::Volume => format!("{volume} {}", random.pick(&placements)),
                 WorkloadKind::Folder => {
-                    format!("{volume},volume-opt=type=none,volume-opt=o=bind,volume-opt=device={FOLDER}")
+                    format!(
+                        "{volume},volume-opt=type=none,volume-opt=o=bind,volume-opt=device={FOLDER}"
+                    )
                 }
                 WorkloadKind::Image => {
                     image = &all.lone_image;
@@ -86,7 +95,10 @@ impl Workloads {
                     );
                     format!("--constraint node.hostname=={node}")
                 }
-                WorkloadKind::Job => format!("--mode replicated-job {}", random.pick(&[host_port, &reserve])),
+                WorkloadKind::Job => format!(
+                    "--mode replicated-job {}",
+                    random.pick(&[host_port, &reserve])
+                ),
             };
             let _ = writeln!(
                 all.script,
@@ -97,7 +109,10 @@ impl Workloads {
         }
         let paused = random.pick(&["node1", "node2", "node3"]);
         if *random.pick(&[true, false, false]) {
-            let _ = writeln!(all.afterwards, "docker node update --availability pause {paused}");
+            let _ = writeln!(
+                all.afterwards,
+                "docker node update --availability pause {paused}"
+            );
         }
         all
     }

@@ -71,9 +71,22 @@ impl Question {
     ) -> Result<Answer> {
         let mut arguments = match self {
             Self::Run => vec!["run"],
-            Self::AllNodes => vec!["run", "--all-nodes", "--via", "ssh", "--keep", "--node-timeout", "90s"],
+            Self::AllNodes => vec![
+                "run",
+                "--all-nodes",
+                "--via",
+                "ssh",
+                "--keep",
+                "--node-timeout",
+                "90s",
+            ],
             Self::WhyUrl => vec!["why", url],
-            Self::WhyWait => vec!["why", fault.service.as_deref().unwrap_or("shop"), "--wait", "20s"],
+            Self::WhyWait => vec![
+                "why",
+                fault.service.as_deref().unwrap_or("shop"),
+                "--wait",
+                "20s",
+            ],
         };
         // `why --wait` examines the swarm many times, and saves no bundle.
         let saves_bundle = folder.is_some() && self != Self::WhyWait;
@@ -81,13 +94,21 @@ impl Question {
             arguments.extend(["--save", BUNDLE]);
         }
         let began = Instant::now();
-        let report = Report::of(manager, &Vec::from_iter(arguments.into_iter().map(str::to_owned)));
+        let report = Report::of(
+            manager,
+            &Vec::from_iter(arguments.into_iter().map(str::to_owned)),
+        );
         let seconds = began.elapsed().as_secs();
         let (exit, check, subject, summary) = match &report {
             Ok(report) => {
                 let first = report.findings().next().cloned().unwrap_or_default();
                 let text = |key: &str| first[key].as_str().unwrap_or_default().to_owned();
-                (Some(report.exit), text("check"), subject_of(&first), text("summary"))
+                (
+                    Some(report.exit),
+                    text("check"),
+                    subject_of(&first),
+                    text("summary"),
+                )
             }
             Err(error) => (None, String::new(), String::new(), format!("{error:#}")),
         };
@@ -99,7 +120,18 @@ impl Question {
                 manager.remove_file(BUNDLE)?;
             }
         }
-        let is_right = exit.is_some() && fault.cause.accepts(&check, &format!("{subject}: {summary}"));
-        Ok(Answer { question: self, exit, check, subject, summary, is_right, seconds })
+        let is_right = exit.is_some()
+            && fault
+                .cause
+                .accepts(&check, &format!("{subject}: {summary}"));
+        Ok(Answer {
+            question: self,
+            exit,
+            check,
+            subject,
+            summary,
+            is_right,
+            seconds,
+        })
     }
 }

@@ -52,7 +52,10 @@ pub(super) struct Cause {
 impl Cause {
     pub(super) fn accepts(&self, check: &str, headline: &str) -> bool {
         self.checks.iter().any(|accepted| accepted == check)
-            || self.words.iter().any(|words| words.iter().all(|word| has_word(headline, word)))
+            || self
+                .words
+                .iter()
+                .any(|words| words.iter().all(|word| has_word(headline, word)))
     }
 }
 
@@ -68,9 +71,23 @@ pub fn faults(folder: &Path) -> Result<Vec<Fault>> {
 
 fn read(path: &Path) -> Result<Fault> {
     let fault: Fault = toml::from_str(&fs::read_to_string(path)?)?;
-    fault.make.iter().chain(&fault.undo).try_for_each(Step::check)?;
-    ensure!(!fault.cause.words.iter().any(Vec::is_empty), "an empty list of words would accept any finding");
-    Ok(Fault { name: path.file_stem().unwrap_or_default().to_string_lossy().into_owned(), ..fault })
+    fault
+        .make
+        .iter()
+        .chain(&fault.undo)
+        .try_for_each(Step::check)?;
+    ensure!(
+        !fault.cause.words.iter().any(Vec::is_empty),
+        "an empty list of words would accept any finding"
+    );
+    Ok(Fault {
+        name: path
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned(),
+        ..fault
+    })
 }
 
 #[cfg(test)]
@@ -86,7 +103,8 @@ mod tests {
 
     #[test]
     fn a_cause_is_accepted_by_its_check_or_by_all_words_of_one_list() {
-        let cause: Cause = toml::from_str("checks = ['a/b']\nwords = [['node2', '80'], ['MTU']]").unwrap();
+        let cause: Cause =
+            toml::from_str("checks = ['a/b']\nwords = [['node2', '80'], ['MTU']]").unwrap();
         assert!(cause.accepts("a/b", "anything"));
         assert!(cause.accepts("c/d", "node2 drops 80/tcp"));
         assert!(!cause.accepts("c/d", "node2 drops 8080/tcp"));

@@ -42,7 +42,10 @@ const FILES: [(&str, &str); 5] = [
     ("counter/var/www/cgi-bin/index.cgi", PAGE),
     ("nginx/etc/group", "root:x:0:\n"),
     ("nginx/etc/nginx/nginx.conf", NGINX_CONF),
-    ("nginx/etc/nginx/conf.d/default.conf", "server {\n  listen 80;\n  return 200 welcome;\n}\n"),
+    (
+        "nginx/etc/nginx/conf.d/default.conf",
+        "server {\n  listen 80;\n  return 200 welcome;\n}\n",
+    ),
 ];
 
 const BUILD: &str = r#"cd /srv/images; mkdir -p redis/data; seq 35000 > counter/var/www/big; chmod -R 755 .
@@ -57,7 +60,10 @@ build servers redis redis:7 -c 'CMD ["redis-server", "--protected-mode", "no"]' 
 /// The images for a guest that runs the shop.
 #[must_use]
 pub fn images() -> Images {
-    Images { recipe: format!("{PACKAGES}{FILES:?}{BUILD}"), load: |lab| load(&lab.nodes()[0]) }
+    Images {
+        recipe: format!("{PACKAGES}{FILES:?}{BUILD}"),
+        load: |lab| load(&lab.nodes()[0]),
+    }
 }
 
 pub(super) fn load(node: &Node) -> Result<()> {

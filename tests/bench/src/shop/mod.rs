@@ -55,7 +55,10 @@ pub fn run(
     questions: &[Question],
     mut report: impl FnMut(Result<Trial>),
 ) -> Result<()> {
-    ensure!(swarm_lab::balances(), "the shop needs a kernel with IPVS; add --guest");
+    ensure!(
+        swarm_lab::balances(),
+        "the shop needs a kernel with IPVS; add --guest"
+    );
     let mut used = None;
     for fault in faults {
         let meter = CpuMeter::start();
@@ -74,15 +77,21 @@ fn carry_out(
     used: &mut Option<Scene>,
 ) -> Result<Trial> {
     let folder = empty_folder(bench, fault)?;
-    let mut scene = used.take().map_or_else(|| new_scene(bench), Ok).context("failed to start the shop")?;
+    let mut scene = used
+        .take()
+        .map_or_else(|| new_scene(bench), Ok)
+        .context("failed to start the shop")?;
     let mut variables = scene.with_addresses(Variables::default());
-    scene.perform(&fault.make, &mut variables).context("failed to make the fault")?;
+    scene
+        .perform(&fault.make, &mut variables)
+        .context("failed to make the fault")?;
     sleep(Duration::from_secs(fault.pause));
 
     let url = variables.substitute(&fault.url);
     let client = scene.lab.node(fault.client.as_deref().unwrap_or(CLIENT));
     let curl_failure = oracle::failure(client, &url, &fault.curl)?;
-    let ask = |question: &Question| question.ask(scene.lab.node(MANAGER), fault, &url, folder.as_deref());
+    let ask =
+        |question: &Question| question.ask(scene.lab.node(MANAGER), fault, &url, folder.as_deref());
     let answers = questions.iter().map(ask).collect::<Result<_>>()?;
 
     let undone = scene
@@ -91,23 +100,41 @@ fn carry_out(
         .and_then(|()| oracle::wait_for_shop(&scene.lab));
     *used = undone.is_ok().then_some(scene);
     let undo_failure = undone.err().map(|error| format!("{error:#}"));
-    Ok(Trial { fault: fault.name.clone(), url, curl_failure, answers, undo_failure })
+    Ok(Trial {
+        fault: fault.name.clone(),
+        url,
+        curl_failure,
+        answers,
+        undo_failure,
+    })
 }
 
 /// Where the answers about a fault are recorded, if they are. Those of an earlier run are removed.
 fn empty_folder(bench: &Bench, fault: &Fault) -> Result<Option<PathBuf>> {
-    let Some(record) = &bench.record else { return Ok(None) };
+    let Some(record) = &bench.record else {
+        return Ok(None);
+    };
     let folder = record.join(&fault.name);
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
     }
-    fs::create_dir_all(&folder).with_context(|| format!("failed to create {}", folder.display()))?;
+    fs::create_dir_all(&folder)
+        .with_context(|| format!("failed to create {}", folder.display()))?;
     Ok(Some(folder))
 }
 
 fn new_scene(bench: &Bench) -> Result<Scene> {
-    let scene =
-        Scene::up(Swarm { managers: 1, workers: 1, nodes: 1 }, &Bench { ssh: true, ..bench.clone() })?;
+    let scene = Scene::up(
+        Swarm {
+            managers: 1,
+            workers: 1,
+            nodes: 1,
+        },
+        &Bench {
+            ssh: true,
+            ..bench.clone()
+        },
+    )?;
     let (manager, client) = (scene.lab.node(MANAGER), scene.lab.node(CLIENT));
     client.stop_engine()?;
     for member in MEMBERS.map(|name| scene.lab.node(name)) {
@@ -118,7 +145,10 @@ fn new_scene(bench: &Bench) -> Result<Scene> {
         }
     }
     // The doctor shares a CPU with both engines, and must not make the worker miss its heartbeats.
-    manager.shell("docker swarm update --dispatcher-heartbeat 60s; lab-shop up", &[])?;
+    manager.shell(
+        "docker swarm update --dispatcher-heartbeat 60s; lab-shop up",
+        &[],
+    )?;
     oracle::wait_for_shop(&scene.lab)?;
     Ok(scene)
 }

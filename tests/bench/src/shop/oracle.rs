@@ -16,7 +16,15 @@ const REPLICAS: usize = 3;
 /// How the first request that fails does so; `None` if each replica answers.
 pub(super) fn failure(client: &Node, url: &str, options: &[String]) -> Result<Option<String>> {
     let limit = swarm_lab::slowed(REQUEST_TIMEOUT).as_secs().to_string();
-    let mut curl = vec!["curl", "-fsS", "--fail-early", "-m", &limit, "-H", "Connection: close"];
+    let mut curl = vec![
+        "curl",
+        "-fsS",
+        "--fail-early",
+        "-m",
+        &limit,
+        "-H",
+        "Connection: close",
+    ];
     curl.extend(options.iter().map(String::as_str));
     curl.extend(["-o", "/dev/null", url].repeat(REPLICAS));
     let output = client.exec(&curl)?;

@@ -9,11 +9,21 @@ use super::{Answer, Question, Trial};
 pub fn table(trials: &[Trial], questions: &[Question]) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
-    table.set_header(["fault", "curl"].into_iter().chain(questions.iter().map(|question| question.name())));
+    table.set_header(
+        ["fault", "curl"]
+            .into_iter()
+            .chain(questions.iter().map(|question| question.name())),
+    );
     for trial in trials {
-        let curl = if trial.curl_failure.is_some() { "fails" } else { "works" };
+        let curl = if trial.curl_failure.is_some() {
+            "fails"
+        } else {
+            "works"
+        };
         table.add_row(
-            [trial.fault.clone(), curl.to_owned()].into_iter().chain(trial.answers.iter().map(grade)),
+            [trial.fault.clone(), curl.to_owned()]
+                .into_iter()
+                .chain(trial.answers.iter().map(grade)),
         );
     }
     table.to_string()

@@ -37,8 +37,17 @@ fn any<T>() -> T {
 #[test]
 fn an_action_on_the_engine_can_be_given_as_text() {
     use swarm_facts::engine::{EngineService, ServiceManager};
-    let service = EngineService { manager: ServiceManager::Openrc, ..Default::default() };
+    let service = EngineService {
+        manager: ServiceManager::Openrc,
+        ..Default::default()
+    };
     assert_eq!(service.command("restart"), "rc-service docker restart");
-    assert_eq!(service.instead_of("systemctl stop docker.socket docker"), "rc-service docker stop");
-    assert_eq!(service.instead_of("systemctl stop nginx"), "systemctl stop nginx");
+    assert_eq!(
+        service.instead_of("systemctl stop docker.socket docker"),
+        "rc-service docker stop"
+    );
+    assert_eq!(
+        service.instead_of("systemctl stop nginx"),
+        "systemctl stop nginx"
+    );
 }

@@ -54,8 +54,9 @@ mod options {
     use std::path::PathBuf;
     use std::time::Duration;
     use swarm_doctor::cli::{
-        App, Collect, Fixing, Fleet, Format, Gate, Layout, Level, Matrix, Notify, Output, Receipts, Relay,
-        RuleFolders, Run, Scope, Source, SshArguments, TableOutput, Via, Wanted, When, WhyArgs,
+        App, Collect, Fixing, Fleet, Format, Gate, Layout, Level, Matrix, Notify, Output, Receipts,
+        Relay, RuleFolders, Run, Scope, Source, SshArguments, TableOutput, Via, Wanted, When,
+        WhyArgs,
     };
     use swarm_doctor::exit::FailOn;
     use swarm_facts::connection::Connection;
@@ -96,7 +97,10 @@ mod options {
             swarm_only: false,
             focus: any::<Option<String>>(),
         };
-        let _ = App { program: any::<String>(), service: any::<String>() };
+        let _ = App {
+            program: any::<String>(),
+            service: any::<String>(),
+        };
         let _ = Fleet {
             all_nodes: false,
             via: any::<Via>(),
@@ -117,7 +121,10 @@ mod options {
             quiet: false,
             color: any::<When>(),
         };
-        let _ = Wanted { format: any::<Format>(), path: any::<PathBuf>() };
+        let _ = Wanted {
+            format: any::<Format>(),
+            path: any::<PathBuf>(),
+        };
         let _ = Gate {
             fail_on: any::<Option<FailOn>>(),
             allow_unknown: false,
@@ -128,8 +135,14 @@ mod options {
             rules: any::<RuleFolders>(),
             config: any::<Option<PathBuf>>(),
         };
-        let _ = RuleFolders { rules: any::<Vec<PathBuf>>() };
-        let _ = Notify { urls: any::<Vec<String>>(), notify_after: any::<Duration>(), notify_test: false };
+        let _ = RuleFolders {
+            rules: any::<Vec<PathBuf>>(),
+        };
+        let _ = Notify {
+            urls: any::<Vec<String>>(),
+            notify_after: any::<Duration>(),
+            notify_test: false,
+        };
         let _ = Fixing {
             yes: false,
             dry_run: false,
@@ -144,15 +157,24 @@ mod options {
             manager: any::<Option<String>>(),
             receipts: any::<Receipts>(),
         };
-        let _ = Receipts { state_dir: any::<PathBuf>() };
+        let _ = Receipts {
+            state_dir: any::<PathBuf>(),
+        };
         let _ = Matrix {
             source: any::<Source>(),
             fleet: any::<Fleet>(),
             bundle: any::<Vec<PathBuf>>(),
             output: any::<TableOutput>(),
         };
-        let _ = TableOutput { format: any::<Layout>(), color: any::<When>() };
-        let _ = Scope { source: any::<Source>(), fleet: any::<Fleet>(), bundle: any::<Vec<PathBuf>>() };
+        let _ = TableOutput {
+            format: any::<Layout>(),
+            color: any::<When>(),
+        };
+        let _ = Scope {
+            source: any::<Source>(),
+            fleet: any::<Fleet>(),
+            bundle: any::<Vec<PathBuf>>(),
+        };
         let _ = Collect {
             source: any::<Source>(),
             fleet: any::<Fleet>(),
@@ -223,10 +245,20 @@ mod examine {
     use swarm_model::{Confidence, Interest, Risk, Severity, Thresholds};
 
     fn literals() {
-        let _ =
-            ExtraFacts { join: any::<Option<Target>>(), stack: any::<Option<StackFile>>(), clocks: false };
-        let _ = Wanted { save: any::<Option<&Path>>(), log_lines: any::<Option<usize>>(), progress: false };
-        let _ = Target { manager: any::<String>(), token: any::<Option<Secret>>() };
+        let _ = ExtraFacts {
+            join: any::<Option<Target>>(),
+            stack: any::<Option<StackFile>>(),
+            clocks: false,
+        };
+        let _ = Wanted {
+            save: any::<Option<&Path>>(),
+            log_lines: any::<Option<usize>>(),
+            progress: false,
+        };
+        let _ = Target {
+            manager: any::<String>(),
+            token: any::<Option<Secret>>(),
+        };
         let _ = Secret(any::<String>());
         let _ = StackFile {
             path: any::<PathBuf>(),
@@ -249,13 +281,23 @@ mod examine {
             interest: any::<Interest>(),
             notices: any::<BTreeSet<String>>(),
         };
-        let _ = Member { snapshot: any::<Snapshot>(), manifest: any::<Manifest>() };
-        let _ = Interest { url: any::<Option<Url>>(), connection: any::<Option<Connection>>() };
+        let _ = Member {
+            snapshot: any::<Snapshot>(),
+            manifest: any::<Manifest>(),
+        };
+        let _ = Interest {
+            url: any::<Option<Url>>(),
+            connection: any::<Option<Connection>>(),
+        };
     }
 
     fn matches() {
         let (Question::Name(_)
-        | Question::Connection { client: _, host: _, port: _ }
+        | Question::Connection {
+            client: _,
+            host: _,
+            port: _,
+        }
         | Question::Port(_)
         | Question::Url(_)) = any::<Question>();
         let (Status::Healthy
@@ -288,7 +330,10 @@ mod bundle {
     use swarm_facts::{FactGroup, GapReason, NodeName, Timestamp};
 
     fn literals() {
-        let _ = Bundle { manifest: any::<Manifest>(), artifacts: any::<BTreeMap<String, Vec<u8>>>() };
+        let _ = Bundle {
+            manifest: any::<Manifest>(),
+            artifacts: any::<BTreeMap<String, Vec<u8>>>(),
+        };
         let _ = Manifest {
             schema: any::<String>(),
             tool: any::<String>(),
@@ -311,8 +356,9 @@ mod bundle {
     }
 
     fn matches() {
-        let (ArtifactStatus::Collected | ArtifactStatus::Absent | ArtifactStatus::Failed { why: _ }) =
-            any::<ArtifactStatus>();
+        let (ArtifactStatus::Collected
+        | ArtifactStatus::Absent
+        | ArtifactStatus::Failed { why: _ }) = any::<ArtifactStatus>();
         let (GapReason::NotAsked { reason: _ }
         | GapReason::NotApplicable { reason: _ }
         | GapReason::Denied { what: _ }
@@ -347,12 +393,28 @@ mod report {
             here: any::<Option<Here>>(),
         };
         let _ = Here { fixable: false };
-        let _ = Human { page: any::<Page>() };
-        let _ = Short { page: any::<Page>() };
-        let _ = Html { age: any::<Option<Duration>>() };
-        let _ = Junit { fail_on: any::<FailOn>() };
-        let _ = Nagios { fail_on: any::<FailOn>(), allow_unknown: false };
-        let _ = Terminal { width: any::<u16>(), color: false, links: false, ascii: false };
+        let _ = Human {
+            page: any::<Page>(),
+        };
+        let _ = Short {
+            page: any::<Page>(),
+        };
+        let _ = Html {
+            age: any::<Option<Duration>>(),
+        };
+        let _ = Junit {
+            fail_on: any::<FailOn>(),
+        };
+        let _ = Nagios {
+            fail_on: any::<FailOn>(),
+            allow_unknown: false,
+        };
+        let _ = Terminal {
+            width: any::<u16>(),
+            color: false,
+            links: false,
+            ascii: false,
+        };
         let _ = Explanation {
             question: any::<String>(),
             is_masked: false,
@@ -377,14 +439,22 @@ mod netfilter {
     use super::any;
     use std::net::IpAddr;
     use swarm_netfilter::{
-        Base, Bytes, Chain, Condition, Direction, Element, Expr, Family, Fib, Field, Flow, Hook, Instruction,
-        IpSet, Link, Load, Location, Member, Net, Number, Op, Outcome, Packet, Part, Ports, Protocol,
-        Range16, Reach, Rule, Ruleset, Set, Side, Step, Table, Verdict, Xt,
+        Base, Bytes, Chain, Condition, Direction, Element, Expr, Family, Fib, Field, Flow, Hook,
+        Instruction, IpSet, Link, Load, Location, Member, Net, Number, Op, Outcome, Packet, Part,
+        Ports, Protocol, Range16, Reach, Rule, Ruleset, Set, Side, Step, Table, Verdict, Xt,
     };
 
     fn literals() {
-        let _ = Number { way: any::<Vec<(Step, u32)>>(), ranges: any::<Vec<(u32, u32)>>() };
-        let _ = Instruction { code: any::<u16>(), holds: any::<u8>(), fails: any::<u8>(), k: any::<u32>() };
+        let _ = Number {
+            way: any::<Vec<(Step, u32)>>(),
+            ranges: any::<Vec<(u32, u32)>>(),
+        };
+        let _ = Instruction {
+            code: any::<u16>(),
+            holds: any::<u8>(),
+            fails: any::<u8>(),
+            k: any::<u32>(),
+        };
         let _ = Bytes(any::<Vec<u8>>());
         let _ = Location {
             table: any::<&Table>(),
@@ -392,9 +462,15 @@ mod netfilter {
             rule: any::<Option<(usize, &Rule)>>(),
             path: any::<Vec<&str>>(),
         };
-        let _ = Ports { side: any::<Side>(), ranges: any::<Vec<Range16>>() };
+        let _ = Ports {
+            side: any::<Side>(),
+            ranges: any::<Vec<Range16>>(),
+        };
         let _ = Range16(any::<u16>(), any::<u16>());
-        let _ = Net { addr: any::<IpAddr>(), mask: any::<IpAddr>() };
+        let _ = Net {
+            addr: any::<IpAddr>(),
+            mask: any::<IpAddr>(),
+        };
         let _ = Packet {
             direction: any::<Direction>(),
             flow: any::<Flow>(),
@@ -410,7 +486,10 @@ mod netfilter {
             owner: any::<Option<u32>>(),
             redirected: false,
         };
-        let _ = Link { name: any::<String>(), index: any::<u32>() };
+        let _ = Link {
+            name: any::<String>(),
+            index: any::<u32>(),
+        };
         let _ = IpSet {
             index: any::<u16>(),
             name: any::<String>(),
@@ -419,8 +498,14 @@ mod netfilter {
             cut: false,
             members: any::<Vec<Member>>(),
         };
-        let _ = Member { reach: any::<Vec<Reach>>(), except: false };
-        let _ = Ruleset { tables: any::<Vec<Table>>(), ipsets: any::<Vec<IpSet>>() };
+        let _ = Member {
+            reach: any::<Vec<Reach>>(),
+            except: false,
+        };
+        let _ = Ruleset {
+            tables: any::<Vec<Table>>(),
+            ipsets: any::<Vec<IpSet>>(),
+        };
         let _ = Table {
             family: any::<Family>(),
             name: any::<String>(),
@@ -429,7 +514,11 @@ mod netfilter {
             chains: any::<Vec<Chain>>(),
             sets: any::<Vec<Set>>(),
         };
-        let _ = Chain { name: any::<String>(), base: any::<Option<Base>>(), rules: any::<Vec<Rule>>() };
+        let _ = Chain {
+            name: any::<String>(),
+            base: any::<Option<Base>>(),
+            rules: any::<Vec<Rule>>(),
+        };
         let _ = Base {
             hook: any::<Hook>(),
             priority: any::<i32>(),
@@ -437,7 +526,11 @@ mod netfilter {
             drops: false,
             devices: any::<Vec<String>>(),
         };
-        let _ = Rule { handle: any::<u64>(), comment: any::<Option<String>>(), exprs: any::<Vec<Expr>>() };
+        let _ = Rule {
+            handle: any::<u64>(),
+            comment: any::<Option<String>>(),
+            exprs: any::<Vec<Expr>>(),
+        };
         let _ = Set {
             name: any::<String>(),
             anonymous: false,
@@ -452,22 +545,61 @@ mod netfilter {
             verdict: any::<Option<Verdict>>(),
             conditional: false,
         };
-        let _ = Condition { field: any::<Field>(), negated: false, values: any::<Vec<String>>() };
+        let _ = Condition {
+            field: any::<Field>(),
+            negated: false,
+            values: any::<Vec<String>>(),
+        };
     }
 
     fn matches() {
         let (Step::And | Step::Up | Step::Down | Step::At) = any::<Step>();
         let (Outcome::Passes
-        | Outcome::Blocked { location: _, rejected: _, maybe_dropped_earlier: _ }
-        | Outcome::Undetermined { location: _, depends_on: _, blocked_at: _ }
-        | Outcome::Redirected { location: _, how: _ }) = any::<Outcome<'_>>();
+        | Outcome::Blocked {
+            location: _,
+            rejected: _,
+            maybe_dropped_earlier: _,
+        }
+        | Outcome::Undetermined {
+            location: _,
+            depends_on: _,
+            blocked_at: _,
+        }
+        | Outcome::Redirected {
+            location: _,
+            how: _,
+        }) = any::<Outcome<'_>>();
         let (Expr::Load { what: _, to: _ }
         | Expr::Constant { to: _, data: _ }
-        | Expr::Compare { op: _, reg: _, data: _ }
-        | Expr::Range { negated: _, reg: _, from: _, to: _ }
-        | Expr::Bitwise { from: _, to: _, mask: _, xor: _ }
-        | Expr::Byteorder { from: _, to: _, size: _, length: _ }
-        | Expr::Lookup { set: _, reg: _, to: _, negated: _ }
+        | Expr::Compare {
+            op: _,
+            reg: _,
+            data: _,
+        }
+        | Expr::Range {
+            negated: _,
+            reg: _,
+            from: _,
+            to: _,
+        }
+        | Expr::Bitwise {
+            from: _,
+            to: _,
+            mask: _,
+            xor: _,
+        }
+        | Expr::Byteorder {
+            from: _,
+            to: _,
+            size: _,
+            length: _,
+        }
+        | Expr::Lookup {
+            set: _,
+            reg: _,
+            to: _,
+            negated: _,
+        }
         | Expr::Verdict { verdict: _ }
         | Expr::Reject { with: _ }
         | Expr::Match { ask: _, negated: _ }
@@ -480,8 +612,14 @@ mod netfilter {
         | Expr::Redirect { name: _ }
         | Expr::Unknown { name: _, to: _ }) = any::<Expr>();
         let (Op::Eq | Op::Neq | Op::Lt | Op::Lte | Op::Gt | Op::Gte) = any::<Op>();
-        let (Load::Network { offset: _, length: _ }
-        | Load::Transport { offset: _, length: _ }
+        let (Load::Network {
+            offset: _,
+            length: _,
+        }
+        | Load::Transport {
+            offset: _,
+            length: _,
+        }
         | Load::SourceMac
         | Load::LinkType
         | Load::EtherType
@@ -528,17 +666,33 @@ mod netfilter {
         | Xt::Clear
         | Xt::Owner { from: _, to: _ }
         | Xt::Socket
-        | Xt::Set { index: _, name: _, sources: _ }
-        | Xt::AddressRange { which: _, from: _, to: _ }) = any::<Xt>();
+        | Xt::Set {
+            index: _,
+            name: _,
+            sources: _,
+        }
+        | Xt::AddressRange {
+            which: _,
+            from: _,
+            to: _,
+        }) = any::<Xt>();
         let (Side::Source | Side::Destination | Side::Either) = any::<Side>();
         let (Protocol::Tcp | Protocol::Udp | Protocol::Esp) = any::<Protocol>();
         let (Direction::In | Direction::Out | Direction::Forward) = any::<Direction>();
         let (Flow::New | Flow::Answer | Flow::Further) = any::<Flow>();
-        let (Part::Addr | Part::Port | Part::AnyPort | Part::Link | Part::Set | Part::Other) = any::<Part>();
-        let (Reach::Addrs(_, _) | Reach::Port(_, _) | Reach::Link(_) | Reach::Set(_) | Reach::Other) =
-            any::<Reach>();
-        let (Family::Inet | Family::Ip | Family::Ip6 | Family::Netdev | Family::Arp | Family::Bridge) =
-            any::<Family>();
+        let (Part::Addr | Part::Port | Part::AnyPort | Part::Link | Part::Set | Part::Other) =
+            any::<Part>();
+        let (Reach::Addrs(_, _)
+        | Reach::Port(_, _)
+        | Reach::Link(_)
+        | Reach::Set(_)
+        | Reach::Other) = any::<Reach>();
+        let (Family::Inet
+        | Family::Ip
+        | Family::Ip6
+        | Family::Netdev
+        | Family::Arp
+        | Family::Bridge) = any::<Family>();
         let (Hook::Ingress
         | Hook::Prerouting
         | Hook::Input

@@ -9,12 +9,19 @@ use swarm_facts::GapReason;
 
 impl State {
     pub(super) fn read_api(&self, path: &str) -> std::result::Result<Value, GapReason> {
-        let absent = || GapReason::Refused { status: 404, what: format!("{path} not found") };
-        let list = |all: &BTreeMap<String, Value>| Value::from(all.values().cloned().collect::<Vec<_>>());
+        let absent = || GapReason::Refused {
+            status: 404,
+            what: format!("{path} not found"),
+        };
+        let list =
+            |all: &BTreeMap<String, Value>| Value::from(all.values().cloned().collect::<Vec<_>>());
         let path = path.split('?').next().unwrap_or_default();
         let segments: Vec<&str> = path.split('/').skip(1).collect();
         if self.no_leader && path != "/info" {
-            return Err(GapReason::Refused { status: 500, what: "the swarm does not have a leader".into() });
+            return Err(GapReason::Refused {
+                status: 500,
+                what: "the swarm does not have a leader".into(),
+            });
         }
         match segments.as_slice() {
             ["info"] => {
@@ -28,7 +35,11 @@ impl State {
                     (false, false) => "inactive",
                 };
                 let control = state == "active" && self.node_id() == NODE;
-                let cluster = if control { json!({"ID": "cluster1"}) } else { Value::Null };
+                let cluster = if control {
+                    json!({"ID": "cluster1"})
+                } else {
+                    Value::Null
+                };
                 Ok(json!({
                     "DockerRootDir": "/var/lib/docker",
                     "Swarm": {
@@ -40,21 +51,30 @@ impl State {
             }
             ["tasks"] | ["containers", _] => Ok(json!([])),
             ["containers", name, "json"] => {
-                let networks: Value = self.attached.iter().map(|network| (network, json!({}))).collect();
+                let networks: Value = self
+                    .attached
+                    .iter()
+                    .map(|network| (network, json!({})))
+                    .collect();
                 let state = json!({"Running": self.running_containers.contains(*name)});
                 Ok(json!({"Id": name, "State": state, "NetworkSettings": {"Networks": networks}}))
             }
-            ["configs", name] => {
-                self.configs.get(*name).map(|spec| json!({"ID": name, "Spec": spec})).ok_or_else(absent)
-            }
+            ["configs", name] => self
+                .configs
+                .get(*name)
+                .map(|spec| json!({"ID": name, "Spec": spec}))
+                .ok_or_else(absent),
             ["nodes"] => Ok(list(&self.nodes)),
             ["nodes", id] => self.nodes.get(*id).cloned().ok_or_else(absent),
             ["services"] => Ok(list(&self.services)),
             ["services", id] => self.services.get(*id).cloned().ok_or_else(absent),
             ["networks"] => Ok(list(&self.networks)),
-            ["networks", name] => {
-                self.networks.values().find(|value| value["Name"] == *name).cloned().ok_or_else(absent)
-            }
+            ["networks", name] => self
+                .networks
+                .values()
+                .find(|value| value["Name"] == *name)
+                .cloned()
+                .ok_or_else(absent),
             _ => Err(absent()),
         }
     }
@@ -65,22 +85,37 @@ impl State {
         path: &str,
         body: &Value,
     ) -> std::result::Result<Value, GapReason> {
-        let refused = |what: &str| GapReason::Refused { status: 400, what: what.to_owned() };
+        let refused = |what: &str| GapReason::Refused {
+            status: 400,
+            what: what.to_owned(),
+        };
         let path = path.split('?').next().unwrap_or_default();
         let segments: Vec<&str> = path.split('/').skip(1).collect();
         match (method.as_str(), segments.as_slice()) {
             ("POST", ["nodes", id, "update"]) => {
-                let node = self.nodes.get_mut(*id).ok_or_else(|| refused("no such node"))?;
+                let node = self
+                    .nodes
+                    .get_mut(*id)
+                    .ok_or_else(|| refused("no such node"))?;
                 node["Spec"] = body.clone();
             }
             ("DELETE", ["nodes", id]) => {
-                if self.nodes.get(*id).is_some_and(|node| node["Spec"]["Role"] == "manager") {
+                if self
+                    .nodes
+                    .get(*id)
+                    .is_some_and(|node| node["Spec"]["Role"] == "manager")
+                {
                     return Err(refused("it is a manager"));
                 }
-                self.nodes.remove(*id).ok_or_else(|| refused("no such node"))?;
+                self.nodes
+                    .remove(*id)
+                    .ok_or_else(|| refused("no such node"))?;
             }
             ("POST", ["services", id, "update"]) => {
-                let service = self.services.get_mut(*id).ok_or_else(|| refused("no such service"))?;
+                let service = self
+                    .services
+                    .get_mut(*id)
+                    .ok_or_else(|| refused("no such service"))?;
                 service["Spec"] = body.clone();
                 service["UpdateStatus"] = json!({"State": "completed"});
             }
@@ -91,15 +126,19 @@ impl State {
                     map.remove("CheckDuplicate");
                     map.retain(|_, value| !value.is_null() && *value != json!({}));
                 }
-                self.networks.insert(network["Id"].as_str().unwrap_or_default().into(), network);
+                self.networks
+                    .insert(network["Id"].as_str().unwrap_or_default().into(), network);
             }
-            ("POST", ["containers", name, "start"]) => drop(self.running_containers.insert((*name).into())),
+            ("POST", ["containers", name, "start"]) => {
+                drop(self.running_containers.insert((*name).into()))
+            }
             ("POST", ["containers", name, "stop"]) => drop(self.running_containers.remove(*name)),
             ("POST", ["networks", name, "connect"]) => drop(self.attached.insert((*name).into())),
             ("POST", ["networks", name, "disconnect"]) => drop(self.attached.remove(*name)),
-            ("POST", ["configs", "create"]) => {
-                drop(self.configs.insert(body["Name"].as_str().unwrap_or_default().into(), body.clone()))
-            }
+            ("POST", ["configs", "create"]) => drop(self.configs.insert(
+                body["Name"].as_str().unwrap_or_default().into(),
+                body.clone(),
+            )),
             ("DELETE", ["configs", name]) => drop(self.configs.remove(*name)),
             ("DELETE", ["networks", id]) => drop(self.networks.remove(*id)),
             ("POST", ["swarm", "leave"]) => self.remove(Path::new(STATE)),

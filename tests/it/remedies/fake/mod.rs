@@ -42,7 +42,8 @@ CgYIKoZIzj0EAwIDSAAwRQIhALUGxSsshy4rsIrbLh/vb+1h8D610OQJPw6kglwh\n\
 ";
 /// The node that the fake is.
 const NODE: &str = "node1id";
-const TOKEN: &str = "SWMTKN-1-3pu6hszjas19xyp7ghgosyx9k8atbfcr8p2is99znpy26u2lkl-1awxwuwd3z9j1z3puu7rcgdbx";
+const TOKEN: &str =
+    "SWMTKN-1-3pu6hszjas19xyp7ghgosyx9k8atbfcr8p2is99znpy26u2lkl-1awxwuwd3z9j1z3puu7rcgdbx";
 
 /// How a durable act goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,28 +107,52 @@ fn crashed() -> FixError {
 }
 
 fn program_failed(argv: &[String], status: i32) -> FixError {
-    let failure = CommandFailure::Exit { status: Some(status), output: String::new() };
-    FixError::Command { command: argv.join(" "), failure }
+    let failure = CommandFailure::Exit {
+        status: Some(status),
+        output: String::new(),
+    };
+    FixError::Command {
+        command: argv.join(" "),
+        failure,
+    }
 }
 
 impl FakeSystem {
     /// A host on which these steps have something to do. The configuration files are those that were examined.
     pub(crate) fn for_steps(steps: &[Step], files: Vec<(PathBuf, Vec<u8>)>) -> Self {
-        let mut state = State { engine_runs: true, ..State::default() };
+        let mut state = State {
+            engine_runs: true,
+            ..State::default()
+        };
         state.files.extend(files);
-        state.enabled_units.extend(["netfilter-persistent", "nftables"].map(String::from));
-        state.files.insert("/proc/net/tcp".into(), b"0: 00000000:1F0A 00000000:0000 0A".to_vec());
+        state
+            .enabled_units
+            .extend(["netfilter-persistent", "nftables"].map(String::from));
+        state.files.insert(
+            "/proc/net/tcp".into(),
+            b"0: 00000000:1F0A 00000000:0000 0A".to_vec(),
+        );
         state.files.insert(CERTIFICATE.into(), PEM.into());
-        state.files.insert(format!("{STATE}/state.json").into(), b"[]".to_vec());
-        state.files.insert(DOCKER_STATE.into(), br#"{"ListenAddr":"0.0.0.0:2377"}"#.to_vec());
-        state.files.insert(format!("{STATE}/raft/wal-v3/0.wal").into(), b"raft".to_vec());
+        state
+            .files
+            .insert(format!("{STATE}/state.json").into(), b"[]".to_vec());
+        state.files.insert(
+            DOCKER_STATE.into(),
+            br#"{"ListenAddr":"0.0.0.0:2377"}"#.to_vec(),
+        );
+        state.files.insert(
+            format!("{STATE}/raft/wal-v3/0.wal").into(),
+            b"raft".to_vec(),
+        );
         let node = |id: &str, role: &str, status: &str| {
             json!({
                 "ID": id, "Version": {"Index": 1},
                 "Spec": {"Role": role, "Availability": "drain"}, "Status": {"State": status},
             })
         };
-        state.nodes.insert(NODE.into(), node(NODE, "manager", "ready"));
+        state
+            .nodes
+            .insert(NODE.into(), node(NODE, "manager", "ready"));
         for step in steps {
             state.prepare(step, &node);
         }
@@ -158,7 +183,9 @@ impl FakeSystem {
         for value in state.nodes.values_mut().chain(state.services.values_mut()) {
             value["Version"]["Index"] = 0.into();
             // What the engine adds by itself.
-            value.as_object_mut().and_then(|value| value.remove("UpdateStatus"));
+            value
+                .as_object_mut()
+                .and_then(|value| value.remove("UpdateStatus"));
         }
         state.chains.retain(|_, rules| !rules.is_empty());
         // Handles and ids are assigned again.
@@ -201,14 +228,25 @@ impl FakeSystem {
     /// Another swarm is joined, outside of swarm-doctor.
     pub(crate) fn joins_another_swarm(&self) {
         let mut state = self.state.borrow_mut();
-        state.files.insert(DOCKER_STATE.into(), br#"{"ListenAddr":"other"}"#.to_vec());
-        state.files.insert(CERTIFICATE.into(), b"another certificate".to_vec());
+        state
+            .files
+            .insert(DOCKER_STATE.into(), br#"{"ListenAddr":"other"}"#.to_vec());
+        state
+            .files
+            .insert(CERTIFICATE.into(), b"another certificate".to_vec());
     }
 
     /// The specification of a service is changed or created, outside of swarm-doctor.
     pub(crate) fn edit_service(&self, name: &str, edit: impl FnOnce(&mut Value)) {
         let new = json!({"ID": name, "Version": {"Index": 1}, "Spec": {"Name": name}});
-        edit(&mut self.state.borrow_mut().services.entry(name.into()).or_insert(new)["Spec"]);
+        edit(
+            &mut self
+                .state
+                .borrow_mut()
+                .services
+                .entry(name.into())
+                .or_insert(new)["Spec"],
+        );
     }
 
     /// The engine keeps its ports for so long, or until it is restarted.
@@ -223,13 +261,18 @@ impl FakeSystem {
 
     /// The next connections fail as unreachable, and the neighbour table then has these entries.
     pub(crate) fn answer_with_neighbours(&self, entries: &[Option<NeighbourStatus>]) {
-        self.neighbours.replace(entries.iter().rev().copied().collect());
+        self.neighbours
+            .replace(entries.iter().rev().copied().collect());
     }
 
     /// Damages a file.
     pub(crate) fn flip_a_bit_of(&self, path: &Path) {
-        if let Some(byte) =
-            self.state.borrow_mut().files.get_mut(path).and_then(|content| content.get_mut(30))
+        if let Some(byte) = self
+            .state
+            .borrow_mut()
+            .files
+            .get_mut(path)
+            .and_then(|content| content.get_mut(30))
         {
             *byte ^= 1;
         }
@@ -247,7 +290,11 @@ impl FakeSystem {
             return Err(crashed());
         }
         self.acts.set(self.acts.get() + 1);
-        let failure = self.failure.get().filter(|(at, _)| *at == self.acts.get()).map(|(_, failure)| failure);
+        let failure = self
+            .failure
+            .get()
+            .filter(|(at, _)| *at == self.acts.get())
+            .map(|(_, failure)| failure);
         match failure {
             None => effect(&mut self.state.borrow_mut()),
             Some(Failure::Error(kind)) => Err(FixError::io("change", path)(kind.into())),
@@ -313,7 +360,8 @@ impl State {
     }
 
     fn join(&mut self, request: &Value, certificate: &[u8]) {
-        self.files.insert(DOCKER_STATE.into(), request.to_string().into_bytes());
+        self.files
+            .insert(DOCKER_STATE.into(), request.to_string().into_bytes());
         self.files.insert(CERTIFICATE.into(), certificate.to_vec());
     }
 }
@@ -326,7 +374,9 @@ impl System for FakeSystem {
     fn replace(&self, path: &Path, before: Option<&[u8]>, after: Option<&[u8]>) -> Result<()> {
         self.act("a file", |state| {
             if state.files.get(path).map(Vec::as_slice) != before {
-                return Err(FixError::Changed { what: path.display().to_string() });
+                return Err(FixError::Changed {
+                    what: path.display().to_string(),
+                });
             }
             match after {
                 Some(after) => drop(state.files.insert(path.into(), after.to_vec())),
@@ -343,18 +393,25 @@ impl System for FakeSystem {
     fn is_directory(&self, path: &Path) -> bool {
         let state = self.state.borrow();
         state.directories.contains(path)
-            || state.files.keys().any(|file| file != path && file.starts_with(path))
+            || state
+                .files
+                .keys()
+                .any(|file| file != path && file.starts_with(path))
     }
 
     fn remove_file(&self, path: &Path) -> Result<()> {
         self.act("a file", |state| {
             let removed = state.files.remove(path);
-            removed.map(drop).ok_or_else(|| FixError::io("remove", path)(ErrorKind::NotFound.into()))
+            removed
+                .map(drop)
+                .ok_or_else(|| FixError::io("remove", path)(ErrorKind::NotFound.into()))
         })
     }
 
     fn create_directory(&self, path: &Path) -> Result<bool> {
-        self.act("a directory", |state| Ok(state.directories.insert(path.into())))
+        self.act("a directory", |state| {
+            Ok(state.directories.insert(path.into()))
+        })
     }
 
     fn create(&self, path: &Path, content: &[u8]) -> Result<()> {
@@ -398,7 +455,11 @@ impl System for FakeSystem {
     }
 
     fn ensure_room_for_copy(&self, _from: &Path, _folder: &Path) -> Result<()> {
-        if self.disk_full.get() { Err(FixError::Refused("the disk is full".into())) } else { Ok(()) }
+        if self.disk_full.get() {
+            Err(FixError::Refused("the disk is full".into()))
+        } else {
+            Ok(())
+        }
     }
 
     fn install_tree(&self, copy: &Path, place: &Path) -> Result<()> {
@@ -434,9 +495,20 @@ impl System for FakeSystem {
         if argv.iter().any(|word| word == "restart") {
             self.ports_held.take();
         }
-        let asks =
-            ["is-", "--query-", "--list-all", "--get-", "-C", "-S", "--stateless", "show", "--validate"];
-        let only_asks = argv.iter().any(|word| asks.iter().any(|ask| word.starts_with(ask)));
+        let asks = [
+            "is-",
+            "--query-",
+            "--list-all",
+            "--get-",
+            "-C",
+            "-S",
+            "--stateless",
+            "show",
+            "--validate",
+        ];
+        let only_asks = argv
+            .iter()
+            .any(|word| asks.iter().any(|ask| word.starts_with(ask)));
         if only_asks {
             return self.see(|state| state.clone().run(argv))?;
         }
@@ -460,7 +532,11 @@ impl System for FakeSystem {
     }
 
     fn can_bind(&self, _port: u16) -> io::Result<()> {
-        if self.clock.get() < self.ports_held.get() { Err(ErrorKind::AddrInUse.into()) } else { Ok(()) }
+        if self.clock.get() < self.ports_held.get() {
+            Err(ErrorKind::AddrInUse.into())
+        } else {
+            Ok(())
+        }
     }
 
     fn engine_pid(&self) -> Option<u32> {
@@ -468,7 +544,10 @@ impl System for FakeSystem {
     }
 
     fn service_manager(&self) -> Option<ServiceManager> {
-        Some(ServiceManager::Systemd { unit: "docker.service".into(), has_socket: true })
+        Some(ServiceManager::Systemd {
+            unit: "docker.service".into(),
+            has_socket: true,
+        })
     }
 
     fn reset_start_limit(&self) {
@@ -482,9 +561,19 @@ impl System for FakeSystem {
     fn identity(&self) -> Pending<'_, Identity> {
         let state = self.state.borrow();
         let node_id = state.engine_runs.then(|| state.node_id());
-        let cluster_id =
-            node_id.as_ref().map(|id| if id == NODE { "cluster1".to_owned() } else { String::new() });
-        let identity = Identity { node_id, cluster_id, machine_id: "host".into(), boot_id: "boot".into() };
+        let cluster_id = node_id.as_ref().map(|id| {
+            if id == NODE {
+                "cluster1".to_owned()
+            } else {
+                String::new()
+            }
+        });
+        let identity = Identity {
+            node_id,
+            cluster_id,
+            machine_id: "host".into(),
+            boot_id: "boot".into(),
+        };
         Box::pin(std::future::ready(identity))
     }
 
@@ -492,16 +581,28 @@ impl System for FakeSystem {
         None
     }
 
-    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Pending<'a, Result<Value>> {
+    fn api<'a>(
+        &'a self,
+        method: Method,
+        path: &'a str,
+        body: &'a Value,
+    ) -> Pending<'a, Result<Value>> {
         let answer = || {
             if !self.see(|state| state.engine_runs)? {
-                return Err(FixError::NoEngine(GapReason::Unreachable { what: "connection refused".into() }));
+                return Err(FixError::NoEngine(GapReason::Unreachable {
+                    what: "connection refused".into(),
+                }));
             }
-            let failed = |why| FixError::Api { request: format!("{method} {path}"), why };
+            let failed = |why| FixError::Api {
+                request: format!("{method} {path}"),
+                why,
+            };
             if method == Method::GET {
                 return self.state.borrow().read_api(path).map_err(failed);
             }
-            self.act(path, |state| state.change_api(&method, path, body).map_err(failed))
+            self.act(path, |state| {
+                state.change_api(&method, path, body).map_err(failed)
+            })
         };
         Box::pin(std::future::ready(answer()))
     }
@@ -509,9 +610,9 @@ impl System for FakeSystem {
     fn ping(&self) -> Pending<'_, Result<()>> {
         let answer = match self.see(|state| state.engine_runs) {
             Ok(true) => Ok(()),
-            Ok(false) => {
-                Err(FixError::NoEngine(GapReason::Unreachable { what: "connection refused".into() }))
-            }
+            Ok(false) => Err(FixError::NoEngine(GapReason::Unreachable {
+                what: "connection refused".into(),
+            })),
             Err(error) => Err(error),
         };
         Box::pin(std::future::ready(answer))
@@ -531,8 +632,15 @@ impl System for FakeSystem {
             swarm_facts::join::Token::Valid { root_ca, .. } => root_ca,
             swarm_facts::join::Token::Malformed { .. } => String::new(),
         };
-        let root_ca = RootCa::Returned { certificate: None, digest };
-        let answer = TlsAnswer { protocol: None, certificate: None, root_ca };
+        let root_ca = RootCa::Returned {
+            certificate: None,
+            digest,
+        };
+        let answer = TlsAnswer {
+            protocol: None,
+            certificate: None,
+            root_ca,
+        };
         Box::pin(std::future::ready(TlsHandshake::Tls(Box::new(answer))))
     }
 

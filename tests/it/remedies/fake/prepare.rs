@@ -13,14 +13,18 @@ impl State {
             Step::EditJson { file, pointer, .. } => {
                 let names: Vec<&str> = pointer.split('/').skip(1).collect();
                 let parents = names.iter().rev().skip(1);
-                let text = parents.fold("{}".to_owned(), |inner, name| format!("{{\"{name}\": {inner}}}"));
+                let text = parents.fold("{}".to_owned(), |inner, name| {
+                    format!("{{\"{name}\": {inner}}}")
+                });
                 self.files.entry(file.into()).or_insert(text.into_bytes());
             }
             Step::SetSysctl { key, .. } => drop(self.sysctls.insert(key.clone(), "0".into())),
             Step::ChangeFirewall { changes, .. } => {
                 changes.iter().for_each(|change| self.prepare_rule(change))
             }
-            Step::ActivateNode { id, .. } => drop(self.nodes.insert(id.clone(), node(id, "worker", "ready"))),
+            Step::ActivateNode { id, .. } => {
+                drop(self.nodes.insert(id.clone(), node(id, "worker", "ready")))
+            }
             Step::RemoveNode { id, manager, .. } => {
                 let role = if *manager { "manager" } else { "worker" };
                 self.nodes.insert(id.clone(), node(id, role, "down"));
@@ -29,12 +33,17 @@ impl State {
                 }
             }
             Step::DemoteManager { id: Some(id), .. } => {
-                for (id, role) in [(id.as_str(), "manager"), ("spare1", "manager"), ("spare2", "manager")] {
+                for (id, role) in [
+                    (id.as_str(), "manager"),
+                    ("spare1", "manager"),
+                    ("spare2", "manager"),
+                ] {
                     let mut node = node(id, role, "ready");
                     node["ManagerStatus"] = json!({"Reachability": "reachable"});
                     self.nodes.insert(id.into(), node);
                 }
-                self.nodes.insert(NODE.into(), node(NODE, "manager", "ready"));
+                self.nodes
+                    .insert(NODE.into(), node(NODE, "manager", "ready"));
             }
             Step::StartEngine { .. } => self.engine_runs = false,
             Step::RecreateIngress { network, .. } => {
@@ -43,7 +52,8 @@ impl State {
                     "IPAM": {"Driver": "default", "Config": [{"Subnet": "10.0.0.0/24"}]},
                 });
                 self.networks.insert("net1".into(), ingress);
-                let published = json!({"PublishedPort": 80, "TargetPort": 8080, "PublishMode": "ingress"});
+                let published =
+                    json!({"PublishedPort": 80, "TargetPort": 8080, "PublishMode": "ingress"});
                 self.prepare_service("web", &[]);
                 if let Some(web) = self.services.get_mut("web") {
                     web["Spec"]["EndpointSpec"]["Ports"] = json!([published]);
@@ -55,63 +65,102 @@ impl State {
                 self.files.insert(CERTIFICATE.into(), expired);
             }
             Step::ForceNewCluster { .. } => self.no_leader = true,
-            Step::Join { advertise: Some(addr), .. } | Step::Init { advertise: addr, .. } => {
+            Step::Join {
+                advertise: Some(addr),
+                ..
+            }
+            | Step::Init {
+                advertise: addr, ..
+            } => {
                 self.addresses.extend(addr.parse::<IpAddr>());
             }
-            _ => step.repairs().into_iter().for_each(|repair| self.prepare_repair(repair)),
+            _ => step
+                .repairs()
+                .into_iter()
+                .for_each(|repair| self.prepare_repair(repair)),
         }
     }
 
     fn prepare_repair(&mut self, repair: Repair) {
-        let file = |edit: LineEdit| format!("{}use {};\n", "\n".repeat(edit.line as usize - 1), edit.old);
+        let file =
+            |edit: LineEdit| format!("{}use {};\n", "\n".repeat(edit.line as usize - 1), edit.old);
         match repair {
             Repair::Update { service, changes } => self.prepare_service(&service, &changes),
             Repair::RollBack { service } => {
                 self.prepare_service(&service, &[]);
                 self.services.get_mut(&service).unwrap()["PreviousSpec"] = json!({"Name": service});
             }
-            Repair::ReplaceConfig { service, config, edit, .. } => {
+            Repair::ReplaceConfig {
+                service,
+                config,
+                edit,
+                ..
+            } => {
                 self.prepare_service(&service, &[]);
-                self.services.get_mut(&service).unwrap()["Spec"]["TaskTemplate"]["ContainerSpec"]["Configs"] =
-                    json!([{"ConfigID": config, "ConfigName": config}]);
+                self.services.get_mut(&service).unwrap()["Spec"]["TaskTemplate"]["ContainerSpec"]
+                    ["Configs"] = json!([{"ConfigID": config, "ConfigName": config}]);
                 self.configs.insert(
                     config.clone(),
                     json!({"Name": config, "Data": BASE64_STANDARD.encode(file(edit))}),
                 );
             }
-            Repair::LabelNode { node, .. } => {
-                drop(self.nodes.insert(node.clone(), json!({"ID": node, "Spec": {"Labels": {}}})))
-            }
+            Repair::LabelNode { node, .. } => drop(
+                self.nodes
+                    .insert(node.clone(), json!({"ID": node, "Spec": {"Labels": {}}})),
+            ),
             Repair::AcceptPort { chain, rule, .. } => self.prepare_rule(&chain.insert(rule)),
-            Repair::EditFile { path, edit } => drop(self.files.insert(path.into(), file(edit).into())),
+            Repair::EditFile { path, edit } => {
+                drop(self.files.insert(path.into(), file(edit).into()))
+            }
             _ => {}
         }
     }
 
     fn prepare_rule(&mut self, change: &FirewallChange) {
         match change {
-            FirewallChange::IptablesDelete { program, table, chain, rule, number } => {
-                let rules = self.chains.entry(format!("{program} {table} {chain}")).or_default();
+            FirewallChange::IptablesDelete {
+                program,
+                table,
+                chain,
+                rule,
+                number,
+            } => {
+                let rules = self
+                    .chains
+                    .entry(format!("{program} {table} {chain}"))
+                    .or_default();
                 while rules.len() + 1 < *number {
                     rules.push(("-j OTHER".into(), 0));
                 }
                 rules.push((rule.join(" "), 0));
             }
             FirewallChange::NftDelete { chain, handle } => {
-                let rules = self.chains.entry(format!("nft {}", chain.join(" "))).or_default();
+                let rules = self
+                    .chains
+                    .entry(format!("nft {}", chain.join(" ")))
+                    .or_default();
                 rules.push((format!("tcp dport {handle} drop"), *handle));
                 rules.push(("counter".into(), handle + 1000));
             }
             FirewallChange::NftInsert { chain, .. } => {
-                self.chains.entry(format!("nft {}", chain.join(" "))).or_default();
+                self.chains
+                    .entry(format!("nft {}", chain.join(" ")))
+                    .or_default();
             }
             FirewallChange::FirewalldRichRule { permanent, .. } => {
-                let rule = change.argv().join(" ").replace("--remove-rich-rule=", "--add-rich-rule=");
+                let rule = change
+                    .argv()
+                    .join(" ")
+                    .replace("--remove-rich-rule=", "--add-rich-rule=");
                 self.firewalld.insert(rule);
                 let _ = permanent;
             }
             FirewallChange::UfwDelete { .. } => {
-                let rule: Vec<_> = change.argv().into_iter().filter(|word| word != "delete").collect();
+                let rule: Vec<_> = change
+                    .argv()
+                    .into_iter()
+                    .filter(|word| word != "delete")
+                    .collect();
                 self.ufw.insert(rule.join(" "));
             }
             _ => {}
@@ -127,20 +176,28 @@ impl State {
         for change in changes {
             match change {
                 ServiceChange::HostEntryGone { name, addr } => {
-                    spec["TaskTemplate"]["ContainerSpec"]["Hosts"] = json!([format!("{addr} {name}")]);
+                    spec["TaskTemplate"]["ContainerSpec"]["Hosts"] =
+                        json!([format!("{addr} {name}")]);
                 }
-                ServiceChange::Port { published, from, .. } => {
-                    spec["EndpointSpec"]["Ports"] =
-                        json!([{"PublishedPort": published, "TargetPort": from, "PublishMode": "ingress"}]);
+                ServiceChange::Port {
+                    published, from, ..
+                } => {
+                    spec["EndpointSpec"]["Ports"] = json!([{"PublishedPort": published, "TargetPort": from, "PublishMode": "ingress"}]);
                 }
                 ServiceChange::ConstraintGone(old) => {
                     let constraints = &mut spec["TaskTemplate"]["Placement"]["Constraints"];
-                    *constraints =
-                        constraints.as_array().into_iter().flatten().cloned().chain([json!(old)]).collect();
+                    *constraints = constraints
+                        .as_array()
+                        .into_iter()
+                        .flatten()
+                        .cloned()
+                        .chain([json!(old)])
+                        .collect();
                 }
                 ServiceChange::LabelGone(label) => spec["Labels"][label] = "".into(),
                 ServiceChange::Network(name) => {
-                    self.networks.insert(name.clone(), json!({"Id": name, "Name": name}));
+                    self.networks
+                        .insert(name.clone(), json!({"Id": name, "Name": name}));
                 }
                 _ => {}
             }

@@ -11,7 +11,9 @@ impl State {
         let no = || Err(program_failed(argv, 1));
         match words.as_slice() {
             // Without its socket unit, the next client starts the engine again.
-            ["systemctl", "stop", units @ ..] => self.engine_runs = !units.contains(&"docker.socket"),
+            ["systemctl", "stop", units @ ..] => {
+                self.engine_runs = !units.contains(&"docker.socket")
+            }
             ["systemctl", _, _] => self.engine_runs = true,
             ["systemctl", "enable", "--", unit] => drop(self.enabled_units.insert((*unit).into())),
             ["systemctl", "disable", "--", unit] => drop(self.enabled_units.remove(*unit)),
@@ -20,7 +22,10 @@ impl State {
             // This host has no such program; the live tests have the real one.
             ["dockerd", ..] => {
                 let failure = CommandFailure::Start(ErrorKind::NotFound.into());
-                return Err(FixError::Command { command: argv.join(" "), failure });
+                return Err(FixError::Command {
+                    command: argv.join(" "),
+                    failure,
+                });
             }
             ["mkdir", .., path] => drop(self.directories.insert(path.into())),
             ["rmdir", "--", path] => drop(self.directories.remove(std::path::Path::new(path))),
@@ -40,11 +45,15 @@ impl State {
             ["nft", rest @ ..] => return self.nft(argv, rest),
             ["firewall-cmd", ..] => return self.firewall_cmd(argv),
             ["ufw", "show", "added"] => {
-                return Ok(self.ufw.iter().fold(String::new(), |all, rule| all + rule + "\n"));
+                return Ok(self
+                    .ufw
+                    .iter()
+                    .fold(String::new(), |all, rule| all + rule + "\n"));
             }
             ["ufw", ..] => {
-                let rule =
-                    argv.iter().filter(|word| !["delete", "insert", "1", "prepend"].contains(&word.as_str()));
+                let rule = argv
+                    .iter()
+                    .filter(|word| !["delete", "insert", "1", "prepend"].contains(&word.as_str()));
                 let rule = rule.cloned().collect::<Vec<_>>().join(" ");
                 if words.contains(&"delete") {
                     self.ufw.remove(&rule)
@@ -59,12 +68,20 @@ impl State {
     }
 
     fn iptables(&mut self, argv: &[String]) -> Result<String> {
-        let table = argv.iter().position(|word| word == "-t").and_then(|at| argv.get(at + 1));
+        let table = argv
+            .iter()
+            .position(|word| word == "-t")
+            .and_then(|at| argv.get(at + 1));
         let table = table.map_or("filter", String::as_str);
-        let at = argv.iter().position(|word| ["-C", "-I", "-D", "-S"].contains(&word.as_str()));
+        let at = argv
+            .iter()
+            .position(|word| ["-C", "-I", "-D", "-S"].contains(&word.as_str()));
         let at = at.ok_or_else(|| program_failed(argv, 2))?;
         let (verb, chain, rest) = (argv[at].as_str(), &argv[at + 1], &argv[at + 2..]);
-        let rules = self.chains.entry(format!("{} {table} {chain}", argv[0])).or_default();
+        let rules = self
+            .chains
+            .entry(format!("{} {table} {chain}", argv[0]))
+            .or_default();
         let (number, rule) = match rest.first().and_then(|word| word.parse::<usize>().ok()) {
             Some(number) => (number, &rest[1..]),
             None => (1, rest),
@@ -73,7 +90,9 @@ impl State {
         let found = rules.iter().position(|(other, _)| *other == rule);
         match (verb, found) {
             ("-S", _) => {
-                let listed = rules.get(number - 1).map(|(rule, _)| format!("-A {chain} {rule}"));
+                let listed = rules
+                    .get(number - 1)
+                    .map(|(rule, _)| format!("-A {chain} {rule}"));
                 return listed.ok_or_else(|| program_failed(argv, 1));
             }
             ("-C", Some(_)) => {}
@@ -85,14 +104,23 @@ impl State {
     }
 
     fn nft(&mut self, argv: &[String], words: &[&str]) -> Result<String> {
-        let chain = |family: &str, table: &str, chain: &str| format!("nft {family} {table} {chain}");
+        let chain =
+            |family: &str, table: &str, chain: &str| format!("nft {family} {table} {chain}");
         match words {
-            ["--handle", "--stateless", "list", "chain", family, table, name] => {
+            [
+                "--handle",
+                "--stateless",
+                "list",
+                "chain",
+                family,
+                table,
+                name,
+            ] => {
                 let rules = self.chains.get(&chain(family, table, name));
                 let rules = rules.ok_or_else(|| program_failed(argv, 1))?;
-                Ok(rules
-                    .iter()
-                    .fold(String::new(), |all, (rule, handle)| all + &format!("{rule} # handle {handle}\n")))
+                Ok(rules.iter().fold(String::new(), |all, (rule, handle)| {
+                    all + &format!("{rule} # handle {handle}\n")
+                }))
             }
             ["delete", "rule", family, table, name, "handle", handle] => {
                 let rules = self.chains.entry(chain(family, table, name)).or_default();
@@ -105,7 +133,9 @@ impl State {
                     ["handle", handle, rule @ ..] => (Some(*handle), rule),
                     rule => (None, rule),
                 };
-                let at = rules.iter().position(|(_, handle)| Some(handle.to_string().as_str()) == next);
+                let at = rules
+                    .iter()
+                    .position(|(_, handle)| Some(handle.to_string().as_str()) == next);
                 let at = at.unwrap_or(if words[0] == "add" { rules.len() } else { 0 });
                 let handle = 5000 + rules.len() as u64;
                 rules.insert(at, (rule.join(" "), handle));
@@ -124,13 +154,22 @@ impl State {
             return Err(program_failed(argv, 2));
         }
         if line.contains("--list-all") {
-            return Ok(self.firewalld.iter().filter(|rule| rule.contains("--permanent")).cloned().collect());
+            return Ok(self
+                .firewalld
+                .iter()
+                .filter(|rule| rule.contains("--permanent"))
+                .cloned()
+                .collect());
         }
-        let as_added = ["query", "remove", "change"].iter().fold(line.clone(), |line, verb| {
-            ["port", "rich-rule", "interface"].iter().fold(line, |line, what| {
-                line.replace(&format!("--{verb}-{what}="), &format!("--add-{what}="))
-            })
-        });
+        let as_added = ["query", "remove", "change"]
+            .iter()
+            .fold(line.clone(), |line, verb| {
+                ["port", "rich-rule", "interface"]
+                    .iter()
+                    .fold(line, |line, what| {
+                        line.replace(&format!("--{verb}-{what}="), &format!("--add-{what}="))
+                    })
+            });
         if line.contains("--query-") {
             return if self.firewalld.contains(&as_added) {
                 Ok("yes\n".into())

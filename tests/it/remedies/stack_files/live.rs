@@ -10,7 +10,17 @@ use swarm_fix::Interrupts;
 use swarm_fix::system::System as _;
 
 const TRIALS: u64 = 150;
-const TEXTS: [&str; 9] = ["0.0.0.0", "8000", "no", "", "a: b # c", "$HOME", "it's \"é\"", "[x], {y}", "1e3"];
+const TEXTS: [&str; 9] = [
+    "0.0.0.0",
+    "8000",
+    "no",
+    "",
+    "a: b # c",
+    "$HOME",
+    "it's \"é\"",
+    "[x], {y}",
+    "1e3",
+];
 
 fn service() -> Value {
     json!({
@@ -33,11 +43,17 @@ fn change(random: &mut Rng) -> (&'static str, Value) {
             ("environment/NEW", json!(text)),
             ("environment/GREETING", Value::Null),
             ("environment/HOST", Value::Null),
-            ("ports", json!([{"target": 8000, "published": 8081, "protocol": "tcp", "mode": "ingress"}])),
+            (
+                "ports",
+                json!([{"target": 8000, "published": 8081, "protocol": "tcp", "mode": "ingress"}]),
+            ),
             ("networks", json!(["default", "back"])),
             ("deploy/replicas", json!(2)),
             ("deploy/labels/traefik.enable", json!("true")),
-            ("deploy/placement/constraints", json!(["node.role == worker"])),
+            (
+                "deploy/placement/constraints",
+                json!(["node.role == worker"]),
+            ),
             ("deploy/placement/constraints", json!([])),
             ("deploy/resources/limits/memory", json!("256M")),
             ("healthcheck/start_period", json!("300s")),
@@ -59,7 +75,9 @@ fn written(value: &Value, indent: usize, random: &mut Rng) -> String {
                 .flat_map(|item| [format!("\n{:indent$}-", ""), written(item, indent, random)])
                 .collect()
         }
-        Value::String(text) if random.bool() && !text.contains(['#', ':']) => format!(" {text}{comment}"),
+        Value::String(text) if random.bool() && !text.contains(['#', ':']) => {
+            format!(" {text}{comment}")
+        }
         Value::String(text) if random.bool() => format!(" '{text}'{comment}"),
         _ => format!(" {}{comment}", value.to_string().replace("\":", "\": ")),
     }
@@ -68,7 +86,12 @@ fn written(value: &Value, indent: usize, random: &mut Rng) -> String {
 fn block(entries: &serde_json::Map<String, Value>, indent: usize, random: &mut Rng) -> String {
     entries
         .iter()
-        .flat_map(|(key, value)| [format!("\n{:indent$}{key}:", ""), written(value, indent, random)])
+        .flat_map(|(key, value)| {
+            [
+                format!("\n{:indent$}{key}:", ""),
+                written(value, indent, random),
+            ]
+        })
         .collect()
 }
 
@@ -81,12 +104,17 @@ fn file(random: &mut Rng) -> (String, &'static str) {
     if random.bool() {
         service["ports"] = json!(["8081:80"]);
     }
-    let shared = random.choice(["image", "environment", "deploy", "command"]).unwrap();
+    let shared = random
+        .choice(["image", "environment", "deploy", "command"])
+        .unwrap();
     let rest = service.as_object_mut().unwrap();
     let value = rest.remove(shared).unwrap();
     let (top, first, second) = match random.u8(..3) {
         0 => (
-            format!("x-base: &base{}", written(&json!({shared: value}), 0, random)),
+            format!(
+                "x-base: &base{}",
+                written(&json!({shared: value}), 0, random)
+            ),
             "<<: *base".into(),
             "<<: [*base]".into(),
         ),
@@ -105,23 +133,34 @@ fn file(random: &mut Rng) -> (String, &'static str) {
     let text = format!(
         "# café\nversion: '3.8'\n{top}\nnetworks:\n  back:\nservices:\n  web:\n    {web}\n  twin:\n    {twin}\n"
     );
-    (if random.bool() { text.replace('\n', "\r\n") } else { text }, shared)
+    (
+        if random.bool() {
+            text.replace('\n', "\r\n")
+        } else {
+            text
+        },
+        shared,
+    )
 }
 
 /// The stack with the new value, as JSON.
 fn expected(key: &str, new: &Value) -> String {
     let mut web = service();
     *key.split('/').fold(&mut web, |inner, key| &mut inner[key]) = new.clone();
-    web["environment"].as_object_mut().unwrap().retain(|_, value| !value.is_null());
-    let stack =
-        json!({"version": "3.8", "networks": {"back": null}, "services": {"web": web, "twin": service()}});
+    web["environment"]
+        .as_object_mut()
+        .unwrap()
+        .retain(|_, value| !value.is_null());
+    let stack = json!({"version": "3.8", "networks": {"back": null}, "services": {"web": web, "twin": service()}});
     format!("{stack:#}").replace('$', "$$")
 }
 
 /// What docker makes of a file, without its extension fields.
 fn stack_config(node: &swarm_lab::Node, text: &str) -> String {
     node.write_file("/srv/stack.yml", text).unwrap();
-    let config = node.docker(&["stack", "config", "-c", "/srv/stack.yml"]).unwrap();
+    let config = node
+        .docker(&["stack", "config", "-c", "/srv/stack.yml"])
+        .unwrap();
     config.split("x-base:").next().unwrap().trim().to_owned()
 }
 
@@ -129,14 +168,25 @@ fn stack_config(node: &swarm_lab::Node, text: &str) -> String {
 #[ignore = "live: cargo xtask live NAME"]
 fn only_the_intended_value_changes_and_undo_restores_every_byte() {
     crate::live::needs_a_lab!();
-    let lab = swarm_lab::Lab::builder().engines(&["26.1.5"]).managers(1).up().unwrap();
+    let lab = swarm_lab::Lab::builder()
+        .engines(&["26.1.5"])
+        .managers(1)
+        .up()
+        .unwrap();
     let (docker, path, mut edits) = (lab.node("node1"), Path::new("/srv/stack.yml"), 0);
     for seed in 0..TRIALS {
         let mut random = Rng::with_seed(seed);
         let ((before, shared), (key, new)) = (file(&mut random), change(&mut random));
         let diff = match key {
             "networks" => diff(key, json!(["s_default"]), json!(["s_default", "s_back"])),
-            _ => diff(key, service().pointer(&format!("/{key}")).cloned().unwrap_or_default(), new.clone()),
+            _ => diff(
+                key,
+                service()
+                    .pointer(&format!("/{key}"))
+                    .cloned()
+                    .unwrap_or_default(),
+                new.clone(),
+            ),
         };
         let case = format!("seed {seed}, {key} becomes {new}:\n{before}");
         let system = FakeSystem::for_steps(&[], vec![(path.into(), before.clone().into())]);
@@ -144,18 +194,36 @@ fn only_the_intended_value_changes_and_undo_restores_every_byte() {
             String::from_utf8(system.read(path).unwrap().unwrap()).unwrap()
         });
         if let Err(why) = block_on(trial.write_stack_file(path, &diff)) {
-            assert!(key.starts_with(shared) && why.to_string().contains("anchor"), "{why}: {case}");
+            assert!(
+                key.starts_with(shared) && why.to_string().contains("anchor"),
+                "{why}: {case}"
+            );
         } else {
             let after = content();
-            assert_eq!(stack_config(docker, &after), stack_config(docker, &expected(key, &new)), "{case}");
             assert_eq!(
-                after.matches("\r\n").count(),
-                if before.contains('\r') { after.lines().count() } else { 0 },
+                stack_config(docker, &after),
+                stack_config(docker, &expected(key, &new)),
                 "{case}"
             );
-            assert_eq!(after.matches("# a line").count(), before.matches("# a line").count(), "{case}");
+            assert_eq!(
+                after.matches("\r\n").count(),
+                if before.contains('\r') {
+                    after.lines().count()
+                } else {
+                    0
+                },
+                "{case}"
+            );
+            assert_eq!(
+                after.matches("# a line").count(),
+                before.matches("# a line").count(),
+                "{case}"
+            );
             // Only an entry that is removed takes its comment along.
-            assert!(after.matches("# why").count() + 1 >= before.matches("# why").count(), "{case}");
+            assert!(
+                after.matches("# why").count() + 1 >= before.matches("# why").count(),
+                "{case}"
+            );
             block_on(trial.undo()).unwrap();
             edits += 1;
         }

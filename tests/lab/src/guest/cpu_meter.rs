@@ -19,7 +19,10 @@ const SAMPLE_LENGTH: Duration = Duration::from_millis(30);
 const MIN_JUMP: Duration = Duration::from_micros(500);
 
 /// The sums over all samples of this process.
-static TOTAL: Mutex<Samples> = Mutex::new(Samples { length: Duration::ZERO, lost: Duration::ZERO });
+static TOTAL: Mutex<Samples> = Mutex::new(Samples {
+    length: Duration::ZERO,
+    lost: Duration::ZERO,
+});
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Samples {
@@ -55,7 +58,11 @@ impl CpuMeter {
     /// Fails if the guest was starved since the start.
     pub fn check(&self) -> Result<(), Starved> {
         let now = *total();
-        Samples { length: now.length - self.start.length, lost: now.lost - self.start.lost }.check()
+        Samples {
+            length: now.length - self.start.length,
+            lost: now.lost - self.start.lost,
+        }
+        .check()
     }
 }
 
@@ -65,13 +72,21 @@ impl Samples {
             return Ok(());
         }
         let share = 1.0 - self.lost.div_duration_f64(self.length);
-        if share < MIN_SHARE { Err(Starved { share }) } else { Ok(()) }
+        if share < MIN_SHARE {
+            Err(Starved { share })
+        } else {
+            Ok(())
+        }
     }
 }
 
 impl fmt::Display for Starved {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "the guest was starved: it got {:.0} % of a core from its host", self.share * 100.0)
+        write!(
+            out,
+            "the guest was starved: it got {:.0} % of a core from its host",
+            self.share * 100.0
+        )
     }
 }
 
@@ -81,7 +96,10 @@ fn total() -> MutexGuard<'static, Samples> {
     TOTAL.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-#[expect(clippy::print_stderr, reason = "there is no caller to give the error to")]
+#[expect(
+    clippy::print_stderr,
+    reason = "there is no caller to give the error to"
+)]
 fn take_samples() {
     let thread = nix::unistd::gettid().to_string();
     if let Err(error) = run(Command::new("chrt").args(["--fifo", "--pid", "1", &thread])) {
@@ -110,7 +128,11 @@ mod tests {
     use super::*;
 
     fn losing(lost: u64, of: u64) -> Result<(), Starved> {
-        Samples { length: Duration::from_millis(of), lost: Duration::from_millis(lost) }.check()
+        Samples {
+            length: Duration::from_millis(of),
+            lost: Duration::from_millis(lost),
+        }
+        .check()
     }
 
     #[test]
@@ -118,6 +140,9 @@ mod tests {
         assert_eq!(losing(0, 0), Ok(()));
         assert_eq!(losing(50, 100), Ok(()));
         let starved = losing(75, 100).unwrap_err();
-        assert_eq!(starved.to_string(), "the guest was starved: it got 25 % of a core from its host");
+        assert_eq!(
+            starved.to_string(),
+            "the guest was starved: it got 25 % of a core from its host"
+        );
     }
 }

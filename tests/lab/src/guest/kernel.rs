@@ -24,7 +24,9 @@ pub(super) fn fetch() -> Result<PathBuf> {
         // It gets the C library of its own suite, because that of the host may be too old.
         let libraries = cache::place(&name).join(LIBRARIES);
         let mut patch = Command::new("patchelf");
-        patch.arg("--set-interpreter").arg(libraries.join("ld-linux-x86-64.so.2"));
+        patch
+            .arg("--set-interpreter")
+            .arg(libraries.join("ld-linux-x86-64.so.2"));
         run(patch.arg("--set-rpath").arg(&libraries).arg(program)).map(drop)
     });
     folder.with_context(|| format!("failed to fetch {PACKAGE} of Debian {SUITE}"))

@@ -41,7 +41,12 @@ const ADDRESS: &str = "198.51.100.2";
 const SLOWNESS: &str = "3";
 
 /// The variables of the host that hold in the guest too.
-const VARIABLES: [&str; 4] = ["CARGO_TARGET_DIR", "SWARM_LAB_CACHE", "SWARM_LAB_ENGINE", "TERM"];
+const VARIABLES: [&str; 4] = [
+    "CARGO_TARGET_DIR",
+    "SWARM_LAB_CACHE",
+    "SWARM_LAB_ENGINE",
+    "TERM",
+];
 
 const BOOT_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -72,10 +77,19 @@ pub struct Guest {
 
 impl Guest {
     /// Fetches what labs of these engines need, and boots a guest in which their nodes have the images from the start.
-    pub fn boot(name: Option<&str>, engines: &[String], systemd: bool, images: &Images) -> Result<Self> {
+    pub fn boot(
+        name: Option<&str>,
+        engines: &[String],
+        systemd: bool,
+        images: &Images,
+    ) -> Result<Self> {
         let missing = [crate::missing(), missing_for_guest()].concat();
         let packages = GUEST_APT_PACKAGES.join(" ");
-        ensure!(missing.is_empty(), "no guest can run here: {}; it needs {packages}", missing.join(", "));
+        ensure!(
+            missing.is_empty(),
+            "no guest can run here: {}; it needs {packages}",
+            missing.join(", ")
+        );
         fetch_for_labs(engines, systemd)?;
         let (kernel, disk) = (kernel::fetch()?, stock::disk(engines, images)?);
         let sshd = ssh::programs(&Engine::host()?)?;
@@ -87,7 +101,12 @@ impl Guest {
         fs::write(keys.join("known_hosts"), format!("{ADDRESS} {host_key}"))?;
         write_init(
             &dir,
-            &[("kernel", &kernel), ("sshd", &sshd), ("keys", &keys), ("cache", &cache::directory())],
+            &[
+                ("kernel", &kernel),
+                ("sshd", &sshd),
+                ("keys", &keys),
+                ("cache", &cache::directory()),
+            ],
         )?;
 
         let arguments = [&dir, &kernel, &disk].map(|path| path.to_string_lossy());
@@ -98,7 +117,11 @@ impl Guest {
             &dir.join("console.log"),
             |process| registry::set_guest(&dir, process),
         )?;
-        let guest = Self { dir, kernel, is_kept: false };
+        let guest = Self {
+            dir,
+            kernel,
+            is_kept: false,
+        };
         guest.wait_for_boot()?;
         Ok(guest)
     }
@@ -108,7 +131,11 @@ impl Guest {
     pub fn open(name: &str) -> Option<Self> {
         let dir = registry::directory(name).ok()?;
         let kernel = registry::record(&dir).ok()?.guest?;
-        Some(Self { dir, kernel, is_kept: true })
+        Some(Self {
+            dir,
+            kernel,
+            is_kept: true,
+        })
     }
 
     /// Leaves the guest up when it is dropped and when this process ends.
@@ -119,9 +146,14 @@ impl Guest {
 
     /// Runs a program of the host in the guest, with the folder, input and output of this process. Returns its exit code.
     pub fn run(&self, words: &[String]) -> Result<u8> {
-        ensure!(self.kernel.running(), "the guest has ended:\n{}", self.console_tail());
+        ensure!(
+            self.kernel.running(),
+            "the guest has ended:\n{}",
+            self.console_tail()
+        );
         let folder = quoted(&env::current_dir()?.to_string_lossy());
-        let mut script = format!("cd {folder} && SWARM_LAB_DIR={DISK}/labs SWARM_LAB_SLOWNESS={SLOWNESS}");
+        let mut script =
+            format!("cd {folder} && SWARM_LAB_DIR={DISK}/labs SWARM_LAB_SLOWNESS={SLOWNESS}");
         for name in VARIABLES {
             if let Ok(value) = env::var(name) {
                 script += &format!(" {name}={}", quoted(&value));
@@ -131,17 +163,37 @@ impl Guest {
         for word in words {
             script += &format!(" {}", quoted(word));
         }
-        let status = self.ssh().arg(script).status().context("failed to start ssh")?;
-        ensure!(self.kernel.running(), "the guest has ended:\n{}", self.console_tail());
-        Ok(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+        let status = self
+            .ssh()
+            .arg(script)
+            .status()
+            .context("failed to start ssh")?;
+        ensure!(
+            self.kernel.running(),
+            "the guest has ended:\n{}",
+            self.console_tail()
+        );
+        Ok(status
+            .code()
+            .and_then(|code| u8::try_from(code).ok())
+            .unwrap_or(1))
     }
 
     fn ssh(&self) -> Command {
         let keys = self.dir.join("ssh");
         let mut ssh = namespaces::enter(self.kernel, &["--net"]);
-        ssh.args(["ssh", "-F", "none", "-e", "none", "-i"]).arg(keys.join("user"));
-        ssh.arg(format!("-oUserKnownHostsFile={}", keys.join("known_hosts").display()));
-        ssh.args(["-oBatchMode=yes", "-oIdentitiesOnly=yes", "-oLogLevel=error", "-oServerAliveInterval=60"]);
+        ssh.args(["ssh", "-F", "none", "-e", "none", "-i"])
+            .arg(keys.join("user"));
+        ssh.arg(format!(
+            "-oUserKnownHostsFile={}",
+            keys.join("known_hosts").display()
+        ));
+        ssh.args([
+            "-oBatchMode=yes",
+            "-oIdentitiesOnly=yes",
+            "-oLogLevel=error",
+            "-oServerAliveInterval=60",
+        ]);
         if io::stdin().is_terminal() && io::stdout().is_terminal() {
             ssh.arg("-t");
         }
@@ -153,7 +205,11 @@ impl Guest {
         let deadline = Instant::now() + BOOT_TIMEOUT;
         while !self.console_tail().contains("the guest is up") {
             let is_booting = self.kernel.running() && Instant::now() < deadline;
-            ensure!(is_booting, "the guest does not boot:\n{}", self.console_tail());
+            ensure!(
+                is_booting,
+                "the guest does not boot:\n{}",
+                self.console_tail()
+            );
             sleep(Duration::from_millis(100));
         }
         Ok(())
@@ -197,7 +253,10 @@ fn write_init(dir: &Path, paths: &[(&str, &PathBuf)]) -> Result<()> {
     }
     let init = dir.join("init");
     fs::write(&init, script + include_str!("init.sh"))?;
-    Ok(fs::set_permissions(init, fs::Permissions::from_mode(0o755))?)
+    Ok(fs::set_permissions(
+        init,
+        fs::Permissions::from_mode(0o755),
+    )?)
 }
 
 fn quoted(word: &str) -> String {

@@ -35,7 +35,10 @@ pub struct Images {
 
 impl Default for Images {
     fn default() -> Self {
-        Self { recipe: String::new(), load: |_| Ok(()) }
+        Self {
+            recipe: String::new(),
+            load: |_| Ok(()),
+        }
     }
 }
 
@@ -54,7 +57,12 @@ pub(super) fn disk(wanted: &[String], images: &Images) -> Result<PathBuf> {
             take_images(&lab, &files)?;
         }
         let options = ["-q", "-t", "ext4", "-O", "^has_journal", "-m", "0", "-d"];
-        run(Command::new("mke2fs").args(options).arg(&files).arg(disk).arg("16G")).map(drop)
+        run(Command::new("mke2fs")
+            .args(options)
+            .arg(&files)
+            .arg(disk)
+            .arg("16G"))
+        .map(drop)
     });
     disk.context("failed to load the images of the guest")
 }
@@ -65,7 +73,10 @@ fn take_images(lab: &Lab, files: &Path) -> Result<()> {
     node.stop_engine()?;
     // Each node needs an identity and networks of its own.
     node.shell("cd /var/lib/docker; rm -rf engine-id network swarm", &[])?;
-    let data_root = (node.dir.join("root/var/lib/docker"), files.join(ENGINES).join(name_of(node.engine())));
+    let data_root = (
+        node.dir.join("root/var/lib/docker"),
+        files.join(ENGINES).join(name_of(node.engine())),
+    );
     let storage = (lab.dir().join("registry/images"), files.join(REGISTRY));
     for (from, to) in [data_root, storage] {
         if from.exists() && !to.exists() {
@@ -104,7 +115,10 @@ pub(crate) fn copy_images(engine: &Engine, root: &Path) -> Result<()> {
 pub(crate) fn copy_registry(folder: &Path) -> Result<()> {
     let storage = Path::new(DISK).join(REGISTRY);
     if storage.is_dir() {
-        run(Command::new("cp").args(["--archive", "--link"]).arg(storage).arg(folder.join("images")))?;
+        run(Command::new("cp")
+            .args(["--archive", "--link"])
+            .arg(storage)
+            .arg(folder.join("images")))?;
     }
     Ok(())
 }

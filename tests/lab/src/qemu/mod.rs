@@ -42,25 +42,46 @@ impl Qemu {
         let absent = |program: &&str| run(Command::new("which").arg(program)).is_err();
         let absent: Vec<&str> = PROGRAMS.into_iter().filter(absent).collect();
         let packages = APT_PACKAGES.join(" ");
-        ensure!(absent.is_empty(), "there is no {}: apt-get install {packages}", absent.join(", "));
-        ensure!(rustix::process::geteuid().is_root(), "not root, who alone can make the guest's files");
-        ensure!(std::env::consts::ARCH == "x86_64", "the guest is for x86_64 only");
-        let release = fs::read_to_string("/etc/os-release").context("failed to read /etc/os-release")?;
-        let suite = release.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="));
-        let suite = suite.context("the guest is made of this machine's Debian release, and it has none")?;
+        ensure!(
+            absent.is_empty(),
+            "there is no {}: apt-get install {packages}",
+            absent.join(", ")
+        );
+        ensure!(
+            rustix::process::geteuid().is_root(),
+            "not root, who alone can make the guest's files"
+        );
+        ensure!(
+            std::env::consts::ARCH == "x86_64",
+            "the guest is for x86_64 only"
+        );
+        let release =
+            fs::read_to_string("/etc/os-release").context("failed to read /etc/os-release")?;
+        let suite = release
+            .lines()
+            .find_map(|line| line.strip_prefix("VERSION_CODENAME="));
+        let suite =
+            suite.context("the guest is made of this machine's Debian release, and it has none")?;
         let packages = format!("{PACKAGES} {MORE_PACKAGES}");
         let name = debian::name_of(&format!("guest-{suite}"), &packages);
         let dir = cache::item(&name, |dir| build(suite, &packages, dir))
             .with_context(|| format!("failed to build the guest of Debian {suite}"))?;
-        Ok(Self { dir, engines: Vec::new() })
+        Ok(Self {
+            dir,
+            engines: Vec::new(),
+        })
     }
 
     /// The same guest, whose labs can use this engine too.
     pub fn with_engine(mut self, engine: &Engine) -> Result<Self> {
         let root = Path::new(engine.root());
         // The engine of the host is that of the guest.
-        let Some(name) = root.file_name().and_then(|name| name.to_str()) else { return Ok(self) };
-        let disk = cache::item(&format!("{name}.ext4"), |disk| file_system(root, disk, "1G"))?;
+        let Some(name) = root.file_name().and_then(|name| name.to_str()) else {
+            return Ok(self);
+        };
+        let disk = cache::item(&format!("{name}.ext4"), |disk| {
+            file_system(root, disk, "1G")
+        })?;
         self.engines.push((name.to_owned(), disk));
         Ok(self)
     }
@@ -78,7 +99,10 @@ impl Qemu {
         fs::write(payload.join("init"), include_str!("init.sh"))?;
         let cache = payload.join("cache");
         fs::create_dir_all(&cache)?;
-        run(Command::new("cp").arg("--archive").arg(image::tar()?).arg(&cache))?;
+        run(Command::new("cp")
+            .arg("--archive")
+            .arg(image::tar()?)
+            .arg(&cache))?;
         let engines: Vec<&str> = self.engines.iter().map(|(name, _)| name.as_str()).collect();
         fs::write(payload.join("engines"), engines.join(" "))?;
         let (archive, results) = (payload.with_extension("tar"), payload.with_extension("out"));
@@ -103,11 +127,23 @@ impl Qemu {
                 continue;
             };
             fs::create_dir(payload)?;
-            run(Command::new("tar").arg("--extract").arg("--file").arg(&results).current_dir(payload))?;
-            ensure!(code == "0", "the script ended with {code}:\n{}", tail(&console));
+            run(Command::new("tar")
+                .arg("--extract")
+                .arg("--file")
+                .arg(&results)
+                .current_dir(payload))?;
+            ensure!(
+                code == "0",
+                "the script ended with {code}:\n{}",
+                tail(&console)
+            );
             return Ok(());
         }
-        bail!("the guest ended within {} s without a word:\n{}", limit.as_secs(), tail(&console))
+        bail!(
+            "the guest ended within {} s without a word:\n{}",
+            limit.as_secs(),
+            tail(&console)
+        )
     }
 
     fn boot(
@@ -117,7 +153,9 @@ impl Qemu {
         words: &[&str],
         limit: Duration,
     ) -> Result<Child> {
-        let disk = |file: &Path, more: &str| format!("file={},format=raw,if=virtio,{more}", file.display());
+        let disk = |file: &Path, more: &str| {
+            format!("file={},format=raw,if=virtio,{more}", file.display())
+        };
         // The guest ends with this process, also after SIGKILL (PR_SET_PDEATHSIG).
         Command::new("setpriv")
             .args(["--pdeathsig", "TERM", "timeout", &limit.as_secs().to_string()])
@@ -169,16 +207,34 @@ fn build(suite: &str, packages: &str, dir: &Path) -> Result<()> {
     let root = dir.with_extension("root");
     debian::install(suite, packages, &root)?;
     let modules = root.join("lib/modules");
-    let release = fs::read_dir(&modules)?.flatten().next().context("the kernel's package has no modules")?;
-    let release = release.file_name().into_string().ok().context("the kernel has a strange release")?;
+    let release = fs::read_dir(&modules)?
+        .flatten()
+        .next()
+        .context("the kernel's package has no modules")?;
+    let release = release
+        .file_name()
+        .into_string()
+        .ok()
+        .context("the kernel has a strange release")?;
     let inside = |words: &[&str]| run(Command::new("chroot").arg(&root).args(words));
     inside(&["depmod", &release])?;
-    fs::copy(root.join(format!("boot/vmlinuz-{release}")), dir.join("vmlinuz"))?;
+    fs::copy(
+        root.join(format!("boot/vmlinuz-{release}")),
+        dir.join("vmlinuz"),
+    )?;
     let mut order: Vec<String> = Vec::new();
     for driver in ["virtio_pci", "virtio_blk", "ext4"] {
         // A built-in driver has a line in a different format.
-        let lines = inside(&["modprobe", "--set-version", &release, "--show-depends", driver])?;
-        let files = lines.lines().filter_map(|line| line.strip_prefix("insmod "));
+        let lines = inside(&[
+            "modprobe",
+            "--set-version",
+            &release,
+            "--show-depends",
+            driver,
+        ])?;
+        let files = lines
+            .lines()
+            .filter_map(|line| line.strip_prefix("insmod "));
         order.extend(files.map(|file| file.trim().to_owned()));
     }
     initrd(&root, &order, &dir.join("initrd.gz")).context("failed to make the initrd")?;
@@ -189,7 +245,12 @@ fn build(suite: &str, packages: &str, dir: &Path) -> Result<()> {
 /// Writes a directory to a sparse disk of this size.
 fn file_system(root: &Path, disk: &Path, size: &str) -> Result<()> {
     let options = ["-q", "-t", "ext4", "-O", "^has_journal", "-m", "0", "-d"];
-    run(Command::new("mke2fs").args(options).arg(root).arg(disk).arg(size)).map(drop)
+    run(Command::new("mke2fs")
+        .args(options)
+        .arg(root)
+        .arg(disk)
+        .arg(size))
+    .map(drop)
 }
 
 /// An initrd with the disk drivers and a busybox that loads them.
@@ -200,14 +261,26 @@ fn initrd(root: &Path, drivers: &[String], initrd: &Path) -> Result<()> {
     }
     let busybox = stage.join("bin/busybox");
     fs::copy(root.join("bin/busybox"), &busybox)?;
-    for program in ["sh", "mount", "insmod", "mkdir", "sleep", "tar", "poweroff", "switch_root"] {
+    for program in [
+        "sh",
+        "mount",
+        "insmod",
+        "mkdir",
+        "sleep",
+        "tar",
+        "poweroff",
+        "switch_root",
+    ] {
         symlink("busybox", stage.join("bin").join(program))?;
     }
     let mut order = String::new();
     for driver in drivers {
         let name = driver.rsplit('/').next().unwrap_or(driver);
         if !order.lines().any(|line| line == name) {
-            fs::copy(root.join(driver.trim_start_matches('/')), stage.join("modules").join(name))?;
+            fs::copy(
+                root.join(driver.trim_start_matches('/')),
+                stage.join("modules").join(name),
+            )?;
             order += &format!("{name}\n");
         }
     }
@@ -215,9 +288,16 @@ fn initrd(root: &Path, drivers: &[String], initrd: &Path) -> Result<()> {
     fs::write(stage.join("init"), include_str!("initrd.sh"))?;
     fs::set_permissions(stage.join("init"), fs::Permissions::from_mode(0o755))?;
     let pack = "find . | ./bin/busybox cpio -o -H newc | gzip -1";
-    let packed =
-        Command::new("sh").args(["-euc", pack]).current_dir(&stage).stderr(Stdio::null()).output()?;
-    ensure!(packed.status.success(), "cpio failed with {}", packed.status);
+    let packed = Command::new("sh")
+        .args(["-euc", pack])
+        .current_dir(&stage)
+        .stderr(Stdio::null())
+        .output()?;
+    ensure!(
+        packed.status.success(),
+        "cpio failed with {}",
+        packed.status
+    );
     fs::File::create(initrd)?.write_all(&packed.stdout)?;
     fs::remove_dir_all(&stage).context("failed to clean up")
 }

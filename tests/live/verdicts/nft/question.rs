@@ -17,8 +17,13 @@ pub(super) const V4: &[&str] = &[
     "192.0.2.128/25",
 ];
 /// None of them holds another.
-pub(super) const V4_APART: &[&str] =
-    &["192.0.2.2", "192.0.2.64/27", "192.0.2.10-192.0.2.20", "203.0.113.0/24", "10.0.0.0/8"];
+pub(super) const V4_APART: &[&str] = &[
+    "192.0.2.2",
+    "192.0.2.64/27",
+    "192.0.2.10-192.0.2.20",
+    "203.0.113.0/24",
+    "10.0.0.0/8",
+];
 const V6: &[&str] = &[
     "2001:db8::2",
     "2001:db8::/64",
@@ -27,10 +32,29 @@ const V6: &[&str] = &[
     "fe80::/10",
     "2001:db8::1-2001:db8::9",
 ];
-pub(super) const PORT: &[&str] =
-    &["22", "2377", "4789", "7946", "2376-2378", "7000-8000", "1-1023", "4000-65535", "9100", "2377-7946"];
-pub(super) const PORTS_APART: &[&str] =
-    &["22", "2377", "4789", "7946", "9100", "3000-4000", "5000-7900", "1-21", "60000-65535"];
+pub(super) const PORT: &[&str] = &[
+    "22",
+    "2377",
+    "4789",
+    "7946",
+    "2376-2378",
+    "7000-8000",
+    "1-1023",
+    "4000-65535",
+    "9100",
+    "2377-7946",
+];
+pub(super) const PORTS_APART: &[&str] = &[
+    "22",
+    "2377",
+    "4789",
+    "7946",
+    "9100",
+    "3000-4000",
+    "5000-7900",
+    "1-21",
+    "60000-65535",
+];
 
 /// Some of what holds nothing of one another.
 pub(super) fn apart(dice: &mut Dice, of: &[&'static str]) -> String {
@@ -79,7 +103,12 @@ pub(super) fn question(dice: &mut Dice, chains: &Chains, about: usize, protocol:
             }
         }
         10 if v6 => {
-            format!("ip6 {} {}{}", dice.one(&["saddr", "daddr"]), dice.one(&["", "!= "]), dice.one(V6))
+            format!(
+                "ip6 {} {}{}",
+                dice.one(&["saddr", "daddr"]),
+                dice.one(&["", "!= "]),
+                dice.one(V6)
+            )
         }
         11 if v4 => match dice.below(4) {
             0 | 1 => format!("ip saddr . {protocol} dport @pairs"),
@@ -94,10 +123,20 @@ pub(super) fn question(dice: &mut Dice, chains: &Chains, about: usize, protocol:
         },
         12 => match dice.below(3) {
             0 => "meta l4proto . th dport @kinds".into(),
-            1 => format!("meta l4proto . th dport {{ tcp . {}, udp . 7946 }}", dice.one(PORT)),
+            1 => format!(
+                "meta l4proto . th dport {{ tcp . {}, udp . 7946 }}",
+                dice.one(PORT)
+            ),
             _ => format!(
                 "meta l4proto {}",
-                dice.one(&["tcp", "udp", "{ tcp, udp }", "!= tcp", "icmp", "{ icmp, ipv6-icmp, udp }"])
+                dice.one(&[
+                    "tcp",
+                    "udp",
+                    "{ tcp, udp }",
+                    "!= tcp",
+                    "icmp",
+                    "{ icmp, ipv6-icmp, udp }"
+                ])
             ),
         },
         13 | 14 => dice
@@ -163,9 +202,13 @@ pub(super) fn question(dice: &mut Dice, chains: &Chains, about: usize, protocol:
                 "meta mark & 0x1 != 0",
             ])
             .to_owned(),
-        18 if v4 && v6 && dice.percent(40) => {
-            dice.one(&["meta nfproto ipv4", "meta nfproto ipv6", "meta nfproto { ipv4, ipv6 }"]).to_owned()
-        }
+        18 if v4 && v6 && dice.percent(40) => dice
+            .one(&[
+                "meta nfproto ipv4",
+                "meta nfproto ipv6",
+                "meta nfproto { ipv4, ipv6 }",
+            ])
+            .to_owned(),
         18 => dice
             .one(&[
                 "meta protocol ip",
@@ -203,9 +246,9 @@ pub(super) fn question(dice: &mut Dice, chains: &Chains, about: usize, protocol:
                 "ip6 version 6",
             ])
             .to_owned(),
-        21 if protocol == "udp" => {
-            dice.one(&["udp length > 8", "udp checksum != 0", "udp length 12"]).to_owned()
-        }
+        21 if protocol == "udp" => dice
+            .one(&["udp length > 8", "udp checksum != 0", "udp length 12"])
+            .to_owned(),
         21 if protocol == "tcp" => dice
             .one(&[
                 "tcp flags syn",
@@ -238,7 +281,9 @@ pub(super) fn question(dice: &mut Dice, chains: &Chains, about: usize, protocol:
                 "ether saddr 02:00:00:00:00:02",
             ])
             .to_owned(),
-        24 if !chains.below.is_empty() && chains.hook.is_some() => format!("{protocol} dport vmap @ways"),
+        24 if !chains.below.is_empty() && chains.hook.is_some() => {
+            format!("{protocol} dport vmap @ways")
+        }
         24 => {
             protocol.to_owned()
                 + &format!(
@@ -264,7 +309,14 @@ pub(super) fn question(dice: &mut Dice, chains: &Chains, about: usize, protocol:
             ])
             .replace("ip saddr", if v4 { "ip saddr" } else { "ip6 saddr" })
             .replace("192.0.2.2 ", if v4 { "192.0.2.2 " } else { "2001:db8::2 " })
-            .replace("192.0.2.64/26", if v4 { "192.0.2.64/26" } else { "2001:db8:5::/64" }),
+            .replace(
+                "192.0.2.64/26",
+                if v4 {
+                    "192.0.2.64/26"
+                } else {
+                    "2001:db8:5::/64"
+                },
+            ),
         _ => ports(dice, protocol),
     }
 }

@@ -33,13 +33,18 @@ impl Storage for Process {
 
 impl Storage for Files {
     fn names_in(&self, folder: &str) -> Vec<String> {
-        let below = self.iter().filter_map(|(path, _)| path.strip_prefix(folder)?.strip_prefix('/'));
+        let below = self
+            .iter()
+            .filter_map(|(path, _)| path.strip_prefix(folder)?.strip_prefix('/'));
         let names: BTreeSet<&str> = below.filter_map(|rest| rest.split('/').next()).collect();
         names.into_iter().map(str::to_owned).collect()
     }
 
     fn content(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
-        Ok(self.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone().into_bytes()))
+        Ok(self
+            .iter()
+            .find(|(own, _)| own == path)
+            .map(|(_, text)| text.clone().into_bytes()))
     }
 }
 
@@ -59,7 +64,15 @@ pub(super) struct Reader<'s> {
 impl<'s> Reader<'s> {
     pub(super) fn new(storage: &'s dyn Storage) -> Self {
         let (seen, followed) = Default::default();
-        Self { storage, seen, followed, files: 0, bytes: 0, lookups: 0, unread: None }
+        Self {
+            storage,
+            seen,
+            followed,
+            files: 0,
+            bytes: 0,
+            lookups: 0,
+            unread: None,
+        }
     }
 
     /// The main files of a program, followed by all that they include.
@@ -77,9 +90,15 @@ impl<'s> Reader<'s> {
         let mut next = 0;
         while let Some((path, text)) = files.get(next) {
             // A relative path begins beside the main file of nginx, and beside the importing file of Caddy.
-            let beside = if proxy == Proxy::Nginx { &files[0].0 } else { path };
-            let patterns: Vec<String> =
-                includes(proxy, text).into_iter().map(|pattern| included_path(beside, pattern)).collect();
+            let beside = if proxy == Proxy::Nginx {
+                &files[0].0
+            } else {
+                path
+            };
+            let patterns: Vec<String> = includes(proxy, text)
+                .into_iter()
+                .map(|pattern| included_path(beside, pattern))
+                .collect();
             for pattern in patterns {
                 if self.followed.insert(pattern.clone()) {
                     files.extend(self.read_all(&pattern));
@@ -93,10 +112,15 @@ impl<'s> Reader<'s> {
     /// The route files of Traefik. A pattern with a wildcard also applies to the folders below its own.
     pub(super) fn below(&mut self, pattern: &str) -> Files {
         let pattern = included_path("/", pattern);
-        let Some((folder, name)) = pattern.rsplit_once('/').filter(|(_, name)| name.contains('*')) else {
+        let Some((folder, name)) = pattern
+            .rsplit_once('/')
+            .filter(|(_, name)| name.contains('*'))
+        else {
             return Vec::from_iter(self.read(&pattern));
         };
-        let Ok(wanted) = glob::Pattern::new(name) else { return Vec::new() };
+        let Ok(wanted) = glob::Pattern::new(name) else {
+            return Vec::new();
+        };
         let (mut files, mut waiting) = (Vec::new(), vec![folder.to_owned()]);
         for _ in 0..MAX_FOLDERS {
             let Some(folder) = waiting.pop() else { break };
@@ -117,7 +141,10 @@ impl<'s> Reader<'s> {
         let mut paths = vec![String::new()];
         for part in pattern.split('/').skip(1) {
             if !part.contains(['*', '?', '[']) {
-                paths = paths.into_iter().map(|folder| format!("{folder}/{part}")).collect();
+                paths = paths
+                    .into_iter()
+                    .map(|folder| format!("{folder}/{part}"))
+                    .collect();
                 continue;
             }
             let is_included = matches_include(part);
@@ -125,7 +152,11 @@ impl<'s> Reader<'s> {
                 if paths.len() > MAX_LOOKUPS || !self.may_look_up() {
                     break;
                 }
-                let names = self.storage.names_in(&folder).into_iter().filter(|name| is_included(name));
+                let names = self
+                    .storage
+                    .names_in(&folder)
+                    .into_iter()
+                    .filter(|name| is_included(name));
                 paths.extend(names.map(|name| format!("{folder}/{name}")));
             }
         }
@@ -138,8 +169,9 @@ impl<'s> Reader<'s> {
         let is_allowed =
             self.lookups <= MAX_LOOKUPS && self.files < MAX_FILES && self.bytes <= MAX_TOTAL_BYTES;
         if !is_allowed {
-            let what =
-                format!("the proxy has more than the {MAX_FILES} files or 4 MiB that swarm-doctor reads");
+            let what = format!(
+                "the proxy has more than the {MAX_FILES} files or 4 MiB that swarm-doctor reads"
+            );
             self.unread = Some(GapReason::Undecidable { what });
         }
         is_allowed
@@ -172,16 +204,28 @@ mod tests {
     use super::*;
 
     fn paths_read(proxy: Proxy, stored: &[(&str, &str)]) -> Vec<String> {
-        let stored: Files =
-            stored.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect();
-        Reader::new(&stored).of_program(&Program::assumed(proxy)).into_iter().map(|(path, _)| path).collect()
+        let stored: Files = stored
+            .iter()
+            .map(|(path, text)| ((*path).to_owned(), (*text).to_owned()))
+            .collect();
+        Reader::new(&stored)
+            .of_program(&Program::assumed(proxy))
+            .into_iter()
+            .map(|(path, _)| path)
+            .collect()
     }
 
     #[test]
     fn only_the_files_that_nginx_includes_are_read() {
         let stored = [
-            ("/etc/nginx/nginx.conf", "include conf.d/*.conf; include /srv/*/site[.]conf;"),
-            ("/etc/nginx/conf.d/a.conf", "include ./snippets/../proxy; include nginx.conf;"),
+            (
+                "/etc/nginx/nginx.conf",
+                "include conf.d/*.conf; include /srv/*/site[.]conf;",
+            ),
+            (
+                "/etc/nginx/conf.d/a.conf",
+                "include ./snippets/../proxy; include nginx.conf;",
+            ),
             ("/etc/nginx/proxy", ""),
             ("/srv/shop/site.conf", ""),
             ("/etc/nginx/conf.d/old.conf.bak", ""),
@@ -191,7 +235,12 @@ mod tests {
         ];
         assert_eq!(
             paths_read(Proxy::Nginx, &stored),
-            ["/etc/nginx/nginx.conf", "/etc/nginx/conf.d/a.conf", "/srv/shop/site.conf", "/etc/nginx/proxy"]
+            [
+                "/etc/nginx/nginx.conf",
+                "/etc/nginx/conf.d/a.conf",
+                "/srv/shop/site.conf",
+                "/etc/nginx/proxy"
+            ]
         );
     }
 
@@ -202,6 +251,9 @@ mod tests {
             ("/etc/caddy/sites/a", "import b"),
             ("/etc/caddy/sites/b", ""),
         ];
-        assert_eq!(paths_read(Proxy::Caddy, &stored), stored.map(|(path, _)| path));
+        assert_eq!(
+            paths_read(Proxy::Caddy, &stored),
+            stored.map(|(path, _)| path)
+        );
     }
 }

@@ -31,11 +31,16 @@ pub(super) fn compare(
     directory: &Directory,
 ) {
     let is_open = |port: &u16| {
-        sockets(listeners)
-            .any(|socket| socket.port == *port && (socket.addr.is_unspecified() || socket.addr.is_loopback()))
+        sockets(listeners).any(|socket| {
+            socket.port == *port && (socket.addr.is_unspecified() || socket.addr.is_loopback())
+        })
     };
     let mut modified = BTreeMap::new();
-    let mut changed = |path: &String| *modified.entry(path.clone()).or_insert_with(|| process.modified(path));
+    let mut changed = |path: &String| {
+        *modified
+            .entry(path.clone())
+            .or_insert_with(|| process.modified(path))
+    };
     for route in &mut table.routes {
         if let Some(file) = &route.file {
             route.changed = changed(&file.path);
@@ -47,7 +52,9 @@ pub(super) fn compare(
             match api_port.map(|port| ask(port, "/api/rawdata")) {
                 Some(Ok(Some(answer))) => {
                     let networks = inspected.attachments();
-                    traefik::compare(table, &answer, |workload| directory.reached_at(workload, &networks));
+                    traefik::compare(table, &answer, |workload| {
+                        directory.reached_at(workload, &networks)
+                    });
                 }
                 Some(Err(why)) => table.unread = Some(why),
                 Some(Ok(None)) | None => {}
@@ -64,13 +71,17 @@ pub(super) fn compare(
         Proxy::Nginx => {
             table.loaded_at = processes.newest_nginx_worker();
             let is_loaded = |changed: Option<Timestamp>| {
-                let times = changed.zip(table.loaded_at).filter(|(changed, _)| *changed <= Timestamp::now());
+                let times = changed
+                    .zip(table.loaded_at)
+                    .filter(|(changed, _)| *changed <= Timestamp::now());
                 times.map(|(changed, loaded)| changed.duration_since(loaded) < CLOCK_TOLERANCE)
             };
             for route in &mut table.routes {
                 // A route is not loaded if any of its files is not, and that file is the one to name.
-                let newer =
-                    route.other_files.iter().find(|file| is_loaded(changed(&file.path)) == Some(false));
+                let newer = route
+                    .other_files
+                    .iter()
+                    .find(|file| is_loaded(changed(&file.path)) == Some(false));
                 if let Some(file) = newer {
                     route.changed = changed(&file.path);
                     route.file = Some(file.clone());
@@ -95,7 +106,10 @@ fn ask(port: u16, path: &str) -> Result<Option<Value>, GapReason> {
             .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
             .timeout(API_TIMEOUT)
             .build()?;
-        let mut response = client.get(format!("http://127.0.0.1:{port}{path}")).send().await?;
+        let mut response = client
+            .get(format!("http://127.0.0.1:{port}{path}"))
+            .send()
+            .await?;
         debug!("probe the API of a proxy at {path}: {}", response.status());
         if !response.status().is_success() {
             return Ok(None);
@@ -109,16 +123,26 @@ fn ask(port: u16, path: &str) -> Result<Option<Value>, GapReason> {
         }
         Ok::<_, Box<dyn std::error::Error>>(Some(serde_json::from_slice(&body)?))
     };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let answer = runtime.map_err(Box::from).and_then(|runtime| runtime.block_on(exchange));
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
+    let answer = runtime
+        .map_err(Box::from)
+        .and_then(|runtime| runtime.block_on(exchange));
     answer.map_err(|error| GapReason::Undecidable {
         what: format!("the proxy did not list its routes: {error}"),
     })
 }
 
 fn saved_by_caddy(process: &Process, inspected: &Inspected) -> Option<Value> {
-    let home = inspected.config.variable("HOME").unwrap_or_else(|| "/root".to_owned());
-    let folder = inspected.config.variable("XDG_CONFIG_HOME").unwrap_or_else(|| format!("{home}/.config"));
+    let home = inspected
+        .config
+        .variable("HOME")
+        .unwrap_or_else(|| "/root".to_owned());
+    let folder = inspected
+        .config
+        .variable("XDG_CONFIG_HOME")
+        .unwrap_or_else(|| format!("{home}/.config"));
     let path = format!("{folder}/caddy/autosave.json");
     // A volume may hold the copy of an earlier container.
     if process.modified(&path)? < inspected.state.started_at? {
@@ -129,16 +153,34 @@ fn saved_by_caddy(process: &Process, inspected: &Inspected) -> Option<Value> {
 
 /// The version of a Traefik by its API, by the labels of its official image, or by its tag.
 fn traefik_version(api_port: Option<u16>, inspected: &Inspected) -> Option<(u32, u32)> {
-    let of_api = || traefik_obstacles::version_in(ask(api_port?, "/api/version").ok()??["Version"].as_str()?);
-    let label =
-        |name: &str| inspected.config.labels.as_ref()?.get(&format!("org.opencontainers.image.{name}"));
+    let of_api = || {
+        traefik_obstacles::version_in(ask(api_port?, "/api/version").ok()??["Version"].as_str()?)
+    };
+    let label = |name: &str| {
+        inspected
+            .config
+            .labels
+            .as_ref()?
+            .get(&format!("org.opencontainers.image.{name}"))
+    };
     // An image that is built on the official one may have its own version there.
-    let of_label =
-        || if label("title")? == "Traefik" { traefik_obstacles::version_in(label("version")?) } else { None };
-    of_api().or_else(of_label).or_else(|| traefik_version_in_tag(&inspected.config.image))
+    let of_label = || {
+        if label("title")? == "Traefik" {
+            traefik_obstacles::version_in(label("version")?)
+        } else {
+            None
+        }
+    };
+    of_api()
+        .or_else(of_label)
+        .or_else(|| traefik_version_in_tag(&inspected.config.image))
 }
 
 pub(super) fn traefik_version_in_tag(image: &str) -> Option<(u32, u32)> {
     let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
-    if base_name(image) == "traefik" { traefik_obstacles::version_in(tag) } else { None }
+    if base_name(image) == "traefik" {
+        traefik_obstacles::version_in(tag)
+    } else {
+        None
+    }
 }

@@ -29,7 +29,8 @@ pub(super) use rejections::note_rejections;
 const MAX_ROUTES: usize = 2_000;
 
 /// What the main file of the usual images of nginx includes.
-const USUAL_INCLUDES: &str = "include conf.d/*.conf; include http.d/*.conf; include sites-enabled/*;";
+const USUAL_INCLUDES: &str =
+    "include conf.d/*.conf; include http.d/*.conf; include sites-enabled/*;";
 /// The official image of nginx fills these in at its start, and includes the result.
 const TEMPLATES: &str = "include /etc/nginx/templates/*.conf.template;";
 
@@ -62,29 +63,46 @@ impl Configuration {
         for program in &programs {
             configuration.add(program.proxy, reader.of_program(program));
         }
-        let has_proxy_files = || PROXY_FILES.iter().any(|(_, path)| process.modified(path).is_some());
+        let has_proxy_files = || {
+            PROXY_FILES
+                .iter()
+                .any(|(_, path)| process.modified(path).is_some())
+        };
         if programs.is_empty() && !processes.is_complete && has_proxy_files() {
             let what =
                 "the container has the files of a proxy, and not all of its processes could be read".into();
             configuration.doubt = Some(GapReason::Undecidable { what });
         }
 
-        let Some(program) = programs.iter().find(|program| program.proxy != Proxy::Prometheus) else {
+        let Some(program) = programs
+            .iter()
+            .find(|program| program.proxy != Proxy::Prometheus)
+        else {
             return configuration;
         };
         let table = if program.proxy == Proxy::Traefik {
             let variables = inspected.config.env.as_deref().unwrap_or_default();
             let read = |path: &str| super::files::text(process, path);
-            Some(configuration.read_traefik(program, variables, read, &mut reader, &directory.labelled()))
+            Some(configuration.read_traefik(
+                program,
+                variables,
+                read,
+                &mut reader,
+                &directory.labelled(),
+            ))
         } else {
             RouteTable::from_files(program.proxy, configuration.files_of(program.proxy))
         };
-        let Some(mut table) = table else { return configuration };
+        let Some(mut table) = table else {
+            return configuration;
+        };
         if program.proxy == Proxy::Caddy && program.has_word("docker-proxy") {
             caddy::add_labels(&mut table, &directory.labelled());
         }
         table.unread = reader.unread.or(table.unread);
-        loaded::compare(&mut table, process, &processes, inspected, listeners, directory);
+        loaded::compare(
+            &mut table, process, &processes, inspected, listeners, directory,
+        );
         if program.proxy == Proxy::Traefik {
             traefik_obstacles::note_unhealthy(&mut table, &directory.unhealthy());
         }
@@ -98,16 +116,33 @@ impl Configuration {
         let started = Program::of_service(service);
         let is_started = started.is_some();
         let of_files = || texts.iter().find_map(|(path, _)| Proxy::of_path(path));
-        let assumed = || program::in_image(&service.image).or_else(of_files).map(Program::assumed);
-        let Some(program) = started.or_else(assumed) else { return configuration };
+        let assumed = || {
+            program::in_image(&service.image)
+                .or_else(of_files)
+                .map(Program::assumed)
+        };
+        let Some(program) = started.or_else(assumed) else {
+            return configuration;
+        };
 
         let mut reader = Reader::new(texts);
         let mut table = if program.proxy == Proxy::Traefik {
-            let variables: Vec<String> =
-                service.env.iter().map(|(name, value)| format!("{name}={value}")).collect();
-            let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
-            let mut table = configuration.read_traefik(&program, &variables, read, &mut reader, labelled);
-            traefik_obstacles::note_wildcards(&mut table, || loaded::traefik_version_in_tag(&service.image));
+            let variables: Vec<String> = service
+                .env
+                .iter()
+                .map(|(name, value)| format!("{name}={value}"))
+                .collect();
+            let read = |path: &str| {
+                texts
+                    .iter()
+                    .find(|(own, _)| own == path)
+                    .map(|(_, text)| text.clone())
+            };
+            let mut table =
+                configuration.read_traefik(&program, &variables, read, &mut reader, labelled);
+            traefik_obstacles::note_wildcards(&mut table, || {
+                loaded::traefik_version_in_tag(&service.image)
+            });
             Some(table)
         } else {
             let files = if program.proxy == Proxy::Nginx {
@@ -148,19 +183,25 @@ impl Configuration {
         labelled: &[Labelled<'_>],
     ) -> RouteTable {
         let variable = |name: &str| {
-            variables.iter().find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+            variables
+                .iter()
+                .find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
         };
-        self.static_file = traefik_files(&program.words, variable).into_iter().find_map(|path| {
-            let options = traefik_options(&path, &read(&path)?);
-            Some((path, options))
-        });
+        self.static_file = traefik_files(&program.words, variable)
+            .into_iter()
+            .find_map(|path| {
+                let options = traefik_options(&path, &read(&path)?);
+                Some((path, options))
+            });
         let options = match &self.static_file {
             Some((_, options)) => options.clone(),
             None => traefik_flags(&program.words, variables),
         };
         self.add(
             Proxy::Traefik,
-            traefik_routes(&options).map(|pattern| reader.below(&pattern)).unwrap_or_default(),
+            traefik_routes(&options)
+                .map(|pattern| reader.below(&pattern))
+                .unwrap_or_default(),
         );
         traefik::declared(options, self.files_of(Proxy::Traefik), labelled)
     }
@@ -172,24 +213,34 @@ impl Configuration {
     }
 
     pub(super) fn files_of(&self, proxy: Proxy) -> &[(String, String)] {
-        self.files.iter().find(|(own, _)| *own == proxy).map_or(&[], |(_, files)| files)
+        self.files
+            .iter()
+            .find(|(own, _)| *own == proxy)
+            .map_or(&[], |(_, files)| files)
     }
 
     /// The text of a file that a program reads.
     pub(super) fn text(&self, path: &str) -> Option<String> {
         let mut files = self.files.iter().flat_map(|(_, files)| files);
-        files.find(|(own, _)| own == path).map(|(_, text)| text.clone())
+        files
+            .find(|(own, _)| own == path)
+            .map(|(_, text)| text.clone())
     }
 
     /// Removes the servers that only a file of a proxy names which nothing is known to read. A logged failure shows that one is used.
     pub(super) fn remove_unused(&self, dependencies: &mut Vec<Dependency>) {
-        let read: BTreeSet<&String> =
-            self.files.iter().flat_map(|(_, files)| files).map(|(path, _)| path).collect();
+        let read: BTreeSet<&String> = self
+            .files
+            .iter()
+            .flat_map(|(_, files)| files)
+            .map(|(path, _)| path)
+            .collect();
         dependencies.retain(|dependency| match &dependency.origin {
             _ if dependency.failure.is_some() => true,
             Origin::File { proxy: Some(_), .. } => self.doubt.is_none(),
             Origin::File { at, .. } => {
-                let is_of_proxy = Proxy::of_path(&at.path).is_some() || at.path.starts_with("/etc/traefik/");
+                let is_of_proxy =
+                    Proxy::of_path(&at.path).is_some() || at.path.starts_with("/etc/traefik/");
                 !is_of_proxy || read.contains(&at.path)
             }
             _ => true,
@@ -201,10 +252,16 @@ impl Configuration {
         for (proxy, files) in &self.files {
             if *proxy == Proxy::Prometheus {
                 dependencies.extend(prometheus_targets(files));
-            } else if self.table.as_ref().is_none_or(|table| table.proxy != *proxy) {
+            } else if self
+                .table
+                .as_ref()
+                .is_none_or(|table| table.proxy != *proxy)
+            {
                 // Of several proxies in one container, only the first has its routes stored.
                 dependencies.extend(
-                    RouteTable::from_files(*proxy, files).iter().flat_map(RouteTable::servers_in_files),
+                    RouteTable::from_files(*proxy, files)
+                        .iter()
+                        .flat_map(RouteTable::servers_in_files),
                 );
             }
         }
@@ -219,9 +276,10 @@ impl Configuration {
 fn nginx_configs(program: &Program, reader: &mut Reader<'_>) -> Files {
     let mut files = reader.of_program(program);
     let (folder, includes) = match files.first() {
-        Some((main, _)) => {
-            (main.rsplit_once('/').map_or("", |(folder, _)| folder), format!("include {main};"))
-        }
+        Some((main, _)) => (
+            main.rsplit_once('/').map_or("", |(folder, _)| folder),
+            format!("include {main};"),
+        ),
         None => ("/etc/nginx", USUAL_INCLUDES.to_owned()),
     };
     let made_up = (format!("{folder}/"), format!("{includes} {TEMPLATES}"));
@@ -233,17 +291,26 @@ fn nginx_configs(program: &Program, reader: &mut Reader<'_>) -> Files {
 /// A template has variables in place of its names and addresses, so only its fixed servers count.
 fn without_templates(proxy: Proxy, files: &Files) -> Option<RouteTable> {
     let whole = RouteTable::from_files(proxy, files)?;
-    let plain: Files = files.iter().filter(|(path, _)| !path.ends_with(".template")).cloned().collect();
+    let plain: Files = files
+        .iter()
+        .filter(|(path, _)| !path.ends_with(".template"))
+        .cloned()
+        .collect();
     if plain.len() == files.len() {
         return Some(whole);
     }
-    Some(RouteTable { other_servers: whole.servers_in_files(), ..RouteTable::from_files(proxy, &plain)? })
+    Some(RouteTable {
+        other_servers: whole.servers_in_files(),
+        ..RouteTable::from_files(proxy, &plain)?
+    })
 }
 
 fn bounded(mut table: RouteTable) -> RouteTable {
     if table.routes.len() > MAX_ROUTES {
-        let what =
-            format!("the proxy has {} routes, and swarm-doctor reads {MAX_ROUTES}", table.routes.len());
+        let what = format!(
+            "the proxy has {} routes, and swarm-doctor reads {MAX_ROUTES}",
+            table.routes.len()
+        );
         table.unread = Some(GapReason::Undecidable { what });
         table.keep_servers();
         table.routes.truncate(MAX_ROUTES);
@@ -260,18 +327,31 @@ mod tests {
 
     /// The servers that count for a service on another node, and its routes.
     fn elsewhere(image: &str, configs: &[(&str, &str)]) -> (Vec<String>, RouteTable) {
-        let service = Service { name: "front".into(), image: image.into(), ..Service::default() };
-        let texts = configs.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect();
+        let service = Service {
+            name: "front".into(),
+            image: image.into(),
+            ..Service::default()
+        };
+        let texts = configs
+            .iter()
+            .map(|(path, text)| ((*path).to_owned(), (*text).to_owned()))
+            .collect();
         let configuration = Configuration::of_service(&service, &texts, &[]);
         let mut servers = Vec::new();
         configuration.add_upstreams(&mut servers);
         configuration.remove_unused(&mut servers);
-        (servers.iter().map(ToString::to_string).collect(), configuration.table.unwrap())
+        (
+            servers.iter().map(ToString::to_string).collect(),
+            configuration.table.unwrap(),
+        )
     }
 
     #[test]
     fn a_config_counts_only_if_nginx_includes_it() {
-        let in_image = [("/etc/nginx/conf.d/a.conf", SITE), ("/etc/nginx/conf.d/old.conf.bak", OLD_SITE)];
+        let in_image = [
+            ("/etc/nginx/conf.d/a.conf", SITE),
+            ("/etc/nginx/conf.d/old.conf.bak", OLD_SITE),
+        ];
         let with_main = [
             ("/etc/nginx/conf.d/old.conf", OLD_SITE),
             ("/etc/nginx/nginx.conf", "http { include shop; }"),
@@ -286,7 +366,10 @@ mod tests {
 
     #[test]
     fn a_template_has_servers_and_no_routes() {
-        let (servers, table) = elsewhere("nginx:1.27", &[("/etc/nginx/templates/a.conf.template", SITE)]);
+        let (servers, table) = elsewhere(
+            "nginx:1.27",
+            &[("/etc/nginx/templates/a.conf.template", SITE)],
+        );
         assert_eq!(servers, ["shop:81"]);
         assert_eq!(table.routes, []);
     }

@@ -37,7 +37,11 @@ impl Processes {
     /// Reads them from `proc`, which is `/proc` outside of tests.
     pub(super) fn below(first: u32, proc: &Path) -> Self {
         let lists_children = proc.join(format!("{first}/task/{first}/children")).exists();
-        let mut by_parent = if lists_children { BTreeMap::new() } else { all_by_parent(proc) };
+        let mut by_parent = if lists_children {
+            BTreeMap::new()
+        } else {
+            all_by_parent(proc)
+        };
         let (mut pids, mut all, mut threads) = (vec![first], Vec::new(), 0);
         let mut next = 0;
         while next < pids.len().min(MAX_PROCESSES) {
@@ -49,7 +53,11 @@ impl Processes {
             for thread in numbers_in(&folder.join("task")).take(MAX_THREADS - threads) {
                 threads += 1;
                 let children = text(&folder.join(format!("task/{thread}/children")));
-                pids.extend(children.split_whitespace().filter_map(|pid| pid.parse::<u32>().ok()));
+                pids.extend(
+                    children
+                        .split_whitespace()
+                        .filter_map(|pid| pid.parse::<u32>().ok()),
+                );
             }
             all.extend(Running::read(folder));
         }
@@ -61,10 +69,23 @@ impl Processes {
     pub(super) fn newest_nginx_worker(&self) -> Option<Timestamp> {
         const TICKS_PER_SECOND: f64 = 100.0;
         let is_worker = |process: &&Running| {
-            process.words().first().is_some_and(|title| title.starts_with("nginx: worker"))
+            process
+                .words()
+                .first()
+                .is_some_and(|title| title.starts_with("nginx: worker"))
         };
-        let newest = self.all.iter().filter(is_worker).filter_map(|worker| worker.start).max()?;
-        let uptime: f64 = fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
+        let newest = self
+            .all
+            .iter()
+            .filter(is_worker)
+            .filter_map(|worker| worker.start)
+            .max()?;
+        let uptime: f64 = fs::read_to_string("/proc/uptime")
+            .ok()?
+            .split(' ')
+            .next()?
+            .parse()
+            .ok()?;
         let age = Duration::try_from_secs_f64(uptime - newest as f64 / TICKS_PER_SECOND).ok()?;
         Timestamp::now().checked_sub(age).ok()
     }
@@ -76,18 +97,29 @@ impl Running {
         let stat = text(&folder_in_proc.join("stat"));
         let (name, fields) = name_and_fields(&stat)?;
         let start = fields.get(START).and_then(|ticks| ticks.parse().ok());
-        (*fields.get(STATE)? != "Z").then(|| Self { name: name.to_owned(), folder_in_proc, start })
+        (*fields.get(STATE)? != "Z").then(|| Self {
+            name: name.to_owned(),
+            folder_in_proc,
+            start,
+        })
     }
 
     /// Its command line.
     pub(super) fn words(&self) -> Vec<String> {
         let line = text(&self.folder_in_proc.join("cmdline"));
-        line.split('\0').filter(|word| !word.is_empty()).map(str::to_owned).collect()
+        line.split('\0')
+            .filter(|word| !word.is_empty())
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Its working directory in the container.
     pub(super) fn working_dir(&self) -> Option<String> {
-        fs::read_link(self.folder_in_proc.join("cwd")).ok()?.into_os_string().into_string().ok()
+        fs::read_link(self.folder_in_proc.join("cwd"))
+            .ok()?
+            .into_os_string()
+            .into_string()
+            .ok()
     }
 }
 
@@ -96,7 +128,8 @@ fn all_by_parent(proc: &Path) -> BTreeMap<u32, Vec<u32>> {
     let mut by_parent: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for pid in numbers_in(proc).take(MAX_ON_NODE) {
         let stat = text(&proc.join(format!("{pid}/stat")));
-        if let Some(parent) = name_and_fields(&stat).and_then(|(_, fields)| fields.get(PARENT)?.parse().ok())
+        if let Some(parent) =
+            name_and_fields(&stat).and_then(|(_, fields)| fields.get(PARENT)?.parse().ok())
         {
             by_parent.entry(parent).or_default().push(pid);
         }
@@ -150,7 +183,11 @@ mod tests {
                 }
             }
             let found = Processes::below(10, proc.path());
-            let names: Vec<_> = found.all.iter().map(|process| process.name.as_str()).collect();
+            let names: Vec<_> = found
+                .all
+                .iter()
+                .map(|process| process.name.as_str())
+                .collect();
             assert_eq!(names, ["s6-svscan", "s6-supervise", "nginx"]);
             assert!(found.is_complete);
             assert!(!Processes::below(99, proc.path()).is_complete);

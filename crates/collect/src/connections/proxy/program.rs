@@ -5,8 +5,13 @@ use swarm_facts::connection::{PROXY_FILES, Proxy, included_path};
 use swarm_facts::service::{Service, base_name};
 
 /// The commands of Caddy that read no file unless they are told to.
-const CADDY_WITHOUT_FILE: [&str; 5] =
-    ["docker-proxy", "file-server", "php-server", "respond", "reverse-proxy"];
+const CADDY_WITHOUT_FILE: [&str; 5] = [
+    "docker-proxy",
+    "file-server",
+    "php-server",
+    "respond",
+    "reverse-proxy",
+];
 
 /// A program whose configuration can be read.
 pub(super) struct Program {
@@ -21,16 +26,26 @@ impl Program {
     pub(super) fn among(processes: &Processes) -> Vec<Self> {
         let mut programs: Vec<Self> = Vec::new();
         for process in &processes.all {
-            let Some(proxy) = proxy_called(&process.name) else { continue };
+            let Some(proxy) = proxy_called(&process.name) else {
+                continue;
+            };
             if programs.iter().any(|known| known.proxy == proxy) {
                 continue;
             }
             let mut words = process.words();
             if proxy == Proxy::Nginx {
                 // nginx replaces its arguments with one title, which repeats them.
-                words = words.iter().flat_map(|title| title.split(' ')).map(str::to_owned).collect();
+                words = words
+                    .iter()
+                    .flat_map(|title| title.split(' '))
+                    .map(str::to_owned)
+                    .collect();
             }
-            programs.push(Self { proxy, words, working_dir: process.working_dir().unwrap_or_default() });
+            programs.push(Self {
+                proxy,
+                words,
+                working_dir: process.working_dir().unwrap_or_default(),
+            });
         }
         programs
     }
@@ -38,23 +53,37 @@ impl Program {
     /// The program that the command or the image of a service starts. `None` if they do not show that one runs.
     pub(super) fn of_service(service: &Service) -> Option<Self> {
         let words = command_words(service);
-        if let Some((at, proxy)) =
-            words.iter().enumerate().find_map(|(at, word)| Some((at, started_by(word)?)))
+        if let Some((at, proxy)) = words
+            .iter()
+            .enumerate()
+            .find_map(|(at, word)| Some((at, started_by(word)?)))
             && (at == 0 || !words[0].starts_with('-'))
         {
-            return Some(Self { proxy, words: words[at..].to_vec(), working_dir: String::new() });
+            return Some(Self {
+                proxy,
+                words: words[at..].to_vec(),
+                working_dir: String::new(),
+            });
         }
         let proxy = in_image(&service.image)?;
         let leads_to_proxy = |first: &String| {
             let is_of_caddy = first == "run" || CADDY_WITHOUT_FILE.contains(&first.as_str());
             first.starts_with('-') || first.ends_with(".sh") || proxy == Proxy::Caddy && is_of_caddy
         };
-        words.first().is_none_or(leads_to_proxy).then_some(Self { proxy, words, working_dir: String::new() })
+        words.first().is_none_or(leads_to_proxy).then_some(Self {
+            proxy,
+            words,
+            working_dir: String::new(),
+        })
     }
 
     /// A program that may run, with the command line of its usual image.
     pub(super) fn assumed(proxy: Proxy) -> Self {
-        Self { proxy, words: Vec::new(), working_dir: String::new() }
+        Self {
+            proxy,
+            words: Vec::new(),
+            working_dir: String::new(),
+        }
     }
 
     pub(super) fn has_word(&self, wanted: &str) -> bool {
@@ -72,7 +101,10 @@ impl Program {
             Proxy::Prometheus => self.values(&["config.file", "promscrape.config"]),
         };
         if self.proxy == Proxy::Caddy && named.is_empty() {
-            if CADDY_WITHOUT_FILE.iter().any(|command| self.has_word(command)) {
+            if CADDY_WITHOUT_FILE
+                .iter()
+                .any(|command| self.has_word(command))
+            {
                 return Vec::new();
             }
             if self.has_word("run") {
@@ -86,25 +118,42 @@ impl Program {
             Proxy::Haproxy => vec![path.clone(), format!("{path}/*.cfg")],
             _ => vec![path],
         };
-        named.into_iter().map(in_working_dir).map(with_folder).collect()
+        named
+            .into_iter()
+            .map(in_working_dir)
+            .map(with_folder)
+            .collect()
     }
 
     /// A relative path begins at the prefix of nginx, which is that of `-p` or one that was compiled in.
     fn nginx_files(&self) -> Vec<String> {
-        const USUAL_PREFIXES: [&str; 3] = ["/etc/nginx", "/usr/share/nginx", "/usr/local/openresty/nginx"];
-        let prefix =
-            self.values(&["p"]).pop().map(|prefix| included_path(&format!("{}/", self.working_dir), prefix));
+        const USUAL_PREFIXES: [&str; 3] = [
+            "/etc/nginx",
+            "/usr/share/nginx",
+            "/usr/local/openresty/nginx",
+        ];
+        let prefix = self
+            .values(&["p"])
+            .pop()
+            .map(|prefix| included_path(&format!("{}/", self.working_dir), prefix));
         let below = |prefix: &str, path: &str| included_path(&format!("{prefix}/"), path);
         match (self.values(&["c"]).pop(), prefix) {
             (Some(path), Some(prefix)) => vec![below(&prefix, path)],
-            (Some(path), None) => USUAL_PREFIXES.iter().map(|prefix| below(prefix, path)).collect(),
-            (None, Some(prefix)) => [vec![below(&prefix, "conf/nginx.conf")], self.usual_files()].concat(),
+            (Some(path), None) => USUAL_PREFIXES
+                .iter()
+                .map(|prefix| below(prefix, path))
+                .collect(),
+            (None, Some(prefix)) => {
+                [vec![below(&prefix, "conf/nginx.conf")], self.usual_files()].concat()
+            }
             (None, None) => self.usual_files(),
         }
     }
 
     fn usual_files(&self) -> Vec<String> {
-        let own = PROXY_FILES.into_iter().filter(|(proxy, _)| *proxy == self.proxy);
+        let own = PROXY_FILES
+            .into_iter()
+            .filter(|(proxy, _)| *proxy == self.proxy);
         let mut paths: Vec<String> = own.map(|(_, path)| path.to_owned()).collect();
         if self.words.iter().any(|word| word.contains("openresty")) {
             paths.sort_by_key(|path| !path.contains("openresty"));
@@ -115,7 +164,12 @@ impl Program {
     /// The values of the options with these names, after a blank or an equals sign.
     fn values(&self, names: &[&str]) -> Vec<&str> {
         let mut values = Vec::new();
-        for (at, word) in self.words.iter().enumerate().filter(|(_, word)| word.starts_with('-')) {
+        for (at, word) in self
+            .words
+            .iter()
+            .enumerate()
+            .filter(|(_, word)| word.starts_with('-'))
+        {
             let option = word.trim_start_matches('-');
             let (name, value) = match option.split_once('=') {
                 Some((name, value)) => (name, Some(value)),
@@ -151,7 +205,11 @@ fn proxy_called(executable: &str) -> Option<Proxy> {
 /// The program that a word of a command starts. `/etc/nginx` is a folder.
 fn started_by(word: &str) -> Option<Proxy> {
     let (folder, name) = word.rsplit_once('/').unwrap_or(("", word));
-    if folder.is_empty() || folder.ends_with("bin") { proxy_called(name) } else { None }
+    if folder.is_empty() || folder.ends_with("bin") {
+        proxy_called(name)
+    } else {
+        None
+    }
 }
 
 /// The command of a service, with the script of `sh -c` in words.
@@ -159,7 +217,10 @@ fn command_words(service: &Service) -> Vec<String> {
     let (mut words, mut is_script) = (Vec::new(), false);
     for word in service.command.iter().chain(&service.args) {
         if is_script {
-            words.extend(word.split_whitespace().map(|word| word.trim_matches(['"', '\'', ';']).to_owned()));
+            words.extend(
+                word.split_whitespace()
+                    .map(|word| word.trim_matches(['"', '\'', ';']).to_owned()),
+            );
         } else {
             words.push(word.clone());
         }
@@ -175,9 +236,21 @@ mod tests {
     #[test]
     fn the_command_line_decides_which_file_counts() {
         for (proxy, line, wanted) in [
-            (Proxy::Nginx, "nginx: master process nginx -g daemon off;", "/etc/nginx/nginx.conf"),
-            (Proxy::Nginx, "nginx: master process nginx -c /app/site.conf", "/app/site.conf"),
-            (Proxy::Nginx, "nginx: master process nginx -p /app -c conf/site.conf", "/app/conf/site.conf"),
+            (
+                Proxy::Nginx,
+                "nginx: master process nginx -g daemon off;",
+                "/etc/nginx/nginx.conf",
+            ),
+            (
+                Proxy::Nginx,
+                "nginx: master process nginx -c /app/site.conf",
+                "/app/site.conf",
+            ),
+            (
+                Proxy::Nginx,
+                "nginx: master process nginx -p /app -c conf/site.conf",
+                "/app/conf/site.conf",
+            ),
             (
                 Proxy::Nginx,
                 "nginx: master process /usr/bin/openresty",
@@ -186,11 +259,24 @@ mod tests {
             (Proxy::Caddy, "caddy run --config=sites", "/srv/sites"),
             (Proxy::Caddy, "caddy run", "/srv/Caddyfile"),
             (Proxy::Caddy, "caddy file-server", ""),
-            (Proxy::Haproxy, "haproxy -W -f /a.cfg -f /b.cfg", "/a.cfg /b.cfg"),
-            (Proxy::Prometheus, "prometheus --config.file /conf/jobs.yml", "/conf/jobs.yml"),
+            (
+                Proxy::Haproxy,
+                "haproxy -W -f /a.cfg -f /b.cfg",
+                "/a.cfg /b.cfg",
+            ),
+            (
+                Proxy::Prometheus,
+                "prometheus --config.file /conf/jobs.yml",
+                "/conf/jobs.yml",
+            ),
         ] {
             let words = line.split(' ').map(str::to_owned).collect();
-            let files = Program { proxy, words, working_dir: "/srv".into() }.main_files();
+            let files = Program {
+                proxy,
+                words,
+                working_dir: "/srv".into(),
+            }
+            .main_files();
             let first: Vec<&str> = files.iter().map(|paths| paths[0].as_str()).collect();
             assert_eq!(first.join(" "), wanted, "{line}");
         }
@@ -202,13 +288,25 @@ mod tests {
             ("nginx:1.27", &[][..], Some(Proxy::Nginx)),
             ("nginx:1.27", &["/start.sh"], Some(Proxy::Nginx)),
             ("nginx:1.27", &["sleep", "1d"], None),
-            ("shop/front", &["sh", "-c", "./prepare; exec /usr/sbin/nginx"], Some(Proxy::Nginx)),
+            (
+                "shop/front",
+                &["sh", "-c", "./prepare; exec /usr/sbin/nginx"],
+                Some(Proxy::Nginx),
+            ),
             ("shop/front", &[], None),
             ("busybox", &["httpd", "-f", "-h", "/usr/share/nginx"], None),
-            ("prom/prometheus", &["--web.external-url", "/traefik"], Some(Proxy::Prometheus)),
+            (
+                "prom/prometheus",
+                &["--web.external-url", "/traefik"],
+                Some(Proxy::Prometheus),
+            ),
         ] {
             let args = args.iter().map(|word| (*word).to_owned()).collect();
-            let service = Service { image: image.into(), args, ..Service::default() };
+            let service = Service {
+                image: image.into(),
+                args,
+                ..Service::default()
+            };
             assert_eq!(
                 Program::of_service(&service).map(|program| program.proxy),
                 wanted,

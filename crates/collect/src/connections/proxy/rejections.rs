@@ -21,28 +21,42 @@ const MAX_REPEATED_AGE: SignedDuration = SignedDuration::from_secs(17);
 const LEVEL_WITHIN: usize = 48;
 
 /// Adds the reasons in the output of a proxy to its routes.
-pub(in crate::connections) fn note_rejections(table: &mut RouteTable, output: &str, now: Timestamp) {
+pub(in crate::connections) fn note_rejections(
+    table: &mut RouteTable,
+    output: &str,
+    now: Timestamp,
+) {
     let errors: Vec<_> = Line::all(output)
         .rev()
         .map(|line| (line.at, line.kept()))
         .filter(|(_, text)| is_error(text))
         .collect();
     let of_files = table.routes.iter().filter(|route| route.file.is_some());
-    let files_changed = of_files.filter_map(|route| route.changed).max().max(table.loaded_at);
+    let files_changed = of_files
+        .filter_map(|route| route.changed)
+        .max()
+        .max(table.loaded_at);
     let is_about_files = |text: &str| match table.proxy {
         Proxy::Traefik => text.contains("providerName=file") || text.contains("file.Provider"),
         _ => text.contains("[emerg]"),
     };
-    let about_files = errors.iter().find(|(at, text)| *at >= files_changed && is_about_files(text));
+    let about_files = errors
+        .iter()
+        .find(|(at, text)| *at >= files_changed && is_about_files(text));
     table.errors = Vec::from_iter(about_files.map(|(_, text)| text.clone()));
 
-    for route in
-        table.routes.iter_mut().filter(|route| route.is_loaded != Some(true) && route.errors.is_empty())
+    for route in table
+        .routes
+        .iter_mut()
+        .filter(|route| route.is_loaded != Some(true) && route.errors.is_empty())
     {
-        for (at, text) in errors.iter().filter(|(at, _)| route.changed.is_some() && *at >= route.changed) {
+        for (at, text) in errors
+            .iter()
+            .filter(|(at, _)| route.changed.is_some() && *at >= route.changed)
+        {
             let says = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
-            let is_present =
-                route.is_loaded.is_some() || at.is_some_and(|at| now.duration_since(at) <= MAX_REPEATED_AGE);
+            let is_present = route.is_loaded.is_some()
+                || at.is_some_and(|at| now.duration_since(at) <= MAX_REPEATED_AGE);
             // The line alone is not enough, because a middleware may be loaded after its router.
             let lacks_middleware =
                 route.lacks_middleware && table.unread.is_none() && says(&["does not exist"]);
@@ -60,11 +74,16 @@ pub(in crate::connections) fn note_rejections(table: &mut RouteTable, output: &s
 }
 
 fn is_error(text: &str) -> bool {
-    let start: String = text.chars().take(LEVEL_WITHIN).take_while(|char| *char != '\\').collect();
+    let start: String = text
+        .chars()
+        .take(LEVEL_WITHIN)
+        .take_while(|char| *char != '\\')
+        .collect();
     let levels = [" ERR ", "level=error", "{\"level\":\"error\"", "[emerg]"];
     let is_access_log = start.contains(" - ");
     !is_access_log
-        && (levels.iter().any(|level| start.contains(level)) || text.contains("\"logger\":\"docker-proxy\""))
+        && (levels.iter().any(|level| start.contains(level))
+            || text.contains("\"logger\":\"docker-proxy\""))
 }
 
 fn is_about(route: &Route, text: &str) -> bool {
@@ -74,10 +93,14 @@ fn is_about(route: &Route, text: &str) -> bool {
         return route.hosts.iter().any(|host| text.contains(host));
     }
     let owner = route.owner.as_ref().map(|owner| owner.replace('_', "-"));
-    let words: Vec<&str> =
-        text.split([' ', '=', '"', ',', ':', '}']).filter(|word| !word.is_empty()).collect();
+    let words: Vec<&str> = text
+        .split([' ', '=', '"', ',', ':', '}'])
+        .filter(|word| !word.is_empty())
+        .collect();
     words.windows(2).any(|pair| match *pair {
-        ["routerName" | "Router", name] => name == route.name || route.name.split('@').next() == Some(name),
+        ["routerName" | "Router", name] => {
+            name == route.name || route.name.split('@').next() == Some(name)
+        }
         ["container", name] => name
             .rsplit_once('-')
             .is_some_and(|(name, id)| id.len() >= MIN_ID_LENGTH && owner.as_deref() == Some(name)),

@@ -50,13 +50,22 @@ impl FrontProxy {
         session: &Session,
         container: &RunningContainer,
     ) -> Result<Self, GapReason> {
-        let (id, directory) = (container.id.clone(), Arc::clone(Directory::of(session).await));
+        let (id, directory) = (
+            container.id.clone(),
+            Arc::clone(Directory::of(session).await),
+        );
         let inspected = inspected(session, &id).await?;
         let labelled = directory.routes_of(&inspected.config.image, container.workload());
         spawn_detached(move || {
             let process = Process::new(inspected.state.pid, &id)?;
-            let configuration = Configuration::read(&process, &inspected, &listeners(&process)?, &directory);
-            Ok(Self { configuration, container: Some((id, inspected)), labelled, directory })
+            let configuration =
+                Configuration::read(&process, &inspected, &listeners(&process)?, &directory);
+            Ok(Self {
+                configuration,
+                container: Some((id, inspected)),
+                labelled,
+                directory,
+            })
         })
         .await
     }
@@ -65,35 +74,57 @@ impl FrontProxy {
         let directory = Arc::clone(Directory::of(session).await);
         let service = directory.service(name)?;
         let is_proxy = Proxy::in_image(&service.image).is_some();
-        let configs =
-            service.configs.iter().filter(|config| is_proxy || Proxy::of_path(&config.path).is_some());
+        let configs = service
+            .configs
+            .iter()
+            .filter(|config| is_proxy || Proxy::of_path(&config.path).is_some());
         let texts = configs
             .take(crate::connections::elsewhere::MAX_CONFIGS)
             .map(|file| crate::swarm_config::config(session, file));
         let texts = join_all(texts).await.into_iter().flatten().collect();
-        let configuration = Configuration::of_service(service, &texts, &directory.labelled_services());
-        Some(Self { configuration, container: None, labelled: Vec::new(), directory })
+        let configuration =
+            Configuration::of_service(service, &texts, &directory.labelled_services());
+        Some(Self {
+            configuration,
+            container: None,
+            labelled: Vec::new(),
+            directory,
+        })
     }
 
     pub(super) fn routes(&self) -> &[Route] {
-        self.configuration.table.as_ref().map_or(&[], |table| &table.routes)
+        self.configuration
+            .table
+            .as_ref()
+            .map_or(&[], |table| &table.routes)
     }
 
     fn taking(&self, url: &Url) -> Vec<&Route> {
-        self.configuration.table.iter().flat_map(|table| table.taking(url)).collect()
+        self.configuration
+            .table
+            .iter()
+            .flat_map(|table| table.taking(url))
+            .collect()
     }
 
     /// The servers that may be meant for a URL that no route takes.
     fn meant_for(&self, url: &Url) -> BTreeSet<(&str, u16)> {
         // A wrong quote in a rule, or a provider that is off, may be the very fault. The table then lacks the host.
         let mentions_host = |server: &&Dependency| {
-            let labels = self.directory.service(&server.host).into_iter().flat_map(|own| own.labels.values());
+            let labels = self
+                .directory
+                .service(&server.host)
+                .into_iter()
+                .flat_map(|own| own.labels.values());
             let rules = labels.filter(|rule| rule.contains("Host("));
-            rules.flat_map(|rule| rule.split(['`', '\'', '"', '(', ')'])).any(|word| url.is_for(word))
+            rules
+                .flat_map(|rule| rule.split(['`', '\'', '"', '(', ')']))
+                .any(|word| url.is_for(word))
         };
         let mentioning = self.labelled.iter().filter(mentions_host);
-        let servers: BTreeSet<_> =
-            mentioning.filter_map(|server| Some((server.host.as_str(), server.port?))).collect();
+        let servers: BTreeSet<_> = mentioning
+            .filter_map(|server| Some((server.host.as_str(), server.port?)))
+            .collect();
         match &self.configuration.table {
             Some(table) if servers.is_empty() => table.meant_for(url),
             _ => servers,
@@ -108,8 +139,12 @@ impl FrontProxy {
             if *routed != Routed::Forwarded {
                 return (Vec::new(), routing);
             }
-            let is_there =
-                |route: &&Route| route.file.as_ref().is_some_and(|at| (&at.path, at.line) == (file, *line));
+            let is_there = |route: &&Route| {
+                route
+                    .file
+                    .as_ref()
+                    .is_some_and(|at| (&at.path, at.line) == (file, *line))
+            };
             if !routes.iter().any(is_there) {
                 routes = self.routes().iter().filter(is_there).collect();
             }
@@ -123,21 +158,37 @@ impl FrontProxy {
                 .map(|backend| (backend.host.as_str(), backend.port))
                 .collect()
         };
-        let of_http =
-            servers.into_iter().filter(|(_, port)| !NOT_HTTP_PORTS.contains(port)).take(MAX_BACKENDS);
+        let of_http = servers
+            .into_iter()
+            .filter(|(_, port)| !NOT_HTTP_PORTS.contains(port))
+            .take(MAX_BACKENDS);
         (
-            of_http.map(|(host, port)| Backend { host: host.to_owned(), port, tasks: Vec::new() }).collect(),
+            of_http
+                .map(|(host, port)| Backend {
+                    host: host.to_owned(),
+                    port,
+                    tasks: Vec::new(),
+                })
+                .collect(),
             routing,
         )
     }
 
     /// Whether it has sites of other names only, and no route that forwards the requests for any name.
     pub(super) fn lacks_site(&self, url: &Url, answered: &Answered) -> bool {
-        let Some(table) = self.configuration.table.as_ref().filter(|table| table.unread.is_none()) else {
+        let Some(table) = self
+            .configuration
+            .table
+            .as_ref()
+            .filter(|table| table.unread.is_none())
+        else {
             return false;
         };
         let may_serve = |route: &Route| {
-            let has_pattern = route.hosts.iter().any(|host| host.starts_with('~') || host.ends_with('*'));
+            let has_pattern = route
+                .hosts
+                .iter()
+                .any(|host| host.starts_with('~') || host.ends_with('*'));
             let takes_any = route.hosts.is_empty() && !route.backends.is_empty();
             route.names_host(url) || has_pattern || takes_any
         };
@@ -148,10 +199,12 @@ impl FrontProxy {
         match table.proxy {
             // Caddy answers with an empty page, and has no certificate.
             Proxy::Caddy => {
-                let is_empty = answered.exchange.reply == Reply::Status(200) && answered.length == Some(0);
+                let is_empty =
+                    answered.exchange.reply == Reply::Status(200) && answered.length == Some(0);
                 (is_empty || answered.exchange.reply == Reply::NoHandshake)
                     && !routes.any(|route| {
-                        route.is_loaded != Some(false) && (may_serve(route) || route.hosts.is_empty())
+                        route.is_loaded != Some(false)
+                            && (may_serve(route) || route.hosts.is_empty())
                     })
             }
             // The only server of an nginx is meant for any name.
@@ -164,27 +217,45 @@ impl FrontProxy {
     }
 
     pub(super) fn expects_balancer(&self) -> bool {
-        let lines =
-            self.configuration.files.iter().flat_map(|(_, files)| files).flat_map(|(_, text)| text.lines());
+        let lines = self
+            .configuration
+            .files
+            .iter()
+            .flat_map(|(_, files)| files)
+            .flat_map(|(_, text)| text.lines());
         let mut code = lines.filter_map(|line| line.split('#').next());
         code.any(|line| FOR_BALANCERS.iter().any(|setting| line.contains(setting)))
     }
 
     /// Whether the proxy may have answered by itself, so that the request must not be taken around it.
     pub(super) fn may_have_refused(&self, url: &Url, answered: &Answered) -> bool {
-        let failed = Failed { url, reply: answered.exchange.reply, length: answered.length };
-        let mut others = self.configuration.files.iter().filter(|(proxy, _)| *proxy != Proxy::Traefik);
+        let failed = Failed {
+            url,
+            reply: answered.exchange.reply,
+            length: answered.length,
+        };
+        let mut others = self
+            .configuration
+            .files
+            .iter()
+            .filter(|(proxy, _)| *proxy != Proxy::Traefik);
         if others.any(|(proxy, files)| failed.may_be_refused_by(*proxy, files)) {
             return true;
         }
-        let Some(table) = &self.configuration.table else { return false };
+        let Some(table) = &self.configuration.table else {
+            return false;
+        };
         let is_forwarded = matches!(failed.reply, Reply::Status(502 | 504) | Reply::Cut(_));
         let is_guarded = !is_forwarded && self.taking(url).iter().any(|route| route.is_guarded);
         let files = self.configuration.files_of(table.proxy);
         match table.proxy {
             Proxy::Traefik => {
                 is_guarded
-                    || failed.may_be_refused_by_traefik(&table.options, self.directory.services(), files)
+                    || failed.may_be_refused_by_traefik(
+                        &table.options,
+                        self.directory.services(),
+                        files,
+                    )
             }
             // Without a file, its access rules are not known.
             _ => files.is_empty(),
@@ -193,21 +264,38 @@ impl FrontProxy {
 
     /// Sends the request to each task of the backends, from inside the proxy.
     pub(super) async fn ask(&self, backends: &mut Vec<Backend>, url: &Url) {
-        let Some((id, inspected)) = &self.container else { return };
+        let Some((id, inspected)) = &self.container else {
+            return;
+        };
         let (id, pid, attachments) = (id.clone(), inspected.state.pid, inspected.attachments());
-        let (unasked, url, directory) = (backends.clone(), url.clone(), Arc::clone(&self.directory));
+        let (unasked, url, directory) =
+            (backends.clone(), url.clone(), Arc::clone(&self.directory));
         let asked = spawn_detached(move || {
             Process::new(pid, &id)?.enter()?;
             let ask = async |Backend { host, port, .. }| {
-                let addrs = directory.tasks(&host, &attachments).into_iter().take(MAX_TASKS);
+                let addrs = directory
+                    .tasks(&host, &attachments)
+                    .into_iter()
+                    .take(MAX_TASKS);
                 let answers = addrs.map(|addr| {
-                    get(&url, SocketAddr::new(addr, port), TLS_PORTS.contains(&port), BACKEND_LIMIT)
+                    get(
+                        &url,
+                        SocketAddr::new(addr, port),
+                        TLS_PORTS.contains(&port),
+                        BACKEND_LIMIT,
+                    )
                 });
-                let tasks =
-                    join_all(answers).await.into_iter().flatten().map(|answered| answered.exchange).collect();
+                let tasks = join_all(answers)
+                    .await
+                    .into_iter()
+                    .flatten()
+                    .map(|answered| answered.exchange)
+                    .collect();
                 Backend { host, port, tasks }
             };
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build();
             let runtime = runtime.map_err(|error| why(&error, "ask the backends"))?;
             Ok(runtime.block_on(join_all(unasked.into_iter().map(ask))))
         });

@@ -61,8 +61,9 @@ pub(super) async fn get(
     tls: bool,
     limit: Duration,
 ) -> Result<Answered, GapReason> {
-    let not_sent =
-        |error: &dyn Error| GapReason::Unreachable { what: format!("set up the request: {error}") };
+    let not_sent = |error: &dyn Error| GapReason::Unreachable {
+        what: format!("set up the request: {error}"),
+    };
     let (config, chain) = tls::recording().map_err(|error| not_sent(&error))?;
     let client = Client::builder()
         .tls_backend_preconfigured(config)
@@ -75,14 +76,37 @@ pub(super) async fn get(
         .build()
         .map_err(|error| not_sent(&error))?;
     // Only a name is looked up in the table above. An address in the URL need not be one of this swarm.
-    let host = if url.host.parse::<IpAddr>().is_ok() { addr.ip().to_string() } else { url.host.clone() };
-    let dialled = Url { tls, host, port: addr.port(), path: url.path.clone() };
-    let request = client.get(dialled.to_string()).header(HOST, url.authority()).build();
+    let host = if url.host.parse::<IpAddr>().is_ok() {
+        addr.ip().to_string()
+    } else {
+        url.host.clone()
+    };
+    let dialled = Url {
+        tls,
+        host,
+        port: addr.port(),
+        path: url.path.clone(),
+    };
+    let request = client
+        .get(dialled.to_string())
+        .header(HOST, url.authority())
+        .build();
     let request = request.map_err(|error| not_sent(&error.without_url()))?;
     let began = Instant::now();
     let response = client.execute(request).await;
     let length = response.as_ref().ok().and_then(Response::content_length);
-    let header = |name| Some(response.as_ref().ok()?.headers().get(name)?.to_str().ok()?.to_owned());
+    let header = |name| {
+        Some(
+            response
+                .as_ref()
+                .ok()?
+                .headers()
+                .get(name)?
+                .to_str()
+                .ok()?
+                .to_owned(),
+        )
+    };
     let (location, sets_cookie) = (header(LOCATION), header(SET_COOKIE).is_some());
     let mut head = Vec::new();
     let reply = match response {
@@ -92,7 +116,12 @@ pub(super) async fn get(
     debug!(took = ?began.elapsed(), "probe http {addr}: {reply:?}");
     let took_ms = millis(began.elapsed());
     Ok(Answered {
-        exchange: Exchange { addr, certificate: chain.judged(&url.host), reply, took_ms },
+        exchange: Exchange {
+            addr,
+            certificate: chain.judged(&url.host),
+            reply,
+            took_ms,
+        },
         length,
         signature: signature(&head),
         location,
@@ -104,13 +133,24 @@ pub(super) async fn get(
 fn signature(head: &[u8]) -> String {
     const LETTERS: usize = 16;
     let text = String::from_utf8_lossy(head);
-    let title = text.split_once("<title").and_then(|(_, rest)| rest.split('<').next());
-    let words = title.unwrap_or(&text).split(|char: char| !char.is_alphanumeric());
-    words.filter(|word| word.chars().all(char::is_alphabetic)).flat_map(str::chars).take(LETTERS).collect()
+    let title = text
+        .split_once("<title")
+        .and_then(|(_, rest)| rest.split('<').next());
+    let words = title
+        .unwrap_or(&text)
+        .split(|char: char| !char.is_alphanumeric());
+    words
+        .filter(|word| word.chars().all(char::is_alphabetic))
+        .flat_map(str::chars)
+        .take(LETTERS)
+        .collect()
 }
 
 async fn read_to_end(mut response: Response, head: &mut Vec<u8>) -> Reply {
-    let (status, has_length) = (response.status().as_u16(), response.content_length().is_some());
+    let (status, has_length) = (
+        response.status().as_u16(),
+        response.content_length().is_some(),
+    );
     let mut read = 0;
     // The page that explains an error adds nothing to its status.
     while status < 400 && read < MAX_BODY_BYTES {
@@ -129,11 +169,18 @@ async fn read_to_end(mut response: Response, head: &mut Vec<u8>) -> Reply {
 
 fn failure(error: &reqwest::Error, tls: bool) -> Reply {
     if !error.is_connect() {
-        return if error.is_timeout() { Reply::Silent } else { Reply::NotHttp };
+        return if error.is_timeout() {
+            Reply::Silent
+        } else {
+            Reply::NotHttp
+        };
     }
     let causes = std::iter::successors(error.source(), |cause| (*cause).source());
     let mut of_system = causes.filter_map(|cause| cause.downcast_ref::<io::Error>());
-    match of_system.find(|cause| cause.raw_os_error().is_some()).map(io::Error::kind) {
+    match of_system
+        .find(|cause| cause.raw_os_error().is_some())
+        .map(io::Error::kind)
+    {
         Some(ErrorKind::ConnectionRefused) => Reply::Refused,
         None | Some(ErrorKind::ConnectionReset) if tls && !error.is_timeout() => Reply::NoHandshake,
         _ => Reply::Unreachable,

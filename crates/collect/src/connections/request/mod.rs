@@ -55,14 +55,21 @@ pub(crate) async fn site_requests(session: &Session) -> Vec<Artifact> {
 
 /// The requests, which are sent at the first call.
 pub(crate) async fn outcomes(session: &Session) -> &Outcomes {
-    session.requests.get_or_init(|| Box::pin(send_all(session))).await
+    session
+        .requests
+        .get_or_init(|| Box::pin(send_all(session)))
+        .await
 }
 
 /// Whether a request was asked for, and this node has not seen it succeed quickly.
 pub(crate) async fn may_have_failed(session: &Session) -> bool {
     let outcomes = outcomes(session).await;
     matches!(outcomes.typed, Some(Err(_)))
-        || outcomes.others.unsent.iter().any(|unsent| !matches!(unsent.why, GapReason::NotAsked { .. }))
+        || outcomes
+            .others
+            .unsent
+            .iter()
+            .any(|unsent| !matches!(unsent.why, GapReason::NotAsked { .. }))
         || outcomes.sent().any(|request| {
             !request.front.succeeded() || request.front.is_slow() || request.is_stopped_at_login()
         })
@@ -74,11 +81,21 @@ pub async fn entrance(session: &Session) -> Option<IpAddr> {
     let around = Sender::new(session).await.ok()?.around;
     // This node tries another entrance of the routing mesh, so the others try this one.
     let host = around.snapshot.hosts.first()?;
-    if host.networks.items().iter().flat_map(|network| &network.ports).any(|port| port.published == url.port)
+    if host
+        .networks
+        .items()
+        .iter()
+        .flat_map(|network| &network.ports)
+        .any(|port| port.published == url.port)
     {
         return host.info.peek()?.swarm.node_addr;
     }
-    let entrance = Entrance::find(url.port, &public::literal(&url.host).unwrap_or_default(), &around).ok()?;
+    let entrance = Entrance::find(
+        url.port,
+        &public::literal(&url.host).unwrap_or_default(),
+        &around,
+    )
+    .ok()?;
     entrance.is_taken.then_some(entrance.addr)
 }
 
@@ -89,16 +106,24 @@ async fn send_all(session: &Session) -> Outcomes {
     }
     let sender = Sender::new(session).await;
     let mut urls = Vec::from_iter(options.request.clone().map(|url| (url, Occasion::Typed)));
-    urls.extend(options.listed_urls.iter().map(|url| (url.clone(), Occasion::RunningContainer)));
+    urls.extend(
+        options
+            .listed_urls
+            .iter()
+            .map(|url| (url.clone(), Occasion::RunningContainer)),
+    );
     if options.sites
         && let Ok(sender) = &sender
     {
         for (url, reason) in sender.start_pages().await {
             match reason {
                 _ if urls.iter().any(|(known, _)| *known == url) => {}
-                Some(reason) => {
-                    outcomes.others.unsent.push(unsent(&url, GapReason::NotAsked { reason: reason.into() }))
-                }
+                Some(reason) => outcomes.others.unsent.push(unsent(
+                    &url,
+                    GapReason::NotAsked {
+                        reason: reason.into(),
+                    },
+                )),
                 None => urls.push((url, Occasion::Discovered)),
             }
         }
@@ -107,9 +132,9 @@ async fn send_all(session: &Session) -> Outcomes {
     let began = Instant::now();
     let send = async |(url, occasion): (Url, Occasion)| {
         let outcome = match &sender {
-            _ if began.elapsed() > START_LIMIT => {
-                Err(GapReason::TimedOut { after_ms: crate::millis(START_LIMIT) })
-            }
+            _ if began.elapsed() > START_LIMIT => Err(GapReason::TimedOut {
+                after_ms: crate::millis(START_LIMIT),
+            }),
             Ok(sender) => Box::pin(sender.send(&url, occasion)).await,
             Err(why) => Err(why.clone()),
         };
@@ -126,5 +151,9 @@ async fn send_all(session: &Session) -> Outcomes {
 }
 
 fn unsent(url: &Url, why: GapReason) -> Unsent {
-    Unsent { digest: swarm_os::sha256::of(url.to_string()), site: url.site(), why }
+    Unsent {
+        digest: swarm_os::sha256::of(url.to_string()),
+        site: url.site(),
+        why,
+    }
 }

@@ -20,25 +20,47 @@ pub(super) fn literal(host: &str) -> Option<Vec<IpAddr>> {
 pub(super) async fn resolve(host: &str) -> Vec<IpAddr> {
     let name = (host.to_owned(), 0);
     let lookup = spawn_detached(move || {
-        Ok(name.to_socket_addrs().into_iter().flatten().map(|addr| addr.ip()).collect())
+        Ok(name
+            .to_socket_addrs()
+            .into_iter()
+            .flatten()
+            .map(|addr| addr.ip())
+            .collect())
     });
-    tokio::time::timeout(RESOLVE_LIMIT, lookup).await.ok().and_then(Result::ok).unwrap_or_default()
+    tokio::time::timeout(RESOLVE_LIMIT, lookup)
+        .await
+        .ok()
+        .and_then(Result::ok)
+        .unwrap_or_default()
 }
 
 /// The first address of each family, unless the request to the swarm has used one of that family.
 pub(super) fn untried(resolved: &[IpAddr], tried: IpAddr) -> Vec<IpAddr> {
     let is_covered = |addr: &IpAddr| addr.is_ipv4() == tried.is_ipv4() && resolved.contains(&tried);
-    let first = [IpAddr::is_ipv6, IpAddr::is_ipv4].map(|is_family| resolved.iter().copied().find(is_family));
-    first.into_iter().flatten().filter(|addr| !is_covered(addr)).collect()
+    let first = [IpAddr::is_ipv6, IpAddr::is_ipv4]
+        .map(|is_family| resolved.iter().copied().find(is_family));
+    first
+        .into_iter()
+        .flatten()
+        .filter(|addr| !is_covered(addr))
+        .collect()
 }
 
 /// Requests a URL at one address. Returns the signature of its page, too.
-pub(super) async fn request_at(addr: IpAddr, url: &Url, until: Instant) -> Option<(PublicExchange, String)> {
+pub(super) async fn request_at(
+    addr: IpAddr,
+    url: &Url,
+    until: Instant,
+) -> Option<(PublicExchange, String)> {
     let (mut url, mut trail) = (url.clone(), Trail::default());
     loop {
         let limit = until.saturating_duration_since(Instant::now());
-        let answered = get(&url, SocketAddr::new(addr, url.port), url.tls, limit).await.ok()?;
-        let Some(next) = trail.next(&url, &answered).filter(|next| [80, 443, url.port].contains(&next.port))
+        let answered = get(&url, SocketAddr::new(addr, url.port), url.tls, limit)
+            .await
+            .ok()?;
+        let Some(next) = trail
+            .next(&url, &answered)
+            .filter(|next| [80, 443, url.port].contains(&next.port))
         else {
             let public = PublicExchange {
                 exchange: answered.exchange,

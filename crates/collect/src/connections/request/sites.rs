@@ -14,12 +14,20 @@ pub(super) fn start_pages(
 ) -> Vec<(Url, Option<&'static str>)> {
     let mut by_host: BTreeMap<&str, Vec<&Route>> = BTreeMap::new();
     for route in routes {
-        let is_name = |host: &&String| !host.contains(['*', '~', '{', '$']) && !host.ends_with(".localhost");
+        let is_name =
+            |host: &&String| !host.contains(['*', '~', '{', '$']) && !host.ends_with(".localhost");
         for host in route.hosts.iter().filter(is_name) {
-            by_host.entry(host.trim_start_matches('.')).or_default().push(route);
+            by_host
+                .entry(host.trim_start_matches('.'))
+                .or_default()
+                .push(route);
         }
         // A route for any name is a site only if it forwards. Otherwise it is the proxy's default.
-        if route.hosts.is_empty() && !route.backends.is_empty() && route.rule.is_none() && !route.tls {
+        if route.hosts.is_empty()
+            && !route.backends.is_empty()
+            && route.rule.is_none()
+            && !route.tls
+        {
             by_host.entry("localhost").or_default().push(route);
         }
     }
@@ -41,28 +49,51 @@ pub(super) fn start_pages(
                 }
             }
         }
-        let Some((has_start_page, tls, _, port)) = entrances.into_iter().max() else { continue };
+        let Some((has_start_page, tls, _, port)) = entrances.into_iter().max() else {
+            continue;
+        };
         let reason = if routes.iter().any(|route| route.is_on_demand) {
             Some("a request would wake it or order a certificate")
         } else if !has_start_page {
             Some("no route serves its start page")
-        } else if routes.iter().any(|route| route.path == "/" && route.is_guarded) {
+        } else if routes
+            .iter()
+            .any(|route| route.path == "/" && route.is_guarded)
+        {
             Some("it has a login, a rate limit or a list of allowed addresses")
-        } else if routes.iter().any(|route| route.path == "/" && is_stopped(route, directory)) {
+        } else if routes
+            .iter()
+            .any(|route| route.path == "/" && is_stopped(route, directory))
+        {
             Some("its service is scaled to 0")
         } else {
             None
         };
-        pages
-            .push((Url { tls, host: host.to_ascii_lowercase(), port: port.0, path: "/".to_owned() }, reason));
+        pages.push((
+            Url {
+                tls,
+                host: host.to_ascii_lowercase(),
+                port: port.0,
+                path: "/".to_owned(),
+            },
+            reason,
+        ));
     }
     pages
 }
 
 fn is_stopped(route: &Route, directory: &Directory) -> bool {
-    let mut names = route.backends.iter().map(|backend| &backend.host).chain(&route.owner);
+    let mut names = route
+        .backends
+        .iter()
+        .map(|backend| &backend.host)
+        .chain(&route.owner);
     names.any(|name| {
-        let mut called = directory.services().iter().filter(|service| service.is_called(name)).peekable();
+        let mut called = directory
+            .services()
+            .iter()
+            .filter(|service| service.is_called(name))
+            .peekable();
         called.peek().is_some() && called.all(|service| service.replicas == Some(0))
     })
 }

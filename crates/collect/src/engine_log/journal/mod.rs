@@ -17,8 +17,11 @@ pub(super) const DIRECTORIES: [&str; 2] = ["/var/log/journal", "/run/log/journal
 
 /// What the engine's entries have. Its unit would not do: containers that log to the journal have it too, and on
 /// their hosts they write most of it. Its program has been called `dockerd` for as long as there are swarms.
-const ENGINE: [&str; 3] =
-    ["SYSLOG_IDENTIFIER=dockerd", "SYSLOG_IDENTIFIER=dockerd-current", "SYSLOG_IDENTIFIER=docker.dockerd"];
+const ENGINE: [&str; 3] = [
+    "SYSLOG_IDENTIFIER=dockerd",
+    "SYSLOG_IDENTIFIER=dockerd-current",
+    "SYSLOG_IDENTIFIER=docker.dockerd",
+];
 
 /// What entries have that bear on the engine.
 const BESIDE: [&str; 12] = [
@@ -69,8 +72,10 @@ struct Mark {
 pub(super) fn logs(root: &Root, span: &Span) -> Vec<Artifact> {
     let mut artifacts = Vec::new();
     let mut parts = parts(root, &mut artifacts);
-    let mut homes: Vec<_> =
-        parts.iter().filter_map(|part| Some(part.path.parent()?.display().to_string())).collect();
+    let mut homes: Vec<_> = parts
+        .iter()
+        .filter_map(|part| Some(part.path.parent()?.display().to_string()))
+        .collect();
     homes.dedup();
     let origin = format!("journal of {} (engine lines only)", homes.join(" and "));
     let place = ArtifactLocation::new(FactGroup::EngineLog, "log/journal", origin);
@@ -86,14 +91,23 @@ pub(super) fn logs(root: &Root, span: &Span) -> Vec<Artifact> {
     if engine_writes {
         artifacts.push(place.collected(without_echoes(lines)));
     }
-    artifacts.extend(parts.iter().filter_map(|part| Some(gap(&part.path, part.gap()?))));
-    artifacts.extend(left_out.map(|reason| gap(Path::new(DIRECTORIES[0]), GapReason::NotAsked { reason })));
+    artifacts.extend(
+        parts
+            .iter()
+            .filter_map(|part| Some(gap(&part.path, part.gap()?))),
+    );
+    artifacts.extend(
+        left_out.map(|reason| gap(Path::new(DIRECTORIES[0]), GapReason::NotAsked { reason })),
+    );
     artifacts
 }
 
 /// When the last entry was written.
 pub(super) fn end(root: &Root) -> Option<Timestamp> {
-    let newest = parts(root, &mut Vec::new()).iter().map(|part| part.journal.newest).max()?;
+    let newest = parts(root, &mut Vec::new())
+        .iter()
+        .map(|part| part.journal.newest)
+        .max()?;
     Timestamp::from_microsecond(i64::try_from(newest).ok()?).ok()
 }
 
@@ -102,21 +116,31 @@ fn parts(root: &Root, gaps: &mut Vec<Artifact>) -> Vec<Part> {
     let mut parts: Vec<Part> = Vec::new();
     let mut names = |directory: &Path| {
         root.names(directory).unwrap_or_else(|error| {
-            gaps.push(gap(directory, why(&error, &format!("list {}", directory.display()))));
+            gaps.push(gap(
+                directory,
+                why(&error, &format!("list {}", directory.display())),
+            ));
             Vec::new()
         })
     };
     let mut paths = Vec::new();
     for directory in DIRECTORIES.map(Path::new) {
         let is_id = |name: &str| name.len() == 32 && name.bytes().all(|b| b.is_ascii_hexdigit());
-        for machine in names(directory).iter().filter(|name| name.to_str().is_some_and(is_id)) {
+        for machine in names(directory)
+            .iter()
+            .filter(|name| name.to_str().is_some_and(is_id))
+        {
             let home = directory.join(machine);
             // One that journald did not close, because the machine went down, has a tilde at its end.
-            let is_part =
-                |name: &str| name.starts_with("system") && name.trim_end_matches('~').ends_with(".journal");
+            let is_part = |name: &str| {
+                name.starts_with("system") && name.trim_end_matches('~').ends_with(".journal")
+            };
             let files = names(&home);
             paths.extend(
-                files.iter().filter(|name| name.to_str().is_some_and(is_part)).map(|name| home.join(name)),
+                files
+                    .iter()
+                    .filter(|name| name.to_str().is_some_and(is_part))
+                    .map(|name| home.join(name)),
             );
         }
     }
@@ -125,7 +149,12 @@ fn parts(root: &Root, gaps: &mut Vec<Artifact>) -> Vec<Part> {
         match journal {
             // The same directory can be there under two names.
             Ok(journal) if parts.iter().any(|part| part.journal.id == journal.id) => {}
-            Ok(journal) => parts.push(Part { path, journal, flaws: None, cut: None }),
+            Ok(journal) => parts.push(Part {
+                path,
+                journal,
+                flaws: None,
+                cut: None,
+            }),
             Err(error) if is_absent(&error) => {}
             Err(error) => gaps.push(gap(&path, broken(&error, &path))),
         }
@@ -159,7 +188,11 @@ impl Part {
                     Ok(micros) if micros < since => too_old += 1,
                     Ok(micros) => {
                         too_old = 0;
-                        marks.push(Mark { micros, part, entry });
+                        marks.push(Mark {
+                            micros,
+                            part,
+                            entry,
+                        });
                     }
                     Err(error) => self.flaw(&error),
                 }
@@ -171,12 +204,19 @@ impl Part {
     /// What is wrong with the file, beside what was read of it.
     fn gap(&self) -> Option<GapReason> {
         let name = self.path.display();
-        let flaws = self.flaws.as_ref().map(|(times, first)| GapReason::Malformed {
-            line: 0,
-            what: format!("{times} times something in {name} could not be read, at first because {first}"),
-        });
+        let flaws = self
+            .flaws
+            .as_ref()
+            .map(|(times, first)| GapReason::Malformed {
+                line: 0,
+                what: format!(
+                    "{times} times something in {name} could not be read, at first because {first}"
+                ),
+            });
         let cut = |value| GapReason::NotAsked {
-            reason: format!("only the last {MAX_ENTRIES} entries in {name} with {value} were looked at"),
+            reason: format!(
+                "only the last {MAX_ENTRIES} entries in {name} with {value} were looked at"
+            ),
         };
         flaws.or_else(|| self.cut.map(cut))
     }
@@ -205,7 +245,9 @@ fn lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8>, Option<St
         if size > MAX_KEPT {
             lines.pop();
             let most = mebibytes(MAX_KEPT);
-            left_out = Some(format!("only the last {most} of engine lines in the journal were kept"));
+            left_out = Some(format!(
+                "only the last {most} of engine lines in the journal were kept"
+            ));
             break;
         }
         if Instant::now() >= span.until {
@@ -213,12 +255,24 @@ fn lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8>, Option<St
             break;
         }
     }
-    (lines.iter().rev().flat_map(|line| [line.as_str(), "\n"]).collect::<String>().into_bytes(), left_out)
+    (
+        lines
+            .iter()
+            .rev()
+            .flat_map(|line| [line.as_str(), "\n"])
+            .collect::<String>()
+            .into_bytes(),
+        left_out,
+    )
 }
 
 /// Whether the reader of the log makes something of the line. What the kernel says is mostly of no use.
 fn is_of_use(line: &str) -> bool {
-    let reading = Reading { written: Timestamp::UNIX_EPOCH, offset_seconds: 0, since: None };
+    let reading = Reading {
+        written: Timestamp::UNIX_EPOCH,
+        offset_seconds: 0,
+        since: None,
+    };
     let log = read("", line, &reading);
     !log.lines.is_empty() || !log.lost.is_empty()
 }

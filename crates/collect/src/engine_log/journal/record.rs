@@ -42,7 +42,12 @@ enum Field {
 
 impl Records {
     /// The entry as a line of JSON; `None` for one that a container wrote.
-    pub(super) fn json(&mut self, file: &JournalFile, entry: u64, micros: u64) -> io::Result<Option<String>> {
+    pub(super) fn json(
+        &mut self,
+        file: &JournalFile,
+        entry: u64,
+        micros: u64,
+    ) -> io::Result<Option<String>> {
         let mut record = Map::new();
         record.insert("__REALTIME_TIMESTAMP".into(), micros.to_string().into());
         for at in file.fields(entry)? {
@@ -71,7 +76,9 @@ impl Records {
 
 impl Field {
     fn read(bytes: &[u8]) -> Self {
-        let Some(end) = bytes.iter().position(|b| *b == b'=') else { return Self::Unwanted };
+        let Some(end) = bytes.iter().position(|b| *b == b'=') else {
+            return Self::Unwanted;
+        };
         let (name, value) = (&bytes[..end], &bytes[end + 1..]);
         if name == CONTAINER.as_bytes() {
             return Self::OfContainer;

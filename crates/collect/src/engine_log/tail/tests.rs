@@ -6,7 +6,11 @@ const DATES: &str = "2026-08-01T12:00:00Z";
 
 fn dates() -> Dates {
     let written = "2026-08-02T12:00:00Z".parse().unwrap();
-    Dates { since: DATES.parse().unwrap(), written, offset_seconds: 0 }
+    Dates {
+        since: DATES.parse().unwrap(),
+        written,
+        offset_seconds: 0,
+    }
 }
 
 fn file(content: &[u8]) -> File {
@@ -24,9 +28,18 @@ fn log(dice: &mut Mutator) -> String {
         at += jiff::SignedDuration::from_secs(dice.below(300) as i64);
         let more = "é".repeat(dice.below(30));
         log += &match dice.below(6) {
-            0 => format!("{} m1 sshd[7]: {number} {more}\n", at.strftime("%b %e %H:%M:%S")),
-            1 => format!("{} m1 kernel: IPVS: {number} {more}\n", at.strftime("%b %e %H:%M:%S")),
-            2 => format!("{} m1 last message repeated 2 times\n", at.strftime("%b %e %H:%M:%S")),
+            0 => format!(
+                "{} m1 sshd[7]: {number} {more}\n",
+                at.strftime("%b %e %H:%M:%S")
+            ),
+            1 => format!(
+                "{} m1 kernel: IPVS: {number} {more}\n",
+                at.strftime("%b %e %H:%M:%S")
+            ),
+            2 => format!(
+                "{} m1 last message repeated 2 times\n",
+                at.strftime("%b %e %H:%M:%S")
+            ),
             3 => format!("\tgoroutine {number} {more}\n"),
             _ => format!("{at} m1 dockerd[8]: time=\"{at}\" level=info msg=\"{number} {more}\"\n"),
         };
@@ -40,7 +53,10 @@ fn log(dice: &mut Mutator) -> String {
 /// The messages that are read from the lines, and how often each was written.
 fn messages(lines: &[u8]) -> Vec<(String, u32)> {
     let log = read("", &String::from_utf8_lossy(lines), &dates().reading());
-    log.lines.into_iter().map(|line| (line.message, line.repeated)).collect()
+    log.lines
+        .into_iter()
+        .map(|line| (line.message, line.repeated))
+        .collect()
 }
 
 fn later() -> Instant {
@@ -58,7 +74,10 @@ fn finds_from_the_end_what_is_found_from_the_beginning() {
         let size = log.len() as u64;
         for length in [500, 1001, 3000, 100_000] {
             let dates = dates();
-            let back = || Back { length, ..Back::new(&file, size, &dates) };
+            let back = || Back {
+                length,
+                ..Back::new(&file, size, &dates)
+            };
             skipped += usize::from(back().last().is_some_and(|piece| piece.unwrap().start > 0));
             let some = messages(&read_back(back(), usize::MAX, later()).unwrap().lines);
             assert_eq!(some, all, "round {round}, pieces of {length} of\n{log}");
@@ -75,7 +94,13 @@ fn line(number: u32) -> String {
 fn keeps_the_last_lines_where_there_is_no_room_for_all() {
     let log: String = (0..1000).map(line).collect();
     let size = line(0).len();
-    for (most, lines) in [(size * 10, 10), (size * 10 + 1, 10), (size * 11 - 1, 10), (size - 1, 0), (0, 0)] {
+    for (most, lines) in [
+        (size * 10, 10),
+        (size * 10 + 1, 10),
+        (size * 11 - 1, 10),
+        (size - 1, 0),
+        (0, 0),
+    ] {
         let expected: String = (1000 - lines..1000).map(line).collect();
         let from_end = end_of(&file(log.as_bytes()), &dates(), most, later()).unwrap();
         for kept in [from_end, unpacked(log.as_bytes(), &dates(), most)] {
@@ -91,13 +116,22 @@ fn keeps_the_last_lines_where_there_is_no_room_for_all() {
 fn reads_the_newest_lines_where_there_is_no_time_for_all() {
     let log: String = (0..1000).map(line).collect();
     let (file, dates) = (file(log.as_bytes()), dates());
-    let back = Back { length: 1000, ..Back::new(&file, log.len() as u64, &dates) };
+    let back = Back {
+        length: 1000,
+        ..Back::new(&file, log.len() as u64, &dates)
+    };
     let kept = read_back(back, usize::MAX, Instant::now()).unwrap();
     let read = kept.lines.len() as u64;
-    assert!(log.as_bytes().ends_with(&kept.lines) && (1000..10_000).contains(&read), "{read}");
+    assert!(
+        log.as_bytes().ends_with(&kept.lines) && (1000..10_000).contains(&read),
+        "{read}"
+    );
     assert_eq!(kept.left_out, Some(LeftOut::Beginning(read)));
     let words = LeftOut::Beginning(64 << 20).of(Path::new("/var/log/messages"), 0);
-    assert_eq!(words, "there was time to read only the last 64 MiB of /var/log/messages");
+    assert_eq!(
+        words,
+        "there was time to read only the last 64 MiB of /var/log/messages"
+    );
 }
 
 #[test]
@@ -105,17 +139,29 @@ fn reads_lines_that_are_longer_than_a_piece() {
     let long = "x".repeat(3 * PIECE) + "\n";
     let log = format!("{}{long}{}{long}", line(1), line(2));
     let kept = end_of(&file(log.as_bytes()), &dates(), usize::MAX, later()).unwrap();
-    let ours =
-        |lines: Vec<(String, u32)>| lines.into_iter().filter(|(text, _)| text.starts_with('0')).count();
+    let ours = |lines: Vec<(String, u32)>| {
+        lines
+            .into_iter()
+            .filter(|(text, _)| text.starts_with('0'))
+            .count()
+    };
     assert_eq!(ours(messages(&kept.lines)), 2);
-    assert_eq!(ours(messages(&unpacked(log.as_bytes(), &dates(), usize::MAX).lines)), 2);
+    assert_eq!(
+        ours(messages(
+            &unpacked(log.as_bytes(), &dates(), usize::MAX).lines
+        )),
+        2
+    );
 }
 
 #[test]
 fn keeps_the_line_behind_zeros_of_a_crash() {
     let log = [line(1).as_bytes(), &[0; 9000], line(2).as_bytes(), b"\0\0"].concat();
     let kept = end_of(&file(&log), &dates(), usize::MAX, later()).unwrap();
-    assert_eq!(String::from_utf8(kept.lines).unwrap(), [line(1), line(2)].concat());
+    assert_eq!(
+        String::from_utf8(kept.lines).unwrap(),
+        [line(1), line(2)].concat()
+    );
 }
 
 #[test]
@@ -128,8 +174,9 @@ fn does_not_take_a_boot_without_a_clock_for_the_past() {
 
 #[test]
 fn keeps_all_kinds_of_lines_of_a_busy_day() {
-    let noise =
-        |number| format!("Aug  2 10:00:00 m1 dockerd[8]: level=info msg=\"rmdir {number:012}: busy\"\n");
+    let noise = |number| {
+        format!("Aug  2 10:00:00 m1 dockerd[8]: level=info msg=\"rmdir {number:012}: busy\"\n")
+    };
     let first = "Aug  2 09:00:00 m1 dockerd[8]: level=error msg=\"the cause\"\n";
     let log = first.to_owned() + &(0..150_000).map(noise).collect::<String>();
     assert!(log.len() > MAX_KEPT);
@@ -138,10 +185,15 @@ fn keeps_all_kinds_of_lines_of_a_busy_day() {
         assert_eq!(kept.left_out, None);
         assert!(
             kept.lines.len() < MAX_KEPT / 2
-                && log.as_bytes().ends_with(&kept.lines[kept.lines.len() - WHOLE..])
+                && log
+                    .as_bytes()
+                    .ends_with(&kept.lines[kept.lines.len() - WHOLE..])
         );
         let messages = messages(&kept.lines);
         assert_eq!(messages[0], ("the cause".to_owned(), 1));
-        assert_eq!(messages.iter().map(|(_, times)| times).sum::<u32>(), 150_001);
+        assert_eq!(
+            messages.iter().map(|(_, times)| times).sum::<u32>(),
+            150_001
+        );
     }
 }

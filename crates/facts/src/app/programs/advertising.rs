@@ -1,7 +1,9 @@
 //! Programs with one option for the address that they advertise and one for their peers.
 
 use super::{host_of_url, is_name};
-use crate::app::program::{Config, Endpoint, HostSetting, Malformed, Program, Requirement, Version};
+use crate::app::program::{
+    Config, Endpoint, HostSetting, Malformed, Program, Requirement, Version,
+};
 use crate::app::settings::{Origin, Setting, Settings};
 
 /// The options of such a program.
@@ -30,7 +32,13 @@ pub(in crate::app) const COCKROACHDB: Program = Program {
     images: &["cockroach"],
     signature_vars: &[],
     files: &[],
-    keys: &["listen-addr", "host", "advertise-addr", "advertise-host", "join"],
+    keys: &[
+        "listen-addr",
+        "host",
+        "advertise-addr",
+        "advertise-host",
+        "join",
+    ],
     read: |settings, _: Version| {
         read(
             settings,
@@ -53,7 +61,11 @@ pub(in crate::app) const NATS: Program = Program {
     title: "NATS",
     images: &["nats"],
     signature_vars: &[],
-    files: &["/etc/nats/nats-server.conf", "/nats-server.conf", "/etc/nats/nats.conf"],
+    files: &[
+        "/etc/nats/nats-server.conf",
+        "/nats-server.conf",
+        "/etc/nats/nats.conf",
+    ],
     keys: &[
         "cluster",
         "cluster_listen",
@@ -87,8 +99,14 @@ pub(in crate::app) const NATS: Program = Program {
 
 /// A server of a cluster with JetStream that has no name of its own. A configuration file may have one that was not read.
 fn without_name(settings: &Settings) -> Option<Malformed> {
-    let option = |names: &[&str]| settings.first(names).filter(|setting| setting.origin == Origin::Argument);
-    let named = settings.first(&["server_name", "name", "n", "c", "config"]).is_some();
+    let option = |names: &[&str]| {
+        settings
+            .first(names)
+            .filter(|setting| setting.origin == Origin::Argument)
+    };
+    let named = settings
+        .first(&["server_name", "name", "n", "c", "config"])
+        .is_some();
     if named || !settings.files.is_empty() {
         return None;
     }
@@ -165,7 +183,11 @@ pub(in crate::app) const ALERTMANAGER: Program = Program {
     images: &["alertmanager"],
     signature_vars: &[],
     files: &[],
-    keys: &["cluster.listen-address", "cluster.advertise-address", "cluster.peer"],
+    keys: &[
+        "cluster.listen-address",
+        "cluster.advertise-address",
+        "cluster.peer",
+    ],
     read: |settings, _: Version| {
         read(
             settings,
@@ -236,7 +258,11 @@ pub(in crate::app) const NEO4J: Program = Program {
 const RING: Options = Options {
     what: "ring",
     bind: &[],
-    advertise: &["instance_addr", "memberlist.advertise-addr", "advertise_addr"],
+    advertise: &[
+        "instance_addr",
+        "memberlist.advertise-addr",
+        "advertise_addr",
+    ],
     peers: &["join_members", "memberlist.join"],
     identity: &[],
     each: true,
@@ -246,15 +272,24 @@ const RING: Options = Options {
     )),
     port: 9095,
 };
-const RING_KEYS: &[&str] =
-    &["instance_addr", "memberlist.advertise-addr", "advertise_addr", "join_members", "memberlist.join"];
+const RING_KEYS: &[&str] = &[
+    "instance_addr",
+    "memberlist.advertise-addr",
+    "advertise_addr",
+    "join_members",
+    "memberlist.join",
+];
 
 pub(in crate::app) const LOKI: Program = Program {
     name: "loki",
     title: "Loki",
     images: &["loki"],
     signature_vars: &[],
-    files: &["/etc/loki/local-config.yaml", "/etc/loki/config.yaml", "/etc/loki/loki.yaml"],
+    files: &[
+        "/etc/loki/local-config.yaml",
+        "/etc/loki/config.yaml",
+        "/etc/loki/loki.yaml",
+    ],
     keys: RING_KEYS,
     read: |settings, _: Version| read(settings, &RING),
 };
@@ -264,7 +299,11 @@ pub(in crate::app) const MIMIR: Program = Program {
     title: "Mimir",
     images: &["mimir"],
     signature_vars: &[],
-    files: &["/etc/mimir/config.yaml", "/etc/mimir/mimir.yaml", "/etc/mimir.yaml"],
+    files: &[
+        "/etc/mimir/config.yaml",
+        "/etc/mimir/mimir.yaml",
+        "/etc/mimir.yaml",
+    ],
     keys: RING_KEYS,
     read: |settings, _: Version| read(settings, &RING),
 };
@@ -280,14 +319,24 @@ pub(in crate::app) const TEMPO: Program = Program {
 };
 
 fn read(settings: &Settings, options: &Options) -> Config {
-    let listed = settings.entries.iter().filter(|setting| options.peers.contains(&setting.name.as_str()));
+    let listed = settings
+        .entries
+        .iter()
+        .filter(|setting| options.peers.contains(&setting.name.as_str()));
     let listed: Vec<(&Setting, String)> = listed
-        .flat_map(|setting| hosts(&setting.value).into_iter().map(move |host| (setting, host)))
+        .flat_map(|setting| {
+            hosts(&setting.value)
+                .into_iter()
+                .map(move |host| (setting, host))
+        })
         .collect();
     let each = if options.each { &listed[..] } else { &[] };
     let mut requirements: Vec<Requirement> = each
         .iter()
-        .map(|(setting, host)| Requirement::EachPeer { setting: (*setting).clone(), host: host.clone() })
+        .map(|(setting, host)| Requirement::EachPeer {
+            setting: (*setting).clone(),
+            host: host.clone(),
+        })
         .collect();
     let binds_one = settings.value(options.bind).is_some_and(|setting| {
         let host = host_in(setting);
@@ -307,7 +356,9 @@ fn read(settings: &Settings, options: &Options) -> Config {
     let peers: Vec<String> = listed.into_iter().map(|(_, host)| host).collect();
     let host = |names: &[&str]| {
         // A block `cluster {` has the name of an option.
-        let setting = settings.value(names).filter(|setting| !setting.value.starts_with('{'))?;
+        let setting = settings
+            .value(names)
+            .filter(|setting| !setting.value.starts_with('{'))?;
         Some(HostSetting::host(&host_in(setting), setting))
     };
     Config {
@@ -328,11 +379,18 @@ fn read(settings: &Settings, options: &Options) -> Config {
 
 /// The host of `host:port`, a URL or `name@host`.
 fn host_in(setting: &Setting) -> String {
-    host_of_url(setting.value.rsplit('@').next().unwrap_or_default()).0.to_owned()
+    host_of_url(setting.value.rsplit('@').next().unwrap_or_default())
+        .0
+        .to_owned()
 }
 
 /// The hosts of a list of addresses, URLs or node names.
 fn hosts(list: &str) -> Vec<String> {
-    let parts = list.split([',', ' ', '[', ']', '"']).map(|part| part.rsplit('@').next().unwrap_or_default());
-    parts.map(|part| host_of_url(part).0.to_owned()).filter(|host| is_name(host)).collect()
+    let parts = list
+        .split([',', ' ', '[', ']', '"'])
+        .map(|part| part.rsplit('@').next().unwrap_or_default());
+    parts
+        .map(|part| host_of_url(part).0.to_owned())
+        .filter(|host| is_name(host))
+        .collect()
 }

@@ -35,8 +35,14 @@ pub(in crate::app) const AKKA: Program = Program {
 
 /// Each node binds its canonical host unless another one is set to bind, and accepts only messages for exactly that host.
 fn akka(settings: &Settings, _: Version) -> Config {
-    let canonical = named(settings, &["artery.canonical.hostname", "netty.tcp.hostname"]);
-    let bound = named(settings, &["artery.bind.hostname", "netty.tcp.bind-hostname"]);
+    let canonical = named(
+        settings,
+        &["artery.canonical.hostname", "netty.tcp.hostname"],
+    );
+    let bound = named(
+        settings,
+        &["artery.bind.hostname", "netty.tcp.bind-hostname"],
+    );
     let port = named(settings, &["artery.canonical.port", "netty.tcp.port"])
         .and_then(|port| port.value.parse().ok());
     let peers: Vec<String> = settings
@@ -47,7 +53,9 @@ fn akka(settings: &Settings, _: Version) -> Config {
         .collect();
     // `<getHostAddress>` is the container's own address.
     let host = |setting: Option<&Setting>| {
-        setting.filter(|setting| !setting.value.starts_with('<')).map(HostSetting::of)
+        setting
+            .filter(|setting| !setting.value.starts_with('<'))
+            .map(HostSetting::of)
     };
     Config {
         clustered: !peers.is_empty(),
@@ -66,9 +74,17 @@ fn akka(settings: &Settings, _: Version) -> Config {
 fn named<'a>(settings: &'a Settings, names: &[&str]) -> Option<&'a Setting> {
     let is = |setting: &&Setting, name: &str| {
         !setting.value.is_empty()
-            && plain(&setting.name).split_once(".remote.").is_some_and(|(_, rest)| rest == name)
+            && plain(&setting.name)
+                .split_once(".remote.")
+                .is_some_and(|(_, rest)| rest == name)
     };
-    names.iter().find_map(|name| settings.entries.iter().rev().find(|setting| is(setting, name)))
+    names.iter().find_map(|name| {
+        settings
+            .entries
+            .iter()
+            .rev()
+            .find(|setting| is(setting, name))
+    })
 }
 
 /// The path of a setting; a variable writes `_` for a dot and `__` for a hyphen.

@@ -8,7 +8,11 @@ pub(in crate::app) const CASSANDRA: Program = Program {
     name: "cassandra",
     title: "Cassandra",
     images: &["cassandra"],
-    signature_vars: &["CASSANDRA_BROADCAST_ADDRESS", "CASSANDRA_LISTEN_ADDRESS", "CASSANDRA_SEEDS"],
+    signature_vars: &[
+        "CASSANDRA_BROADCAST_ADDRESS",
+        "CASSANDRA_LISTEN_ADDRESS",
+        "CASSANDRA_SEEDS",
+    ],
     files: &[],
     keys: &[
         "CASSANDRA_LISTEN_ADDRESS",
@@ -26,7 +30,13 @@ pub(in crate::app) const SCYLLADB: Program = Program {
     images: &["scylla", "scylla-enterprise"],
     signature_vars: &[],
     files: &[],
-    keys: &["listen-address", "broadcast-address", "rpc-address", "broadcast-rpc-address", "seeds"],
+    keys: &[
+        "listen-address",
+        "broadcast-address",
+        "rpc-address",
+        "broadcast-rpc-address",
+        "seeds",
+    ],
     read: scylladb,
 };
 
@@ -45,15 +55,21 @@ fn scylladb(settings: &Settings, _: Version) -> Config {
             endpoint("gossip", "listen-address", "broadcast-address", 7000),
             endpoint("client port", "rpc-address", "broadcast-rpc-address", 9042),
         ],
-        peers: seeds.map(|setting| names(&setting.value)).unwrap_or_default(),
+        peers: seeds
+            .map(|setting| names(&setting.value))
+            .unwrap_or_default(),
         ..Config::default()
     }
 }
 
 fn cassandra(settings: &Settings, _: Version) -> Config {
     // `auto` is the container's own address.
-    let host_setting =
-        |name: &str| settings.value(&[name]).filter(|setting| setting.value != "auto").map(HostSetting::of);
+    let host_setting = |name: &str| {
+        settings
+            .value(&[name])
+            .filter(|setting| setting.value != "auto")
+            .map(HostSetting::of)
+    };
     let seeds = settings.value(&["CASSANDRA_SEEDS"]);
     let endpoint = |what: &str, bind: &str, advertise: &str, port| Endpoint {
         what: what.into(),
@@ -77,12 +93,24 @@ variables: &[("CASSANDRA_LISTEN_ADDRESS", "{{.Task.Name}}"), ("CASSANDRA_BROADCA
     Config {
         clustered: seeds.is_some(),
         endpoints: vec![
-            endpoint("gossip", "CASSANDRA_LISTEN_ADDRESS", "CASSANDRA_BROADCAST_ADDRESS", 7000),
-            endpoint("client port", "CASSANDRA_RPC_ADDRESS", "CASSANDRA_BROADCAST_RPC_ADDRESS", 9042),
+            endpoint(
+                "gossip",
+                "CASSANDRA_LISTEN_ADDRESS",
+                "CASSANDRA_BROADCAST_ADDRESS",
+                7000,
+            ),
+            endpoint(
+                "client port",
+                "CASSANDRA_RPC_ADDRESS",
+                "CASSANDRA_BROADCAST_RPC_ADDRESS",
+                9042,
+            ),
         ],
         identity: None,
         requirements: one_network.into_iter().collect(),
-        peers: seeds.map(|setting| names(&setting.value)).unwrap_or_default(),
+        peers: seeds
+            .map(|setting| names(&setting.value))
+            .unwrap_or_default(),
         ..Config::default()
     }
 }
@@ -91,5 +119,9 @@ variables: &[("CASSANDRA_LISTEN_ADDRESS", "{{.Task.Name}}"), ("CASSANDRA_BROADCA
 fn picks_address(settings: &Settings) -> bool {
     ["CASSANDRA_LISTEN_ADDRESS", "CASSANDRA_BROADCAST_ADDRESS"]
         .iter()
-        .all(|name| settings.value(&[name]).is_none_or(|setting| setting.value == "auto"))
+        .all(|name| {
+            settings
+                .value(&[name])
+                .is_none_or(|setting| setting.value == "auto")
+        })
 }

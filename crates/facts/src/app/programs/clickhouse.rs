@@ -15,27 +15,45 @@ pub(in crate::app) const CLICKHOUSE: Program = Program {
         "/etc/clickhouse-server/config.d/cluster.xml",
         "/etc/clickhouse-keeper/keeper_config.xml",
     ],
-    keys: &["interserver_http_host", "interserver_http_port", "listen_host", "host", "hostname", "server_id"],
+    keys: &[
+        "interserver_http_host",
+        "interserver_http_port",
+        "listen_host",
+        "host",
+        "hostname",
+        "server_id",
+    ],
     read: clickhouse,
 };
 
 /// A replica registers `interserver_http_host` in Keeper, else its own hostname.
 fn clickhouse(settings: &Settings, _: Version) -> Config {
-    let all = |name: &'static str| settings.entries.iter().filter(move |setting| setting.name == name);
+    let all = |name: &'static str| {
+        settings
+            .entries
+            .iter()
+            .filter(move |setting| setting.name == name)
+    };
     let everywhere = all("listen_host").any(|setting| is_wildcard(&setting.value));
-    let hosts = if everywhere { Vec::new() } else { all("listen_host").collect() };
+    let hosts = if everywhere {
+        Vec::new()
+    } else {
+        all("listen_host").collect()
+    };
     let listens = hosts.into_iter().map(|setting| Endpoint {
         what: "server".into(),
         bind: Some(HostSetting::of(setting)),
         advertise: None,
         port: Some(9000),
     });
-    let registers = settings.value(&["interserver_http_host"]).map(|setting| Endpoint {
-        what: "port for replicas".into(),
-        bind: None,
-        advertise: Some(HostSetting::of(setting)),
-        port: settings.port(&["interserver_http_port"]).or(Some(9009)),
-    });
+    let registers = settings
+        .value(&["interserver_http_host"])
+        .map(|setting| Endpoint {
+            what: "port for replicas".into(),
+            bind: None,
+            advertise: Some(HostSetting::of(setting)),
+            port: settings.port(&["interserver_http_port"]).or(Some(9009)),
+        });
     let peers: Vec<String> = all("host")
         .chain(all("hostname"))
         .map(|setting| setting.value.clone())

@@ -37,12 +37,18 @@ pub(in crate::app) const CONSUL: Program = Program {
 fn consul(settings: &Settings, _: Version) -> Config {
     // Templates such as `{{ GetInterfaceIP "eth0" }}` select one of the container's own addresses.
     let host_setting = |names: &[&str]| {
-        settings.value(names).filter(|setting| !setting.value.contains("{{")).map(HostSetting::of)
+        settings
+            .value(names)
+            .filter(|setting| !setting.value.contains("{{"))
+            .map(HostSetting::of)
     };
     let bind = host_setting(&["bind", "bind_addr"]);
     let joins = ["retry-join", "join", "retry_join", "start_join"];
-    let peers: Vec<_> =
-        settings.entries.iter().filter(|setting| joins.contains(&setting.name.as_str())).collect();
+    let peers: Vec<_> = settings
+        .entries
+        .iter()
+        .filter(|setting| joins.contains(&setting.name.as_str()))
+        .collect();
     let expected = settings.port(&["bootstrap-expect", "bootstrap_expect"]);
     let several = expected.is_some_and(|expected| expected > 1);
     let clustered = !peers.is_empty() || several;
@@ -62,8 +68,9 @@ fn consul(settings: &Settings, _: Version) -> Config {
         clustered,
         endpoints: vec![Endpoint {
             what: "serf".into(),
-            advertise: host_setting(&["advertise", "advertise_addr"])
-                .or(bind.clone().filter(|host_setting| !is_wildcard(&host_setting.host))),
+            advertise: host_setting(&["advertise", "advertise_addr"]).or(bind
+                .clone()
+                .filter(|host_setting| !is_wildcard(&host_setting.host))),
             bind,
             port: Some(8301),
         }],
@@ -74,10 +81,16 @@ fn consul(settings: &Settings, _: Version) -> Config {
             .filter(|it| is_name(it))
             .collect(),
         requirements: open
-            .then_some(Requirement::ChosenAddress { fix: CONSUL_BIND, folder: "/consul/config" })
+            .then_some(Requirement::ChosenAddress {
+                fix: CONSUL_BIND,
+                folder: "/consul/config",
+            })
             .into_iter()
             .collect(),
-        addressing: Addressing::Addresses { option: CONSUL_BIND, of_eth0: "{{ GetInterfaceIP `eth0` }}" },
+        addressing: Addressing::Addresses {
+            option: CONSUL_BIND,
+            of_eth0: "{{ GetInterfaceIP `eth0` }}",
+        },
         ..Config::default()
     }
 }

@@ -1,7 +1,9 @@
 //! etcd.
 
 use super::{host_of_url, is_loopback, is_name};
-use crate::app::program::{Addressing, Config, Endpoint, HostSetting, Program, Requirement, Version};
+use crate::app::program::{
+    Addressing, Config, Endpoint, HostSetting, Program, Requirement, Version,
+};
 use crate::app::settings::{Setting, Settings};
 use std::net::IpAddr;
 
@@ -40,7 +42,9 @@ fn etcd(settings: &Settings, _: Version) -> Config {
         })
         .unwrap_or_default();
     let host_settings = |flag: &str, variable: &str| -> Vec<(HostSetting, Option<u16>)> {
-        let Some(setting) = settings.value(&[flag, variable]) else { return Vec::new() };
+        let Some(setting) = settings.value(&[flag, variable]) else {
+            return Vec::new();
+        };
         let each = |url: &str| {
             let (host, port) = host_of_url(url);
             (HostSetting::host(host, setting), port)
@@ -58,7 +62,9 @@ fn etcd(settings: &Settings, _: Version) -> Config {
         host_settings.into_iter().map(one).collect()
     };
     let tells = |what: &str, host_settings: Vec<(HostSetting, Option<u16>)>| -> Vec<Endpoint> {
-        let reachable = host_settings.iter().any(|(host_setting, _)| !is_loopback(&host_setting.host));
+        let reachable = host_settings
+            .iter()
+            .any(|(host_setting, _)| !is_loopback(&host_setting.host));
         let configured = host_settings
             .into_iter()
             .filter(move |(host_setting, _)| !reachable || !is_loopback(&host_setting.host));
@@ -71,11 +77,20 @@ fn etcd(settings: &Settings, _: Version) -> Config {
             })
             .collect()
     };
-    let mut endpoints = listens("peer port", host_settings("listen-peer-urls", "ETCD_LISTEN_PEER_URLS"));
-    endpoints.extend(listens("client port", host_settings("listen-client-urls", "ETCD_LISTEN_CLIENT_URLS")));
+    let mut endpoints = listens(
+        "peer port",
+        host_settings("listen-peer-urls", "ETCD_LISTEN_PEER_URLS"),
+    );
+    endpoints.extend(listens(
+        "client port",
+        host_settings("listen-client-urls", "ETCD_LISTEN_CLIENT_URLS"),
+    ));
     endpoints.extend(tells(
         "peer port",
-        host_settings("initial-advertise-peer-urls", "ETCD_INITIAL_ADVERTISE_PEER_URLS"),
+        host_settings(
+            "initial-advertise-peer-urls",
+            "ETCD_INITIAL_ADVERTISE_PEER_URLS",
+        ),
     ));
     // Clients may ask any member, so a name that stands for all of them is right.
     let mut for_clients = host_settings("advertise-client-urls", "ETCD_ADVERTISE_CLIENT_URLS");
@@ -84,7 +99,11 @@ fn etcd(settings: &Settings, _: Version) -> Config {
     Config {
         clustered: peers.len() > 1,
         endpoints,
-        requirements: members.zip(settings.value(&["name", "ETCD_NAME"])).map(listed).into_iter().collect(),
+        requirements: members
+            .zip(settings.value(&["name", "ETCD_NAME"]))
+            .map(listed)
+            .into_iter()
+            .collect(),
         identity: settings.value(&["name", "ETCD_NAME"]).cloned(),
         peers: peers.into_iter().filter(|host| is_name(host)).collect(),
         addressing: Addressing::AdvertisedNames,
@@ -94,7 +113,13 @@ fn etcd(settings: &Settings, _: Version) -> Config {
 
 /// A member finds its own peer URLs by its name in the list of the first members.
 fn listed((members, own): (&Setting, &Setting)) -> Requirement {
-    let names =
-        members.value.split(',').filter_map(|member| Some(member.split_once('=')?.0.trim().to_owned()));
-    Requirement::Listed { setting: members.clone(), names: names.collect(), own: own.clone() }
+    let names = members
+        .value
+        .split(',')
+        .filter_map(|member| Some(member.split_once('=')?.0.trim().to_owned()));
+    Requirement::Listed {
+        setting: members.clone(),
+        names: names.collect(),
+        own: own.clone(),
+    }
 }

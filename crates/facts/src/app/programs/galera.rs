@@ -8,7 +8,10 @@ pub(in crate::app) const GALERA: Program = Program {
     name: "galera",
     title: "Galera",
     images: &["mariadb", "mariadb-galera", "percona-xtradb-cluster"],
-    signature_vars: &["MARIADB_GALERA_CLUSTER_ADDRESS", "MARIADB_GALERA_NODE_ADDRESS"],
+    signature_vars: &[
+        "MARIADB_GALERA_CLUSTER_ADDRESS",
+        "MARIADB_GALERA_NODE_ADDRESS",
+    ],
     files: &[
         "/etc/my.cnf",
         "/etc/mysql/my.cnf",
@@ -33,14 +36,23 @@ pub(in crate::app) const GALERA: Program = Program {
 };
 
 fn galera(settings: &Settings, _: Version) -> Config {
-    let cluster =
-        settings.value(&["wsrep-cluster-address", "wsrep_cluster_address", "MARIADB_GALERA_CLUSTER_ADDRESS"]);
-    let node = settings.value(&["wsrep-node-address", "wsrep_node_address", "MARIADB_GALERA_NODE_ADDRESS"]);
+    let cluster = settings.value(&[
+        "wsrep-cluster-address",
+        "wsrep_cluster_address",
+        "MARIADB_GALERA_CLUSTER_ADDRESS",
+    ]);
+    let node = settings.value(&[
+        "wsrep-node-address",
+        "wsrep_node_address",
+        "MARIADB_GALERA_NODE_ADDRESS",
+    ]);
     // A member that joins receives what it missed at its own address, unless another one is set for that.
     let options = settings.value(&["wsrep-provider-options", "wsrep_provider_options"]);
     let is_set = options.is_some_and(|options| options.value.contains("ist.recv_"));
     let receives = node.filter(|setting| !is_set && !is_loopback(host_of(&setting.value)));
-    let list = cluster.map(|setting| setting.value.trim_start_matches("gcomm://")).unwrap_or_default();
+    let list = cluster
+        .map(|setting| setting.value.trim_start_matches("gcomm://"))
+        .unwrap_or_default();
     let creates = settings
         .first(&["wsrep-new-cluster", "MARIADB_GALERA_CLUSTER_BOOTSTRAP"])
         .filter(|setting| setting.value != "no");
@@ -62,16 +74,24 @@ fn galera(settings: &Settings, _: Version) -> Config {
             },
             Endpoint {
                 what: "SQL".into(),
-                bind: settings.value(&["bind-address", "bind_address"]).map(HostSetting::of),
+                bind: settings
+                    .value(&["bind-address", "bind_address"])
+                    .map(HostSetting::of),
                 advertise: None,
                 port: Some(3306),
             },
         ],
         requirements: cluster
             .into_iter()
-            .flat_map(|setting| hosts.iter().map(move |host| (setting.clone(), host.clone())))
+            .flat_map(|setting| {
+                hosts
+                    .iter()
+                    .map(move |host| (setting.clone(), host.clone()))
+            })
             .map(|(setting, host)| Requirement::EachPeer { setting, host })
-            .chain(creates.map(|setting| Requirement::FirstMember { setting: setting.clone() }))
+            .chain(creates.map(|setting| Requirement::FirstMember {
+                setting: setting.clone(),
+            }))
             .collect(),
         peers: hosts,
         ..Config::default()

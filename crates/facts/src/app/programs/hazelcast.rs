@@ -51,25 +51,48 @@ fn by_multicast(settings: &Settings) -> Option<Requirement> {
 }
 
 fn hazelcast(settings: &Settings, _: Version) -> Config {
-    let public =
-        settings.value(&["hazelcast.local.publicAddress", "HZ_NETWORK_PUBLICADDRESS", "public-address"]);
-    let listed = settings.beginning("HZ_NETWORK_JOIN_TCPIP_MEMBER").map(|(_, setting)| setting);
-    let listed = listed.chain(settings.entries.iter().filter(|setting| setting.name == "member-list"));
+    let public = settings.value(&[
+        "hazelcast.local.publicAddress",
+        "HZ_NETWORK_PUBLICADDRESS",
+        "public-address",
+    ]);
+    let listed = settings
+        .beginning("HZ_NETWORK_JOIN_TCPIP_MEMBER")
+        .map(|(_, setting)| setting);
+    let listed = listed.chain(
+        settings
+            .entries
+            .iter()
+            .filter(|setting| setting.name == "member-list"),
+    );
     let members: Vec<_> = listed
-        .flat_map(|setting| names(&setting.value).into_iter().map(move |host| (setting, host)))
+        .flat_map(|setting| {
+            names(&setting.value)
+                .into_iter()
+                .map(move |host| (setting, host))
+        })
         .collect();
-    let multicast = if members.is_empty() { by_multicast(settings) } else { None };
+    let multicast = if members.is_empty() {
+        by_multicast(settings)
+    } else {
+        None
+    };
     Config {
         clustered: true,
         endpoints: vec![Endpoint {
             what: "member".into(),
-            bind: settings.value(&["hazelcast.local.localAddress"]).map(HostSetting::of),
+            bind: settings
+                .value(&["hazelcast.local.localAddress"])
+                .map(HostSetting::of),
             advertise: public.map(|setting| HostSetting::host(host_of(&setting.value), setting)),
             port: Some(5701),
         }],
         requirements: members
             .iter()
-            .map(|(setting, host)| Requirement::EachPeer { setting: (*setting).clone(), host: host.clone() })
+            .map(|(setting, host)| Requirement::EachPeer {
+                setting: (*setting).clone(),
+                host: host.clone(),
+            })
             .chain(multicast)
             .collect(),
         peers: members.into_iter().map(|(_, host)| host).collect(),

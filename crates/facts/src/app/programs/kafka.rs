@@ -52,16 +52,27 @@ pub(in crate::app) const KAFKA: Program = Program {
 fn kafka(settings: &Settings, _: Version) -> Config {
     // The image writes the variables into the file, so they count before it is read.
     let of = |name: &str, variable: &str| {
-        let names = [format!("KAFKA_{variable}"), format!("KAFKA_CFG_{variable}"), name.to_owned()];
-        settings.value(&names.each_ref().map(String::as_str)).cloned()
+        let names = [
+            format!("KAFKA_{variable}"),
+            format!("KAFKA_CFG_{variable}"),
+            name.to_owned(),
+        ];
+        settings
+            .value(&names.each_ref().map(String::as_str))
+            .cloned()
     };
     let listeners = of("listeners", "LISTENERS");
     let advertised = of("advertised.listeners", "ADVERTISED_LISTENERS");
     let peers = of("controller.quorum.voters", "CONTROLLER_QUORUM_VOTERS")
         .or(of("zookeeper.connect", "ZOOKEEPER_CONNECT"));
     let parts = |setting: &Option<Setting>| -> Vec<String> {
-        let text = setting.as_ref().map(|setting| setting.value.clone()).unwrap_or_default();
-        let pairs = text.split(',').filter_map(|part| part.trim().split_once("://"));
+        let text = setting
+            .as_ref()
+            .map(|setting| setting.value.clone())
+            .unwrap_or_default();
+        let pairs = text
+            .split(',')
+            .filter_map(|part| part.trim().split_once("://"));
         pairs.map(|(_, rest)| rest.to_owned()).collect()
     };
     let configured = parts(&advertised);
@@ -89,22 +100,36 @@ fn kafka(settings: &Settings, _: Version) -> Config {
     }
     let named = settings.value(&["KAFKA_ADVERTISED_HOST_NAME"]);
     // By default a broker advertises where it listens, and it refuses to advertise `0.0.0.0`.
-    let listening = if advertised.is_none() && named.is_none() { listeners.as_ref() } else { None };
+    let listening = if advertised.is_none() && named.is_none() {
+        listeners.as_ref()
+    } else {
+        None
+    };
     let wild = |part: &str| !part.contains("CONTROLLER") && part.contains("://0.0.0.0:");
-    endpoints.extend(listening.filter(|setting| setting.value.split(',').any(wild)).map(|setting| {
-        Endpoint {
-            what: "listener".into(),
-            bind: None,
-            advertise: Some(HostSetting::host("0.0.0.0", setting)),
-            port: setting.value.split(',').find(|part| wild(part)).and_then(port_of),
-        }
-    }));
+    endpoints.extend(
+        listening
+            .filter(|setting| setting.value.split(',').any(wild))
+            .map(|setting| Endpoint {
+                what: "listener".into(),
+                bind: None,
+                advertise: Some(HostSetting::host("0.0.0.0", setting)),
+                port: setting
+                    .value
+                    .split(',')
+                    .find(|part| wild(part))
+                    .and_then(port_of),
+            }),
+    );
     endpoints.extend(named.map(|setting| Endpoint {
         what: "broker".into(),
         advertise: Some(HostSetting::of(setting)),
         ..Endpoint::default()
     }));
-    let hosts = peers.as_ref().map(|setting| setting.value.as_str()).unwrap_or_default().split(',');
+    let hosts = peers
+        .as_ref()
+        .map(|setting| setting.value.as_str())
+        .unwrap_or_default()
+        .split(',');
     let id = of("node.id", "NODE_ID").or(of("broker.id", "BROKER_ID"));
     let id = id.filter(|setting| !setting.value.starts_with('-'));
     Config {
@@ -124,8 +149,15 @@ fn kafka(settings: &Settings, _: Version) -> Config {
         identity: id,
         peers: hosts
             .map(|it| {
-                host_of(it.split('/').next().unwrap_or_default().rsplit('@').next().unwrap_or_default())
-                    .to_owned()
+                host_of(
+                    it.split('/')
+                        .next()
+                        .unwrap_or_default()
+                        .rsplit('@')
+                        .next()
+                        .unwrap_or_default(),
+                )
+                .to_owned()
             })
             .filter(|it| is_name(it))
             .collect(),
@@ -136,14 +168,26 @@ fn kafka(settings: &Settings, _: Version) -> Config {
 /// Each listener that advertises a port, with the port on which it listens.
 fn own_listeners(listeners: Option<&Setting>, advertised: Option<&Setting>) -> Vec<Requirement> {
     let ports = |setting: &Setting| -> Vec<(String, u16)> {
-        let parts = setting.value.split(',').filter_map(|part| part.trim().split_once("://"));
-        parts.filter_map(|(name, rest)| Some((name.to_owned(), port_of(rest)?))).collect()
+        let parts = setting
+            .value
+            .split(',')
+            .filter_map(|part| part.trim().split_once("://"));
+        parts
+            .filter_map(|(name, rest)| Some((name.to_owned(), port_of(rest)?)))
+            .collect()
     };
-    let (Some(listeners), Some(setting)) = (listeners, advertised) else { return Vec::new() };
+    let (Some(listeners), Some(setting)) = (listeners, advertised) else {
+        return Vec::new();
+    };
     let listening = ports(listeners);
     let of_listener = |(name, advertises): (String, u16)| {
         let listens = listening.iter().find(|(other, _)| *other == name)?.1;
-        Some(Requirement::Listener { setting: setting.clone(), name, listens, advertises })
+        Some(Requirement::Listener {
+            setting: setting.clone(),
+            name,
+            listens,
+            advertises,
+        })
     };
     ports(setting).into_iter().filter_map(of_listener).collect()
 }
@@ -152,11 +196,14 @@ fn own_listeners(listeners: Option<&Setting>, advertised: Option<&Setting>) -> V
 fn without_port(setting: &Setting) -> Option<Malformed> {
     let is_plain = |address: &str| {
         !address.is_empty()
-            && address
-                .chars()
-                .all(|char| char.is_ascii_lowercase() || char.is_ascii_digit() || ".-".contains(char))
+            && address.chars().all(|char| {
+                char.is_ascii_lowercase() || char.is_ascii_digit() || ".-".contains(char)
+            })
     };
-    let mut listeners = setting.value.split(',').filter_map(|part| part.trim().split_once("://"));
+    let mut listeners = setting
+        .value
+        .split(',')
+        .filter_map(|part| part.trim().split_once("://"));
     let (name, _) = listeners.find(|(_, address)| is_plain(address))?;
     Some(Malformed {
         setting: setting.clone(),
@@ -168,7 +215,10 @@ fn without_port(setting: &Setting) -> Option<Malformed> {
 
 /// Controllers that are all listed at the address of the reader itself, although there are several.
 fn voters_on_loopback(voters: &Setting, id: Option<&Setting>) -> Option<Malformed> {
-    let hosts = voters.value.split(',').filter_map(|voter| Some(host_of(voter.split_once('@')?.1)));
+    let hosts = voters
+        .value
+        .split(',')
+        .filter_map(|voter| Some(host_of(voter.split_once('@')?.1)));
     let most = usize::from(id.is_none_or(|id| !id.value.contains("{{")));
     (hosts.filter(|host| is_loopback(host)).count() > most).then(|| Malformed {
         setting: voters.clone(),
@@ -183,7 +233,10 @@ fn voters_on_loopback(voters: &Setting, id: Option<&Setting>) -> Option<Malforme
 /// The image of Bitnami gives each controller a cluster ID of its own where none is set.
 fn common_id(settings: &Settings) -> Option<Requirement> {
     let voters = settings.value(&["KAFKA_CFG_CONTROLLER_QUORUM_VOTERS"])?;
-    let is_set = settings.value(&["KAFKA_KRAFT_CLUSTER_ID", "KAFKA_CLUSTER_ID"]).is_some();
-    (voters.value.contains(',') && !is_set)
-        .then(|| Requirement::CommonId { setting: Setting::unset("KAFKA_KRAFT_CLUSTER_ID") })
+    let is_set = settings
+        .value(&["KAFKA_KRAFT_CLUSTER_ID", "KAFKA_CLUSTER_ID"])
+        .is_some();
+    (voters.value.contains(',') && !is_set).then(|| Requirement::CommonId {
+        setting: Setting::unset("KAFKA_KRAFT_CLUSTER_ID"),
+    })
 }

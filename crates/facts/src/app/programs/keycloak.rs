@@ -34,20 +34,38 @@ fn keycloak(settings: &Settings, version: Version) -> Config {
         return on_wildfly(settings);
     }
     let by_default = version.is_some_and(|version| version < FINDS_BY_DATABASE);
-    let multicast = stack.map_or(by_default, |stack| matches!(stack.value.as_str(), "udp" | "tcp"));
-    let alone = settings.value(&["KC_CACHE", "cache"]).is_some_and(|cache| cache.value == "local");
-    let otherwise =
-        settings.value(&["KC_CACHE_CONFIG_FILE", "cache-config-file", "jgroups.dns.query"]).is_some();
+    let multicast = stack.map_or(by_default, |stack| {
+        matches!(stack.value.as_str(), "udp" | "tcp")
+    });
+    let alone = settings
+        .value(&["KC_CACHE", "cache"])
+        .is_some_and(|cache| cache.value == "local");
+    let otherwise = settings
+        .value(&[
+            "KC_CACHE_CONFIG_FILE",
+            "cache-config-file",
+            "jgroups.dns.query",
+        ])
+        .is_some();
     let unset = || Setting::unset("KC_CACHE_STACK");
     let requirement = (multicast && !alone && !otherwise).then(|| Requirement::Multicast {
         setting: stack.cloned().unwrap_or_else(unset),
         fix: "KC_CACHE_STACK to jdbc-ping (from 26.1 on), or to kubernetes with JAVA_OPTS_APPEND=-Djgroups.dns.query=tasks.NAME",
 variables: &[],
     });
-    let query = if alone { None } else { settings.value(&["jgroups.dns.query"]) };
-    let each =
-        query.map(|setting| Requirement::EachPeer { setting: setting.clone(), host: setting.value.clone() });
-    Config { requirements: requirement.into_iter().chain(each).collect(), ..Config::default() }
+    let query = if alone {
+        None
+    } else {
+        settings.value(&["jgroups.dns.query"])
+    };
+    let each = query.map(|setting| Requirement::EachPeer {
+        setting: setting.clone(),
+        host: setting.value.clone(),
+    });
+    Config {
+        requirements: requirement.into_iter().chain(each).collect(),
+        ..Config::default()
+    }
 }
 
 /// The image on WildFly finds its peers by multicast unless another protocol is set.
@@ -59,5 +77,8 @@ fn on_wildfly(settings: &Settings) -> Config {
             fix: "JGROUPS_DISCOVERY_PROTOCOL to dns.DNS_PING and JGROUPS_DISCOVERY_PROPERTIES to dns_query=tasks.NAME",
 variables: &[("JGROUPS_DISCOVERY_PROTOCOL", "dns.DNS_PING"), ("JGROUPS_DISCOVERY_PROPERTIES", "dns_query=tasks.NAME")],
         });
-    Config { requirements: requirement.into_iter().collect(), ..Config::default() }
+    Config {
+        requirements: requirement.into_iter().collect(),
+        ..Config::default()
+    }
 }

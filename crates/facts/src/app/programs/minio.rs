@@ -19,13 +19,27 @@ const MAX_SERVERS: u32 = 64;
 
 /// Every server has the same list of endpoints, and finds its own entry by its address.
 fn minio(settings: &Settings, _: Version) -> Config {
-    let lists = || settings.entries.iter().filter(|setting| lists_servers(setting));
+    let lists = || {
+        settings
+            .entries
+            .iter()
+            .filter(|setting| lists_servers(setting))
+    };
     let words = lists().flat_map(|setting| setting.value.split([' ', ',']));
-    let mut hosts: Vec<String> = words.flat_map(|word| expanded(host_of_url(word).0)).collect();
+    let mut hosts: Vec<String> = words
+        .flat_map(|word| expanded(host_of_url(word).0))
+        .collect();
     hosts.retain(|host| is_name(host));
     hosts.dedup();
-    let own = if hosts.len() > 1 { lists().next() } else { None };
-    let own = own.map(|setting| Requirement::OwnEntry { setting: setting.clone(), hosts: hosts.clone() });
+    let own = if hosts.len() > 1 {
+        lists().next()
+    } else {
+        None
+    };
+    let own = own.map(|setting| Requirement::OwnEntry {
+        setting: setting.clone(),
+        hosts: hosts.clone(),
+    });
     Config {
         clustered: hosts.len() > 1,
         malformed: lists().find_map(underscore).into_iter().collect(),
@@ -37,8 +51,13 @@ fn minio(settings: &Settings, _: Version) -> Config {
 
 /// An endpoint whose host MinIO does not accept, as each name STACK_SERVICE is (minio/minio#5759).
 fn underscore(setting: &Setting) -> Option<Malformed> {
-    let urls = setting.value.split([' ', ',']).filter(|word| word.contains("://"));
-    let host = urls.map(|url| host_of_url(url).0).find(|host| host.contains('_') && !host.contains('$'))?;
+    let urls = setting
+        .value
+        .split([' ', ','])
+        .filter(|word| word.contains("://"));
+    let host = urls
+        .map(|url| host_of_url(url).0)
+        .find(|host| host.contains('_') && !host.contains('$'))?;
     Some(Malformed {
         setting: setting.clone(),
         why: format!("exits at startup: it takes no host with an underscore, such as {host}"),
@@ -61,12 +80,18 @@ fn expanded(host: &str) -> Vec<String> {
     let range = host.split_once('{').and_then(|(before, rest)| {
         let (range, after) = rest.split_once('}')?;
         let (first, last) = range.split_once("...")?;
-        Some((before, first.parse::<u32>().ok()?, last.parse::<u32>().ok()?, after))
+        Some((
+            before,
+            first.parse::<u32>().ok()?,
+            last.parse::<u32>().ok()?,
+            after,
+        ))
     });
     match range {
-        Some((before, first, last, after)) if last.saturating_sub(first) < MAX_SERVERS => {
-            (first..=last).map(|number| format!("{before}{number}{after}")).collect()
-        }
+        Some((before, first, last, after)) if last.saturating_sub(first) < MAX_SERVERS => (first
+            ..=last)
+            .map(|number| format!("{before}{number}{after}"))
+            .collect(),
         _ => vec![host.to_owned()],
     }
 }

@@ -35,17 +35,24 @@ pub(in crate::app) const NOMAD: Program = Program {
 fn nomad(settings: &Settings, _: Version) -> Config {
     // Templates such as `{{ GetInterfaceIP "eth0" }}` select one of the container's own addresses. The block `ports` has
     // settings of the same names with numbers.
-    let is_host = |setting: &&Setting| !setting.value.contains("{{") && setting.value.parse::<u16>().is_err();
+    let is_host =
+        |setting: &&Setting| !setting.value.contains("{{") && setting.value.parse::<u16>().is_err();
     let host = |names: &[&str]| {
         let setting = settings.value(names).filter(is_host)?;
         Some(HostSetting::host(host_of(&setting.value), setting))
     };
     let joins = ["join", "retry-join", "start_join", "retry_join"];
-    let joined = settings.entries.iter().filter(|setting| joins.contains(&setting.name.as_str()));
-    let peers: Vec<String> =
-        joined.flat_map(|setting| names(&setting.value)).filter(|host| is_name(host)).collect();
-    let several =
-        settings.port(&["bootstrap-expect", "bootstrap_expect"]).is_some_and(|expected| expected > 1);
+    let joined = settings
+        .entries
+        .iter()
+        .filter(|setting| joins.contains(&setting.name.as_str()));
+    let peers: Vec<String> = joined
+        .flat_map(|setting| names(&setting.value))
+        .filter(|host| is_name(host))
+        .collect();
+    let several = settings
+        .port(&["bootstrap-expect", "bootstrap_expect"])
+        .is_some_and(|expected| expected > 1);
     Config {
         clustered: several || !peers.is_empty(),
         endpoints: vec![Endpoint {

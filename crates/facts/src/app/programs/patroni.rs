@@ -9,7 +9,11 @@ pub(in crate::app) const PATRONI: Program = Program {
     title: "Patroni",
     images: &["patroni", "spilo"],
     signature_vars: &["PATRONI_SCOPE", "PATRONI_NAME"],
-    files: &["/etc/patroni.yml", "/etc/patroni/patroni.yml", "/etc/patroni/config.yml"],
+    files: &[
+        "/etc/patroni.yml",
+        "/etc/patroni/patroni.yml",
+        "/etc/patroni/config.yml",
+    ],
     keys: &[
         "PATRONI_NAME",
         "PATRONI_RESTAPI_CONNECT_ADDRESS",
@@ -32,10 +36,26 @@ fn patroni(settings: &Settings, _: Version) -> Config {
     let endpoint = |what: &str, names: &[&str], port| {
         let setting = settings.value(names)?;
         let host = HostSetting::host(host_of(&setting.value), setting);
-        Some(Endpoint { what: what.into(), bind: None, advertise: Some(host), port: Some(port) })
+        Some(Endpoint {
+            what: what.into(),
+            bind: None,
+            advertise: Some(host),
+            port: Some(port),
+        })
     };
-    let api = endpoint("REST API", &["PATRONI_RESTAPI_CONNECT_ADDRESS", "restapi.connect_address"], 8008);
-    let server = endpoint("SQL", &["PATRONI_POSTGRESQL_CONNECT_ADDRESS", "postgresql.connect_address"], 5432);
+    let api = endpoint(
+        "REST API",
+        &["PATRONI_RESTAPI_CONNECT_ADDRESS", "restapi.connect_address"],
+        8008,
+    );
+    let server = endpoint(
+        "SQL",
+        &[
+            "PATRONI_POSTGRESQL_CONNECT_ADDRESS",
+            "postgresql.connect_address",
+        ],
+        5432,
+    );
     let stores = [
         "PATRONI_ETCD3_HOSTS",
         "PATRONI_ETCD_HOSTS",
@@ -48,7 +68,10 @@ fn patroni(settings: &Settings, _: Version) -> Config {
         clustered: true,
         endpoints: api.into_iter().chain(server).collect(),
         identity: settings.value(&["PATRONI_NAME", "name"]).cloned(),
-        peers: settings.value(&stores).map(|setting| names(&setting.value)).unwrap_or_default(),
+        peers: settings
+            .value(&stores)
+            .map(|setting| names(&setting.value))
+            .unwrap_or_default(),
         ..Config::default()
     }
 }

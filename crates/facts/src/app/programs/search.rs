@@ -54,9 +54,14 @@ pub(in crate::app) const CRATEDB: Program = Program {
 };
 
 fn search(settings: &Settings, _: Version) -> Config {
-    let single = settings.first(&["discovery.type"]).is_some_and(|setting| setting.value == "single-node");
+    let single = settings
+        .first(&["discovery.type"])
+        .is_some_and(|setting| setting.value == "single-node");
     let seeds = settings.value(&["discovery.seed_hosts", "discovery.zen.ping.unicast.hosts"]);
-    let masters = settings.value(&["cluster.initial_master_nodes", "cluster.initial_cluster_manager_nodes"]);
+    let masters = settings.value(&[
+        "cluster.initial_master_nodes",
+        "cluster.initial_cluster_manager_nodes",
+    ]);
     let host_setting = |names: &[&str]| {
         settings
             .value(names)
@@ -65,27 +70,44 @@ fn search(settings: &Settings, _: Version) -> Config {
     };
     let both = host_setting(&["network.host"]);
     // For a wildcard, one of the container's own addresses is published.
-    let published =
-        [&["transport.publish_host", "transport.host", "network.publish_host"][..], &["network.host"]]
-            .into_iter()
-            .find_map(host_setting)
-            .filter(|host_setting| !is_wildcard(&host_setting.host));
+    let published = [
+        &[
+            "transport.publish_host",
+            "transport.host",
+            "network.publish_host",
+        ][..],
+        &["network.host"],
+    ]
+    .into_iter()
+    .find_map(host_setting)
+    .filter(|host_setting| !is_wildcard(&host_setting.host));
     // Names may repeat, except those of the first masters.
-    let of_master =
-        |name: &&Setting| masters.is_some_and(|masters| names(&masters.value).contains(&name.value));
+    let of_master = |name: &&Setting| {
+        masters.is_some_and(|masters| names(&masters.value).contains(&name.value))
+    };
     let local = settings
-        .value(&["transport.publish_host", "transport.host", "network.publish_host", "network.host"])
+        .value(&[
+            "transport.publish_host",
+            "transport.host",
+            "network.publish_host",
+            "network.host",
+        ])
         .filter(|setting| setting.value == "_local_")
         .map(|setting| HostSetting::host("localhost", setting));
-    let address =
-        if !single && (seeds.is_some() || masters.is_some()) { picks_address(settings) } else { None };
+    let address = if !single && (seeds.is_some() || masters.is_some()) {
+        picks_address(settings)
+    } else {
+        None
+    };
     let node_name = if single {
         None
     } else {
         masters.map(|setting| Requirement::NodeName {
             setting: setting.clone(),
             names: names(&setting.value),
-            own: settings.value(&["node.name"]).map(|name| name.value.clone()),
+            own: settings
+                .value(&["node.name"])
+                .map(|name| name.value.clone()),
         })
     };
     Config {
@@ -93,7 +115,8 @@ fn search(settings: &Settings, _: Version) -> Config {
         endpoints: vec![
             Endpoint {
                 what: "transport".into(),
-                bind: host_setting(&["transport.bind_host", "transport.host", "network.bind_host"]).or(both),
+                bind: host_setting(&["transport.bind_host", "transport.host", "network.bind_host"])
+                    .or(both),
                 advertise: local.or(published),
                 port: Some(9300),
             },
@@ -105,7 +128,9 @@ fn search(settings: &Settings, _: Version) -> Config {
         ],
         identity: settings.value(&["node.name"]).filter(of_master).cloned(),
         requirements: address.into_iter().chain(node_name).collect(),
-        peers: seeds.map(|setting| names(&setting.value)).unwrap_or_default(),
+        peers: seeds
+            .map(|setting| names(&setting.value))
+            .unwrap_or_default(),
         ..Config::default()
     }
 }
@@ -113,12 +138,17 @@ fn search(settings: &Settings, _: Version) -> Config {
 /// Of a wildcard, the first of the container's addresses in order of value is published. That of the ingress network
 /// comes before those of other overlay networks.
 fn picks_address(settings: &Settings) -> Option<Requirement> {
-    let publish =
-        settings.value(&["transport.publish_host", "transport.host", "network.publish_host", "network.host"]);
+    let publish = settings.value(&[
+        "transport.publish_host",
+        "transport.host",
+        "network.publish_host",
+        "network.host",
+    ]);
     // The official images listen on all addresses unless configured otherwise.
     let unset = || Setting::unset("network.host");
     let host = publish.cloned().unwrap_or_else(unset);
-    let wild = is_wildcard(&host.value) || matches!(host.value.as_str(), "" | "_site_" | "_global_");
+    let wild =
+        is_wildcard(&host.value) || matches!(host.value.as_str(), "" | "_site_" | "_global_");
     wild.then_some(Requirement::OneNetwork {
         setting: host,
         how: "publishes the lowest of its own addresses",

@@ -11,7 +11,13 @@ pub(in crate::app) const SPARK: Program = Program {
     signature_vars: &["SPARK_MASTER_HOST"],
     files: &[],
     // The URL of the master may stand alone in the command.
-    keys: &["SPARK_MASTER_HOST", "SPARK_MASTER_URL", "SPARK_MASTER", "master", ""],
+    keys: &[
+        "SPARK_MASTER_HOST",
+        "SPARK_MASTER_URL",
+        "SPARK_MASTER",
+        "master",
+        "",
+    ],
     read: spark,
 };
 
@@ -19,8 +25,15 @@ pub(in crate::app) const SPARK: Program = Program {
 /// go on with the connection that they made, whatever address the master names.
 fn spark(settings: &Settings, _: Version) -> Config {
     // A worker may have the variables of its master.
-    let of_worker = settings.entries.iter().any(|setting| setting.value.contains("deploy.worker.Worker"));
-    let host = if of_worker { None } else { settings.value(&["SPARK_MASTER_HOST"]).map(HostSetting::of) };
+    let of_worker = settings
+        .entries
+        .iter()
+        .any(|setting| setting.value.contains("deploy.worker.Worker"));
+    let host = if of_worker {
+        None
+    } else {
+        settings.value(&["SPARK_MASTER_HOST"]).map(HostSetting::of)
+    };
     let endpoint = host.map(|host| Endpoint {
         what: "master".into(),
         advertise: Some(host.clone()).filter(|host| host.host != "0.0.0.0"),
@@ -36,7 +49,10 @@ fn spark(settings: &Settings, _: Version) -> Config {
 
 /// A URL of the master whose host `java.net.URI` does not accept.
 fn underscore(settings: &Settings) -> Option<Malformed> {
-    let masters = settings.entries.iter().filter(|setting| setting.value.starts_with("spark://"));
+    let masters = settings
+        .entries
+        .iter()
+        .filter(|setting| setting.value.starts_with("spark://"));
     let (setting, host) = masters
         .map(|setting| (setting, host_of_url(&setting.value).0))
         .find(|(_, host)| host.contains('_') && !host.contains("{{"))?;

@@ -38,7 +38,9 @@ const IPS: &[&str] = &[
 ///
 /// Source: spring-cloud-commons `InetUtils.java`; spring-cloud/spring-cloud-netflix#1820, alibaba/nacos#310.
 fn spring(settings: &Settings, _: Version) -> Config {
-    let by_address = settings.value(IPS).filter(|setting| !setting.value.eq_ignore_ascii_case("false"));
+    let by_address = settings
+        .value(IPS)
+        .filter(|setting| !setting.value.eq_ignore_ascii_case("false"));
     let chosen = settings
         .entries
         .iter()

@@ -26,5 +26,8 @@ fn temporal(settings: &Settings, _: Version) -> Config {
 variables: &[],
         certain: true,
     });
-    Config { requirements: requirement.into_iter().collect(), ..Config::default() }
+    Config {
+        requirements: requirement.into_iter().collect(),
+        ..Config::default()
+    }
 }

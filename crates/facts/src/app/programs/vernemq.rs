@@ -40,7 +40,9 @@ fn vernemq(settings: &Settings, _: Version) -> Config {
             port: Some(44053),
         }],
         requirements: requirement.into_iter().collect(),
-        peers: discovery.map(|setting| names(&setting.value)).unwrap_or_default(),
+        peers: discovery
+            .map(|setting| names(&setting.value))
+            .unwrap_or_default(),
         ..Config::default()
     }
 }

@@ -48,16 +48,19 @@ pub(in crate::app) const ZOOKEEPER: Program = Program {
 fn zookeeper(settings: &Settings, version: Version) -> Config {
     let id = settings.value(&["myid", "ZOO_MY_ID", "ZOO_SERVER_ID", "ZOOKEEPER_SERVER_ID"]);
     let servers = servers(settings);
-    let everywhere =
-        ["quorumListenOnAllIPs", "ZOO_LISTEN_ALLIPS_ENABLED", "ZOOKEEPER_QUORUM_LISTEN_ON_ALL_IPS"];
+    let everywhere = [
+        "quorumListenOnAllIPs",
+        "ZOO_LISTEN_ALLIPS_ENABLED",
+        "ZOOKEEPER_QUORUM_LISTEN_ON_ALL_IPS",
+    ];
     let everywhere = everywhere.iter().any(|name| {
         settings
             .first(&[name])
             .is_some_and(|setting| ["true", "yes"].contains(&setting.value.to_lowercase().as_str()))
     });
     let extra = settings.value(&["ZOO_CFG_EXTRA"]);
-    let everywhere =
-        everywhere || extra.is_some_and(|setting| setting.value.contains("quorumListenOnAllIPs=true"));
+    let everywhere = everywhere
+        || extra.is_some_and(|setting| setting.value.contains("quorumListenOnAllIPs=true"));
     let endpoint = |(number, host, setting): &(String, String, Setting)| {
         let own = id.is_none_or(|id| id.value == *number);
         let host_setting = HostSetting::host(host, setting);
@@ -69,12 +72,14 @@ fn zookeeper(settings: &Settings, version: Version) -> Config {
             port: None,
         }
     };
-    let client = settings.value(&["clientPortAddress"]).map(|setting| Endpoint {
-        what: "client port".into(),
-        bind: Some(HostSetting::of(setting)),
-        advertise: None,
-        port: settings.port(&["clientPort"]),
-    });
+    let client = settings
+        .value(&["clientPortAddress"])
+        .map(|setting| Endpoint {
+            what: "client port".into(),
+            bind: Some(HostSetting::of(setting)),
+            advertise: None,
+            port: settings.port(&["clientPort"]),
+        });
     Config {
         clustered: servers.len() > 1,
         endpoints: servers.iter().map(endpoint).chain(client).collect(),
@@ -83,7 +88,11 @@ fn zookeeper(settings: &Settings, version: Version) -> Config {
             .into_iter()
             .chain(without_client_port(id, &servers, settings, version))
             .collect(),
-        peers: servers.iter().map(|(_, host, _)| host.clone()).filter(|host| is_name(host)).collect(),
+        peers: servers
+            .iter()
+            .map(|(_, host, _)| host.clone())
+            .filter(|host| is_name(host))
+            .collect(),
         ..Config::default()
     }
 }
@@ -94,9 +103,14 @@ fn unlisted(id: Option<&Setting>, servers: &[(String, String, Setting)]) -> Opti
     let numbers: Vec<&str> = servers.iter().map(|(number, ..)| number.as_str()).collect();
     (!numbers.contains(&id.value.as_str())).then(|| Malformed {
         setting: id.clone(),
-        why: format!("is server {}, but its server list has only {}", id.value, numbers.join(", ")),
+        why: format!(
+            "is server {}, but its server list has only {}",
+            id.value,
+            numbers.join(", ")
+        ),
         meant: None,
-        advice: "set the number of its own entry in the list of servers, or add an entry for it".into(),
+        advice: "set the number of its own entry in the list of servers, or add an entry for it"
+            .into(),
     })
 }
 
@@ -110,19 +124,25 @@ fn without_client_port(
     settings: &Settings,
     version: Version,
 ) -> Option<Malformed> {
-    let (_, _, own) = servers.iter().find(|(number, ..)| id.is_some_and(|id| id.value == *number))?;
+    let (_, _, own) = servers
+        .iter()
+        .find(|(number, ..)| id.is_some_and(|id| id.value == *number))?;
     let elsewhere = settings.value(&["clientPort"]).is_some()
-        || settings.value(&["ZOO_CFG_EXTRA"]).is_some_and(|setting| setting.value.contains("clientPort"));
+        || settings
+            .value(&["ZOO_CFG_EXTRA"])
+            .is_some_and(|setting| setting.value.contains("clientPort"));
     let makers = own.name == "ZOO_SERVERS" && own.value.starts_with("server.");
     let meant = format!("{};2181", own.value);
-    (makers && version >= Some(CLIENT_PORT_IN_ENTRY) && !elsewhere && !own.value.contains(';')).then(|| {
-        Malformed {
+    (makers && version >= Some(CLIENT_PORT_IN_ENTRY) && !elsewhere && !own.value.contains(';'))
+        .then(|| Malformed {
             why: "opens no client port because its own server entry has none".into(),
-            advice: format!("replace {} with {meant}, and each entry likewise", own.value),
+            advice: format!(
+                "replace {} with {meant}, and each entry likewise",
+                own.value
+            ),
             setting: own.clone(),
             meant: None,
-        }
-    })
+        })
 }
 
 /// The servers of an ensemble: number, host and setting. A variable lists them in one of three ways: `server.1=a:2888:3888;2181 …`, `a:2888:3888::1,…` or, numbered as they stand, `a:2888:3888;…`.
@@ -132,30 +152,53 @@ fn servers(settings: &Settings) -> Vec<(String, String, Setting)> {
         if entry.starts_with('[') {
             host_of(entry).to_owned()
         } else {
-            entry.split([':', '|', ';']).next().unwrap_or_default().to_owned()
+            entry
+                .split([':', '|', ';'])
+                .next()
+                .unwrap_or_default()
+                .to_owned()
         }
     };
     let mut servers: Vec<_> = settings
         .beginning("server.")
-        .map(|(number, setting)| (number.to_owned(), first_host(&setting.value), setting.clone()))
+        .map(|(number, setting)| {
+            (
+                number.to_owned(),
+                first_host(&setting.value),
+                setting.clone(),
+            )
+        })
         .collect();
     if !servers.is_empty() {
         return servers;
     }
-    let Some(setting) = settings.value(&["ZOO_SERVERS", "ZOOKEEPER_SERVERS"]) else { return servers };
+    let Some(setting) = settings.value(&["ZOO_SERVERS", "ZOOKEEPER_SERVERS"]) else {
+        return servers;
+    };
     let parts: Vec<&str> = match setting.name.as_str() {
         "ZOOKEEPER_SERVERS" => setting.value.split(';').collect(),
         _ => setting.value.split([',', ' ']).collect(),
     };
-    for (index, part) in parts.into_iter().filter(|part| !part.trim().is_empty()).enumerate() {
-        let (number, entry) = match part.trim().strip_prefix("server.").and_then(|it| it.split_once('=')) {
+    for (index, part) in parts
+        .into_iter()
+        .filter(|part| !part.trim().is_empty())
+        .enumerate()
+    {
+        let (number, entry) = match part
+            .trim()
+            .strip_prefix("server.")
+            .and_then(|it| it.split_once('='))
+        {
             Some((number, entry)) => (number.to_owned(), entry),
             None => match part.rsplit_once("::") {
                 Some((entry, number)) => (number.to_owned(), entry),
                 None => ((index + 1).to_string(), part),
             },
         };
-        let shown = Setting { value: part.trim().to_owned(), ..setting.clone() };
+        let shown = Setting {
+            value: part.trim().to_owned(),
+            ..setting.clone()
+        };
         servers.push((number, first_host(entry), shown));
     }
     servers

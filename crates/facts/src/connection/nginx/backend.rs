@@ -24,7 +24,9 @@ pub(in crate::connection) struct Target {
 impl Target {
     /// `None` for another directive, and where the server depends on the request.
     pub(in crate::connection) fn of(at: usize, configuration: &Configuration<'_>) -> Option<Self> {
-        let [name, written] = configuration.directives[at].words[..] else { return None };
+        let [name, written] = configuration.directives[at].words[..] else {
+            return None;
+        };
         if !FORWARDING.contains(&name) {
             return None;
         }
@@ -45,7 +47,8 @@ impl Target {
         for piece in pieces {
             let end = piece.find(|char: char| !char.is_ascii_alphanumeric() && char != '_');
             let (variable, rest) = piece.split_at(end.unwrap_or(piece.len()));
-            self.has_ended |= OF_PATH.contains(&variable) || self.address.rsplit("://").next()?.contains('/');
+            self.has_ended |=
+                OF_PATH.contains(&variable) || self.address.rsplit("://").next()?.contains('/');
             if self.has_ended {
                 break;
             }
@@ -54,7 +57,12 @@ impl Target {
                 return None;
             }
             let set = configuration.assignment(user, variable)?;
-            self.expand(configuration.directives[set].words[2], set, user, configuration)?;
+            self.expand(
+                configuration.directives[set].words[2],
+                set,
+                user,
+                configuration,
+            )?;
             self.push(rest, written_in);
         }
         Some(())
@@ -90,13 +98,28 @@ impl Target {
     }
 
     /// The server. It has a line only if a change of one file would correct it.
-    pub(in crate::connection) fn backend(&self, configuration: &Configuration<'_>) -> Option<Upstream> {
-        let (address, mut backend) = (Address::parse(&self.address)?, Upstream::parse(&self.address)?);
-        let Some((with_host, with_port)) = self.written_in() else { return Some(backend) };
-        let (of_host, of_port) = (&configuration.directives[with_host], &configuration.directives[with_port]);
+    pub(in crate::connection) fn backend(
+        &self,
+        configuration: &Configuration<'_>,
+    ) -> Option<Upstream> {
+        let (address, mut backend) = (
+            Address::parse(&self.address)?,
+            Upstream::parse(&self.address)?,
+        );
+        let Some((with_host, with_port)) = self.written_in() else {
+            return Some(backend);
+        };
+        let (of_host, of_port) = (
+            &configuration.directives[with_host],
+            &configuration.directives[with_port],
+        );
         if of_host.file == of_port.file {
             backend.port_line = (with_host != with_port).then_some(of_port.line);
-            let written = if backend.port_line.is_some() { address.host } else { address.written };
+            let written = if backend.port_line.is_some() {
+                address.host
+            } else {
+                address.written
+            };
             backend.file = Some(of_host.place(written));
         }
         Some(backend)
@@ -108,6 +131,12 @@ impl Target {
 pub(in crate::connection) fn route_line(at: usize, configuration: &Configuration<'_>) -> FileLine {
     let own = &configuration.directives[at];
     let written_in = Target::of(at, configuration).and_then(|target| target.written_in());
-    let parts = written_in.into_iter().flat_map(|(with_host, with_port)| [with_host, with_port]);
-    parts.map(|at| &configuration.directives[at]).find(|set| set.file != own.file).unwrap_or(own).place("")
+    let parts = written_in
+        .into_iter()
+        .flat_map(|(with_host, with_port)| [with_host, with_port]);
+    parts
+        .map(|at| &configuration.directives[at])
+        .find(|set| set.file != own.file)
+        .unwrap_or(own)
+        .place("")
 }

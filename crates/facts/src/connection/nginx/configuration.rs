@@ -48,9 +48,12 @@ pub(in crate::connection) struct Configuration<'a> {
 impl<'a> Configuration<'a> {
     /// Reads the first file. The others count only where it includes them.
     pub(in crate::connection) fn read(files: &'a [(String, String)]) -> Self {
-        let Some((main, _)) = files.first() else { return Self::default() };
-        let parsed =
-            files.iter().map(|(path, text)| (path.as_str(), statements(Proxy::Nginx, text).collect()));
+        let Some((main, _)) = files.first() else {
+            return Self::default();
+        };
+        let parsed = files
+            .iter()
+            .map(|(path, text)| (path.as_str(), statements(Proxy::Nginx, text).collect()));
         let mut expansion = Expansion {
             main,
             files: parsed.collect(),
@@ -81,13 +84,19 @@ impl<'a> Configuration<'a> {
 
     /// The host names of a `server` block.
     pub(in crate::connection) fn server_names(&self, server: usize) -> Vec<String> {
-        let names = self.inside(server, "server_name").flat_map(|(_, names)| names);
-        names.filter(|name| **name != "_").map(|name| (*name).to_owned()).collect()
+        let names = self
+            .inside(server, "server_name")
+            .flat_map(|(_, names)| names);
+        names
+            .filter(|name| **name != "_")
+            .map(|name| (*name).to_owned())
+            .collect()
     }
 
     /// The `set` that gives a variable its value for a directive.
     pub(super) fn assignment(&self, at: usize, variable: &'a str) -> Option<usize> {
-        self.enclosing(at).find_map(|block| self.assignments.get(&(block, variable)).copied())
+        self.enclosing(at)
+            .find_map(|block| self.assignments.get(&(block, variable)).copied())
     }
 
     /// The `upstream` block with this name.
@@ -103,7 +112,8 @@ impl<'a> Configuration<'a> {
         if let (Some(block), Some(name)) = (directive.parent, directive.words.first()) {
             self.by_name.entry((block, *name)).or_default().push(at);
             if let ["set", variable, _] = directive.words[..] {
-                self.assignments.insert((block, variable.trim_start_matches('$')), at);
+                self.assignments
+                    .insert((block, variable.trim_start_matches('$')), at);
             }
         }
         self.directives.push(directive);
@@ -128,7 +138,9 @@ struct Expansion<'a> {
 
 impl<'a> Expansion<'a> {
     fn add_file(&mut self, file: &'a str, outer_block: Option<usize>) {
-        let Some(statements) = self.files.get(file).cloned() else { return };
+        let Some(statements) = self.files.get(file).cloned() else {
+            return;
+        };
         self.open_files.push(file);
         let (mut open_blocks, mut previous) = (Vec::new(), None);
         for (line, words) in statements.iter() {
@@ -151,8 +163,12 @@ impl<'a> Expansion<'a> {
                 let bare = words.iter().map(|word| word.trim_end_matches('{'));
                 let bare = bare.filter(|word| !word.is_empty()).collect();
                 self.forwarding += usize::from(FORWARDING.contains(&words[0]));
-                previous =
-                    Some(self.configuration.push(Directive { file, line: *line, words: bare, parent }));
+                previous = Some(self.configuration.push(Directive {
+                    file,
+                    line: *line,
+                    words: bare,
+                    parent,
+                }));
             }
             if last.ends_with('{') {
                 open_blocks.extend(previous);
@@ -192,7 +208,12 @@ impl<'a> Expansion<'a> {
         }
         self.statements += self.files.len() / PATHS_PER_STATEMENT;
         let is_included = matches_include(&included_path(self.main, pattern));
-        let files: Rc<[&'a str]> = self.files.keys().copied().filter(|path| is_included(path)).collect();
+        let files: Rc<[&'a str]> = self
+            .files
+            .keys()
+            .copied()
+            .filter(|path| is_included(path))
+            .collect();
         self.matches.insert(pattern, Rc::clone(&files));
         files
     }

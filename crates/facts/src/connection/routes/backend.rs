@@ -27,7 +27,12 @@ pub struct Upstream {
 
 impl Upstream {
     pub(super) fn new(host: &str, port: u16) -> Self {
-        Self { host: host.to_owned(), port, file: None, port_line: None }
+        Self {
+            host: host.to_owned(),
+            port,
+            file: None,
+            port_line: None,
+        }
     }
 
     pub(in crate::connection) fn parse(text: &str) -> Option<Self> {
@@ -38,7 +43,10 @@ impl Upstream {
     pub(in crate::connection) fn written(word: &str, path: &str, line: u32) -> Option<Self> {
         let address = Address::parse(word.split('$').next()?)?;
         let file = Some(FileLine::new(path, line, address.written));
-        Some(Self { file, ..Self::new(address.host, address.port.unwrap_or(80)) })
+        Some(Self {
+            file,
+            ..Self::new(address.host, address.port.unwrap_or(80))
+        })
     }
 
     /// Whether it is the same host and port.
@@ -47,9 +55,18 @@ impl Upstream {
     }
 
     /// The dependency that it is for a proxy with these sites; `None` unless a file names it.
-    pub(in crate::connection) fn in_file(&self, proxy: Proxy, sites: &[String]) -> Option<Dependency> {
+    pub(in crate::connection) fn in_file(
+        &self,
+        proxy: Proxy,
+        sites: &[String],
+    ) -> Option<Dependency> {
         let (at, port_line) = (self.file.clone()?, self.port_line);
-        let origin = Origin::File { proxy: Some(proxy), at, port_line, sites: sites.to_vec() };
+        let origin = Origin::File {
+            proxy: Some(proxy),
+            at,
+            port_line,
+            sites: sites.to_vec(),
+        };
         Some(Dependency::new(&self.host, Some(self.port), origin))
     }
 }
@@ -84,7 +101,11 @@ impl fmt::Display for Upstream {
 impl Route {
     /// Gives its backends the lines at which they were declared.
     pub(super) fn take_lines_from(&mut self, declared: &[Upstream]) {
-        for backend in self.backends.iter_mut().filter(|backend| backend.file.is_none()) {
+        for backend in self
+            .backends
+            .iter_mut()
+            .filter(|backend| backend.file.is_none())
+        {
             if let Some(same) = declared.iter().find(|same| *same == backend) {
                 backend.clone_from(same);
             }
@@ -96,14 +117,29 @@ impl RouteTable {
     /// The servers that its files name, in the order of their lines. A line that many routes use has the sites of them all.
     pub fn servers_in_files(&self) -> Vec<Dependency> {
         let of_routes = self.routes.iter().flat_map(|route| {
-            route.backends.iter().filter_map(|backend| backend.in_file(self.proxy, &route.hosts))
+            route
+                .backends
+                .iter()
+                .filter_map(|backend| backend.in_file(self.proxy, &route.hosts))
         });
         let mut by_line: BTreeMap<_, (Dependency, BTreeSet<String>)> = BTreeMap::new();
         for server in of_routes.chain(self.other_servers.iter().cloned()) {
-            let Origin::File { at, port_line, sites, .. } = &server.origin else { continue };
+            let Origin::File {
+                at,
+                port_line,
+                sites,
+                ..
+            } = &server.origin
+            else {
+                continue;
+            };
             let key = (at.path.clone(), at.line, *port_line, server.to_string());
             let sites = sites.clone();
-            by_line.entry(key).or_insert((server, BTreeSet::new())).1.extend(sites);
+            by_line
+                .entry(key)
+                .or_insert((server, BTreeSet::new()))
+                .1
+                .extend(sites);
         }
         let with_sites = |(mut server, all): (Dependency, BTreeSet<String>)| {
             if let Origin::File { sites, .. } = &mut server.origin {
@@ -124,13 +160,21 @@ impl RouteTable {
     pub fn add_dependencies(&self, dependencies: &mut Vec<Dependency>) {
         dependencies.retain(|known| known.origin != Origin::Label || !self.bypasses(known));
         dependencies.extend(self.servers_in_files());
-        let named = dependencies.iter().filter(|known| known.origin != Origin::Asked);
-        let mut known: BTreeSet<_> = named.map(|known| (known.host.clone(), known.port)).collect();
+        let named = dependencies
+            .iter()
+            .filter(|known| known.origin != Origin::Asked);
+        let mut known: BTreeSet<_> = named
+            .map(|known| (known.host.clone(), known.port))
+            .collect();
         for route in &self.routes {
             for backend in &route.backends {
                 if known.insert((backend.host.clone(), Some(backend.port))) {
                     let is_labelled = route.owner.as_ref() == Some(&backend.host);
-                    let origin = if is_labelled { Origin::Label } else { Origin::LoadedRoute };
+                    let origin = if is_labelled {
+                        Origin::Label
+                    } else {
+                        Origin::LoadedRoute
+                    };
                     dependencies.push(Dependency::new(&backend.host, Some(backend.port), origin));
                 }
             }
@@ -139,24 +183,42 @@ impl RouteTable {
 
     /// Whether the routes in the labels of a workload lead only to other backends than this one, which has its name.
     fn bypasses(&self, named: &Dependency) -> bool {
-        let mut own = self.routes.iter().filter(|route| route.owner.as_ref() == Some(&named.host));
+        let mut own = self
+            .routes
+            .iter()
+            .filter(|route| route.owner.as_ref() == Some(&named.host));
         own.any(|route| !route.backends.is_empty()) && self.leading_to(named).next().is_none()
     }
 
     /// The servers that may be meant for a URL that no route takes: those declared for its host, or else those for any host.
     pub fn meant_for(&self, url: &Url) -> BTreeSet<(&str, u16)> {
-        let declared = self.routes.iter().filter(|route| route.file.is_some() || route.owner.is_some());
+        let declared = self
+            .routes
+            .iter()
+            .filter(|route| route.file.is_some() || route.owner.is_some());
         let of_routes = declared.flat_map(|route| {
-            route.backends.iter().map(|backend| (&route.hosts, (backend.host.as_str(), backend.port)))
+            route
+                .backends
+                .iter()
+                .map(|backend| (&route.hosts, (backend.host.as_str(), backend.port)))
         });
-        let others = self.other_servers.iter().filter_map(|server| match &server.origin {
-            Origin::File { sites, .. } => Some((sites, (server.host.as_str(), server.port?))),
-            _ => None,
-        });
+        let others = self
+            .other_servers
+            .iter()
+            .filter_map(|server| match &server.origin {
+                Origin::File { sites, .. } => Some((sites, (server.host.as_str(), server.port?))),
+                _ => None,
+            });
         let all = of_routes.chain(others);
         let names_host = |sites: &[String]| sites.iter().any(|site| url.is_for(site));
         let is_named = all.clone().any(|(sites, _)| names_host(sites));
-        let meant = all.filter(|(sites, _)| if is_named { names_host(sites) } else { sites.is_empty() });
+        let meant = all.filter(|(sites, _)| {
+            if is_named {
+                names_host(sites)
+            } else {
+                sites.is_empty()
+            }
+        });
         meant.map(|(_, server)| server).collect()
     }
 }

@@ -153,7 +153,11 @@ impl RouteTable {
             Some(_) => (route.is_loaded != Some(false), route.rank, 0),
             None => (!route.hosts.is_empty(), 0, route.path.len()),
         };
-        let mut matching: Vec<&Route> = self.routes.iter().filter(|route| route.matches(url)).collect();
+        let mut matching: Vec<&Route> = self
+            .routes
+            .iter()
+            .filter(|route| route.matches(url))
+            .collect();
         let best = matching.iter().map(|route| rank(route)).max();
         matching.retain(|route| Some(rank(route)) == best);
         matching
@@ -161,12 +165,16 @@ impl RouteTable {
 
     /// Whether the proxy notices by itself that one of its files was replaced.
     pub fn watches_folder(&self) -> bool {
-        self.options.iter().any(|option| option.starts_with("--providers.file.directory="))
+        self.options
+            .iter()
+            .any(|option| option.starts_with("--providers.file.directory="))
     }
 
     /// The routes that lead to a dependency of the proxy.
     pub fn leading_to<'a>(&'a self, dependency: &Dependency) -> impl Iterator<Item = &'a Route> {
-        self.routes.iter().filter(|route| route.backends.iter().any(|backend| backend.is(dependency)))
+        self.routes
+            .iter()
+            .filter(|route| route.backends.iter().any(|backend| backend.is(dependency)))
     }
 }
 
@@ -187,7 +195,9 @@ impl Route {
         }
         match &self.rule {
             Some(rule) => self.tls == url.tls && traefik_rule::matches(rule, url) == Some(true),
-            None => (self.hosts.is_empty() || self.names_host(url)) && url.path.starts_with(&self.path),
+            None => {
+                (self.hosts.is_empty() || self.names_host(url)) && url.path.starts_with(&self.path)
+            }
         }
     }
 }
@@ -205,10 +215,22 @@ impl fmt::Display for Route {
 
 /// The port in `80`, `:80`, `[::]:80` or `:80/tcp`.
 fn listening_port(address: &str) -> Option<u16> {
-    address.rsplit(':').next()?.trim_end_matches("/tcp").parse().ok()
+    address
+        .rsplit(':')
+        .next()?
+        .trim_end_matches("/tcp")
+        .parse()
+        .ok()
 }
 
 /// A path without the parts that look like tokens.
 fn masked_path(path: &str) -> String {
-    Url { tls: false, host: String::new(), port: 0, path: path.to_owned() }.masked().path
+    Url {
+        tls: false,
+        host: String::new(),
+        port: 0,
+        path: path.to_owned(),
+    }
+    .masked()
+    .path
 }

@@ -11,9 +11,13 @@ const WILDCARDS_SINCE: (u32, u32) = (3, 7);
 /// Marks the routes of these containers, to which Traefik sends no request while they are unhealthy.
 pub fn note_unhealthy(table: &mut RouteTable, containers: &[&str]) {
     // Traefik then lists the router, and answers 503.
-    let keeps_routers = option(&table.options, "providers.docker.allowemptyservices") == Some("true");
+    let keeps_routers =
+        option(&table.options, "providers.docker.allowemptyservices") == Some("true");
     for route in &mut table.routes {
-        let is_unhealthy = route.owner.as_deref().is_some_and(|owner| containers.contains(&owner));
+        let is_unhealthy = route
+            .owner
+            .as_deref()
+            .is_some_and(|owner| containers.contains(&owner));
         if is_unhealthy && (route.is_loaded != Some(true) || keeps_routers) {
             route.is_loaded = Some(false);
             route.obstacle = Some(Obstacle::Unhealthy);
@@ -30,7 +34,11 @@ pub fn note_wildcards(table: &mut RouteTable, version: impl FnOnce() -> Option<(
     }
     let version = version();
     let mut working_parts = Vec::new();
-    for route in table.routes.iter_mut().filter(|route| relies_on_wildcard(route)) {
+    for route in table
+        .routes
+        .iter_mut()
+        .filter(|route| relies_on_wildcard(route))
+    {
         match version {
             _ if route.has_old_syntax => {}
             Some(version) if version < WILDCARDS_SINCE => {}
@@ -43,12 +51,18 @@ pub fn note_wildcards(table: &mut RouteTable, version: impl FnOnce() -> Option<(
                 continue;
             }
         }
-        let (wildcards, names): (Vec<String>, Vec<String>) =
-            route.hosts.iter().cloned().partition(|host| is_wildcard(host));
+        let (wildcards, names): (Vec<String>, Vec<String>) = route
+            .hosts
+            .iter()
+            .cloned()
+            .partition(|host| is_wildcard(host));
         let rule = route.rule.as_deref().unwrap_or_default();
         let has_other_alternative = rule.matches("||").count() >= rule.matches("Host(").count();
         if !names.is_empty() || has_other_alternative {
-            working_parts.push(Route { hosts: names, ..route.clone() });
+            working_parts.push(Route {
+                hosts: names,
+                ..route.clone()
+            });
         }
         route.hosts = wildcards;
         route.is_loaded = Some(false);
@@ -59,8 +73,10 @@ pub fn note_wildcards(table: &mut RouteTable, version: impl FnOnce() -> Option<(
 
 /// A wildcard beside a regular expression, or in a router without a backend, is there to order a certificate.
 fn relies_on_wildcard(route: &Route) -> bool {
-    let is_plain =
-        route.rule.as_ref().is_some_and(|rule| !rule.contains("HostRegexp") && !rule.contains('!'));
+    let is_plain = route
+        .rule
+        .as_ref()
+        .is_some_and(|rule| !rule.contains("HostRegexp") && !rule.contains('!'));
     let has_backend = !route.backends.is_empty();
     is_plain
         && has_backend
@@ -70,7 +86,10 @@ fn relies_on_wildcard(route: &Route) -> bool {
 
 /// The major and minor version in a text such as `v3.6.1`. Of the tag `v3`, the minor version is not known.
 pub fn version_in(text: &str) -> Option<(u32, u32)> {
-    let mut numbers = text.trim_start_matches('v').split(['.', '-']).map(|number| number.parse().ok());
+    let mut numbers = text
+        .trim_start_matches('v')
+        .split(['.', '-'])
+        .map(|number| number.parse().ok());
     match (numbers.next()??, numbers.next().flatten()) {
         // Traefik 1 has no such rules, so this is the version of something else.
         (0 | 1, _) => None,

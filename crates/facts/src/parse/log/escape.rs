@@ -21,13 +21,21 @@ pub(super) fn unquote(text: &str) -> Quoted<'_> {
     while let Some(next) = bytes[at..].iter().position(|b| matches!(b, b'"' | b'\\')) {
         at += next;
         if bytes[at] == b'"' {
-            return Quoted { value: finish(text, value, taken, at), rest: &text[at + 1..], closed: true };
+            return Quoted {
+                value: finish(text, value, taken, at),
+                rest: &text[at + 1..],
+                closed: true,
+            };
         }
         value.extend_from_slice(&bytes[taken..at]);
         at += 1 + escaped(&text[at + 1..], &mut value);
         taken = at;
     }
-    Quoted { value: finish(text, value, taken, text.len()), rest: "", closed: false }
+    Quoted {
+        value: finish(text, value, taken, text.len()),
+        rest: "",
+        closed: false,
+    }
 }
 
 fn finish(text: &str, mut value: Vec<u8>, taken: usize, end: usize) -> Cow<'_, str> {
@@ -43,7 +51,9 @@ fn finish(text: &str, mut value: Vec<u8>, taken: usize, end: usize) -> Cow<'_, s
 
 /// Writes the character that the text behind a backslash stands for, and returns the length of that text.
 fn escaped(text: &str, into: &mut Vec<u8>) -> usize {
-    let Some(kind) = text.chars().next() else { return 0 };
+    let Some(kind) = text.chars().next() else {
+        return 0;
+    };
     let simple = match kind {
         'a' => 7,
         'b' => 8,
@@ -69,7 +79,9 @@ fn numbered(text: &str, into: &mut Vec<u8>) -> usize {
         b'u' => 4,
         _ => 8,
     };
-    let number = text.get(1..=digits).filter(|hex| hex.bytes().all(|b| b.is_ascii_hexdigit()));
+    let number = text
+        .get(1..=digits)
+        .filter(|hex| hex.bytes().all(|b| b.is_ascii_hexdigit()));
     let Some(number) = number.and_then(|hex| u32::from_str_radix(hex, 16).ok()) else {
         into.push(text.as_bytes()[0]);
         return 1;
@@ -147,7 +159,10 @@ mod tests {
 
     #[test]
     fn undoes_every_escape_of_go() {
-        assert_eq!(value(r#"a\"b\\c\nd\te\rf\a\b\f\v""#), "a\"b\\c\nd\te\rf\u{7}\u{8}\u{c}\u{b}");
+        assert_eq!(
+            value(r#"a\"b\\c\nd\te\rf\a\b\f\v""#),
+            "a\"b\\c\nd\te\rf\u{7}\u{8}\u{c}\u{b}"
+        );
         assert_eq!(value(r#"\u00e9\U0001F600é\x41""#), "é😀éA");
         assert_eq!(value(r#"\xff\xfeok""#), "\u{fffd}\u{fffd}ok");
         assert_eq!(value(r#"\xc3\xa9""#), "é");
@@ -157,7 +172,11 @@ mod tests {
     fn copies_nothing_without_an_escape() {
         assert!(matches!(
             unquote(r#"plain" rest"#),
-            Quoted { value: Cow::Borrowed("plain"), rest: " rest", closed: true }
+            Quoted {
+                value: Cow::Borrowed("plain"),
+                rest: " rest",
+                closed: true
+            }
         ));
     }
 
@@ -174,13 +193,19 @@ mod tests {
     fn puts_back_control_characters_and_no_other() {
         assert_eq!(controls("a#012b#011c#033[0m"), "a\nb\tc\u{1b}[0m");
         assert_eq!(controls("#177"), "\u{7f}");
-        assert_eq!(controls("issue #123, #1, #999, ##, #é1, #"), "issue #123, #1, #999, ##, #é1, #");
+        assert_eq!(
+            controls("issue #123, #1, #999, ##, #é1, #"),
+            "issue #123, #1, #999, ##, #é1, #"
+        );
         assert!(matches!(controls("plain"), Cow::Borrowed(_)));
     }
 
     #[test]
     fn takes_colours_out() {
-        assert_eq!(without_colours("\u{1b}[36mINFO\u{1b}[0m[0001] \u{1b}[1;31mx\u{1b}[0m"), "INFO[0001] x");
+        assert_eq!(
+            without_colours("\u{1b}[36mINFO\u{1b}[0m[0001] \u{1b}[1;31mx\u{1b}[0m"),
+            "INFO[0001] x"
+        );
         assert_eq!(without_colours("cut\u{1b}[3"), "cut3");
     }
 }

@@ -97,7 +97,10 @@ impl Folder {
         self.previous_kind = Some(kind);
 
         let series = &mut self.open[kind];
-        if series.latest().is_some_and(|latest| offset - latest.offset > MAX_GAP_BYTES) {
+        if series
+            .latest()
+            .is_some_and(|latest| offset - latest.offset > MAX_GAP_BYTES)
+        {
             std::mem::take(series).close(&mut self.kept);
         }
         self.bytes_stored += series.push(offset, text);
@@ -111,7 +114,10 @@ impl Folder {
             self.kept.extend(self.open[kind].take_latest());
         }
         self.bytes_stored += text.len();
-        self.kept.push(StoredLine { offset, text: text.to_vec() });
+        self.kept.push(StoredLine {
+            offset,
+            text: text.to_vec(),
+        });
     }
 }
 
@@ -128,7 +134,10 @@ impl Series {
     fn push(&mut self, offset: usize, text: &[u8]) -> usize {
         if self.head.len() <= KEPT_AT_EACH_END || !self.is_foldable {
             self.is_foldable = self.head.len() == KEPT_AT_EACH_END && with_count(text, 2).is_some();
-            self.head.push(StoredLine { offset, text: text.to_vec() });
+            self.head.push(StoredLine {
+                offset,
+                text: text.to_vec(),
+            });
             return text.len();
         }
         if self.tail.len() == KEPT_AT_EACH_END
@@ -141,7 +150,10 @@ impl Series {
             self.dropped += 1;
             return 0;
         }
-        self.tail.push_back(StoredLine { offset, text: text.to_vec() });
+        self.tail.push_back(StoredLine {
+            offset,
+            text: text.to_vec(),
+        });
         text.len()
     }
 
@@ -174,7 +186,9 @@ impl Series {
 
 /// Rewrites a line as `message repeated N times`. Returns `None` if the parser would not read the count back.
 fn with_count(line: &[u8], times: u32) -> Option<String> {
-    let line = std::str::from_utf8(line).ok()?.trim_end_matches(['\n', '\r']);
+    let line = std::str::from_utf8(line)
+        .ok()?
+        .trim_end_matches(['\n', '\r']);
     let message = match Outer::open(line) {
         Some(outer) => outer.text,
         None if logrus::is_logrus(line) && !line.starts_with('{') => line,
@@ -186,7 +200,11 @@ fn with_count(line: &[u8], times: u32) -> Option<String> {
     if header.is_empty() {
         return Some(folded);
     }
-    let reading = Reading { written: Timestamp::UNIX_EPOCH, offset_seconds: 0, since: None };
+    let reading = Reading {
+        written: Timestamp::UNIX_EPOCH,
+        offset_seconds: 0,
+        since: None,
+    };
     match &read("", &folded, &reading).lines[..] {
         [parsed] if parsed.repeated == times => Some(folded),
         _ => None,
@@ -200,7 +218,16 @@ mod tests {
 
     fn lines(log: &str) -> Vec<Line> {
         let written = "2026-08-03T00:00:00Z".parse().unwrap();
-        read("messages", log, &Reading { written, offset_seconds: 0, since: None }).lines
+        read(
+            "messages",
+            log,
+            &Reading {
+                written,
+                offset_seconds: 0,
+                since: None,
+            },
+        )
+        .lines
     }
 
     fn fold(log: &str) -> String {
@@ -213,9 +240,15 @@ mod tests {
     fn log(before: &str, message: impl Fn(i64) -> String) -> String {
         let line = |number| {
             let at = Timestamp::from_second(1_785_600_000 + number).unwrap();
-            let stamp =
-                if before.is_empty() { String::new() } else { at.strftime("%b %e %H:%M:%S ").to_string() };
-            format!("{stamp}{before}time=\"{at}\" level=error msg=\"{}\"\n", message(number))
+            let stamp = if before.is_empty() {
+                String::new()
+            } else {
+                at.strftime("%b %e %H:%M:%S ").to_string()
+            };
+            format!(
+                "{stamp}{before}time=\"{at}\" level=error msg=\"{}\"\n",
+                message(number)
+            )
         };
         (0..1000).map(line).collect()
     }
@@ -223,16 +256,23 @@ mod tests {
     #[test]
     fn counts_stay_and_so_do_the_first_and_the_last() {
         for before in ["h dockerd[42]: ", "h docker.dockerd[42]: ", "h root: ", ""] {
-            let log = log(before, |number| format!("task {:025} of 192.0.2.{} failed", number, number % 3));
+            let log = log(before, |number| {
+                format!("task {:025} of 192.0.2.{} failed", number, number % 3)
+            });
             let short = fold(&log);
             assert!(
-                short.lines().take(24).eq(log.lines().take(24)) && short.lines().last() == log.lines().last()
+                short.lines().take(24).eq(log.lines().take(24))
+                    && short.lines().last() == log.lines().last()
             );
             let (all, some) = (lines(&log), lines(&short));
             assert_eq!(some.len(), 3 * (2 * KEPT_AT_EACH_END + 1), "{before}");
             for peer in ["192.0.2.0", "192.0.2.1", "192.0.2.2"] {
                 let count = |lines: &[Line]| -> u32 {
-                    lines.iter().filter(|line| line.message.contains(peer)).map(|line| line.repeated).sum()
+                    lines
+                        .iter()
+                        .filter(|line| line.message.contains(peer))
+                        .map(|line| line.repeated)
+                        .sum()
                 };
                 assert_eq!(count(&some), count(&all));
             }
@@ -241,8 +281,9 @@ mod tests {
 
     #[test]
     fn a_burst_keeps_its_ends_and_routine_only_its_count() {
-        let line =
-            |message: &str, number: usize| format!("Aug  2 10:11:12 h dockerd[42]: {message} {number:025}\n");
+        let line = |message: &str, number: usize| {
+            format!("Aug  2 10:11:12 h dockerd[42]: {message} {number:025}\n")
+        };
         let burst = |from: usize| (from..from + 30).map(|number| line("session failed", number));
         let routine = (0..20_000).map(|number| line("shim disconnected", number));
         let mut log: String = burst(0).chain(routine).chain(burst(30)).collect();
@@ -252,14 +293,21 @@ mod tests {
         folder.finish(&mut short);
         let short = String::from_utf8(short).unwrap();
         assert!(
-            [0, 29, 30, 59].iter().all(|number| short.contains(&line("session failed", *number))),
+            [0, 29, 30, 59]
+                .iter()
+                .all(|number| short.contains(&line("session failed", *number))),
             "{short}"
         );
         let of = |start: &str| {
-            let lines = lines(&short).into_iter().filter(|line| line.message.starts_with(start));
+            let lines = lines(&short)
+                .into_iter()
+                .filter(|line| line.message.starts_with(start));
             lines.fold((0, 0), |(kept, all), line| (kept + 1, all + line.repeated))
         };
-        assert_eq!((of("session").1, of("shim")), (65, (2 * ROUTINE_KEPT_AT_EACH_END + 1, 20_000)));
+        assert_eq!(
+            (of("session").1, of("shim")),
+            (65, (2 * ROUTINE_KEPT_AT_EACH_END + 1, 20_000))
+        );
     }
 
     #[test]
@@ -287,7 +335,10 @@ mod tests {
             format!("NetworkDB stats h(3a5f0c2b7d11) - {figures}")
         });
         let short = fold(&log);
-        assert!(short.contains("netPeers:7") && short.contains("healthscore:4"), "{short}");
+        assert!(
+            short.contains("netPeers:7") && short.contains("healthscore:4"),
+            "{short}"
+        );
         let kept = lines(&short);
         assert_eq!(kept.len(), 2 * ROUTINE_KEPT_AT_EACH_END + 3);
         assert_eq!(kept.iter().map(|line| line.repeated).sum::<u32>(), 1000);
@@ -296,9 +347,11 @@ mod tests {
     #[test]
     fn leaves_what_is_folded_or_cannot_be() {
         let repeated =
-            "Aug  2 10:11:12 h dockerd[42]: x\nAug  2 10:11:13 h last message repeated 2 times\n".repeat(50);
-        let lost = "Aug  2 10:11:12 h systemd-journald[1]: Suppressed 1234 messages from docker.service\n"
-            .repeat(50);
+            "Aug  2 10:11:12 h dockerd[42]: x\nAug  2 10:11:13 h last message repeated 2 times\n"
+                .repeat(50);
+        let lost =
+            "Aug  2 10:11:12 h systemd-journald[1]: Suppressed 1234 messages from docker.service\n"
+                .repeat(50);
         let record = "{\"__REALTIME_TIMESTAMP\":\"1785658272123456\",\"SYSLOG_IDENTIFIER\":\"dockerd\",\"MESSAGE\":\"x\"}\n";
         for log in [repeated, lost, record.repeat(50)] {
             assert_eq!(fold(&log), log);

@@ -41,7 +41,8 @@ pub(super) enum Message {
 
 /// Whether a line is a record of the journal; the engine's own may be JSON too.
 pub(super) fn is_record(line: &str) -> bool {
-    line.starts_with('{') && (line.contains("\"__REALTIME_TIMESTAMP\"") || line.contains("\"MESSAGE\""))
+    line.starts_with('{')
+        && (line.contains("\"__REALTIME_TIMESTAMP\"") || line.contains("\"MESSAGE\""))
 }
 
 /// The test of [`super::is_relevant`] for records, without reading them whole.
@@ -53,7 +54,13 @@ pub(super) fn is_relevant(line: &str) -> bool {
     }
     match plain(line, "\"SYSLOG_IDENTIFIER\":\"") {
         Some("kernel" | "systemd" | "root" | "journal") | None => true,
-        Some(tag) if ["rsyslogd", "systemd-journal", "("].iter().any(|start| tag.starts_with(start)) => true,
+        Some(tag)
+            if ["rsyslogd", "systemd-journal", "("]
+                .iter()
+                .any(|start| tag.starts_with(start)) =>
+        {
+            true
+        }
         Some(tag) => relevance(tag, "").is_some(),
     }
 }
@@ -61,12 +68,17 @@ pub(super) fn is_relevant(line: &str) -> bool {
 /// The value of a key, where it is a string without escapes.
 fn plain<'a>(line: &'a str, key: &str) -> Option<&'a str> {
     let value = line.split_once(key)?.1;
-    value.split_once('"').map(|(value, _)| value).filter(|value| !value.contains('\\'))
+    value
+        .split_once('"')
+        .map(|(value, _)| value)
+        .filter(|value| !value.contains('\\'))
 }
 
 impl Record {
     pub(super) fn read(line: &str) -> Option<Self> {
-        serde_json::from_str::<Self>(line).ok().filter(|record| record.container.is_null())
+        serde_json::from_str::<Self>(line)
+            .ok()
+            .filter(|record| record.container.is_null())
     }
 
     pub(super) fn message(&self) -> Option<Message> {
@@ -85,7 +97,9 @@ impl Record {
     }
 
     pub(super) fn tag(&self) -> String {
-        text(&self.identifier).or_else(|| text(&self.command)).unwrap_or_default()
+        text(&self.identifier)
+            .or_else(|| text(&self.command))
+            .unwrap_or_default()
     }
 
     pub(super) fn pid(&self) -> Option<u32> {
@@ -107,7 +121,9 @@ fn text(value: &Value) -> Option<String> {
             let bytes: Vec<u8> = values.iter().map_while(byte).collect();
             Some(String::from_utf8_lossy(&bytes).into_owned())
         }
-        Value::Array(values) => values.iter().find_map(|value| value.as_str().map(str::to_owned)),
+        Value::Array(values) => values
+            .iter()
+            .find_map(|value| value.as_str().map(str::to_owned)),
         _ => None,
     }
 }
@@ -127,7 +143,10 @@ mod tests {
     #[test]
     fn reads_a_record() {
         let record = record(r#""a \"b\"""#);
-        assert_eq!(record.at().unwrap().to_string(), "2026-08-02T08:11:12.123456Z");
+        assert_eq!(
+            record.at().unwrap().to_string(),
+            "2026-08-02T08:11:12.123456Z"
+        );
         assert_eq!(
             (record.tag(), record.pid(), record.host()),
             ("dockerd".into(), Some(12), Some("h".into()))
@@ -138,14 +157,25 @@ mod tests {
 
     #[test]
     fn reads_a_message_of_bytes_or_of_many_values() {
-        assert_eq!(record("[104,105,255]").message(), Some(Message::Text("hi\u{fffd}".into())));
-        assert_eq!(record(r#"["a","b"]"#).message(), Some(Message::Text("a".into())));
+        assert_eq!(
+            record("[104,105,255]").message(),
+            Some(Message::Text("hi\u{fffd}".into()))
+        );
+        assert_eq!(
+            record(r#"["a","b"]"#).message(),
+            Some(Message::Text("a".into()))
+        );
     }
 
     #[test]
     fn knows_a_message_that_was_left_out_from_none() {
         assert_eq!(record("null").message(), Some(Message::TooLong));
-        assert_eq!(Record::read(r#"{"__REALTIME_TIMESTAMP":"1"}"#).unwrap().message(), None);
+        assert_eq!(
+            Record::read(r#"{"__REALTIME_TIMESTAMP":"1"}"#)
+                .unwrap()
+                .message(),
+            None
+        );
     }
 
     #[test]
@@ -153,12 +183,16 @@ mod tests {
         let line = r#"{"MESSAGE":"x","_COMM":"dockerd","_SYSTEMD_UNIT":"docker.service","CONTAINER_ID":"4f66ad9c0b1e"}"#;
         assert!(!is_relevant(line));
         assert!(Record::read(line).is_none());
-        assert!(is_relevant(r#"{"MESSAGE":"say \"CONTAINER_ID\": 1","SYSLOG_IDENTIFIER":"dockerd"}"#));
+        assert!(is_relevant(
+            r#"{"MESSAGE":"say \"CONTAINER_ID\": 1","SYSLOG_IDENTIFIER":"dockerd"}"#
+        ));
     }
 
     #[test]
     fn drops_other_programs_by_their_identifier() {
-        assert!(!is_relevant(r#"{"MESSAGE":"dockerd","SYSLOG_IDENTIFIER":"sshd"}"#));
+        assert!(!is_relevant(
+            r#"{"MESSAGE":"dockerd","SYSLOG_IDENTIFIER":"sshd"}"#
+        ));
         assert!(is_relevant(r#"{"MESSAGE":"x","_COMM":"dockerd"}"#));
     }
 }

@@ -48,24 +48,41 @@ impl Shape {
         let places = (0..last).step_by(WORD).chain([last]).rev();
         let words = places.filter_map(|at| {
             let mask = word(&holes, at).filter(|mask| *mask != 0)?;
-            Some(Word { at, mask, masked: word(line, at)? & mask })
+            Some(Word {
+                at,
+                mask,
+                masked: word(line, at)? & mask,
+            })
         });
-        Some(Self { words: words.collect(), number })
+        Some(Self {
+            words: words.collect(),
+            number,
+        })
     }
 
     fn fits(&self, line: &[u8]) -> bool {
-        self.words.iter().all(|it| word(line, it.at).is_some_and(|bytes| bytes & it.mask == it.masked))
+        self.words
+            .iter()
+            .all(|it| word(line, it.at).is_some_and(|bytes| bytes & it.mask == it.masked))
     }
 }
 
 fn word(bytes: &[u8], at: usize) -> Option<u64> {
-    bytes.get(at..)?.first_chunk().copied().map(u64::from_ne_bytes)
+    bytes
+        .get(at..)?
+        .first_chunk()
+        .copied()
+        .map(u64::from_ne_bytes)
 }
 
 impl Kinds {
     /// The number of a line that has the shape of earlier ones.
     pub(super) fn known(&self, line: &[u8]) -> Option<usize> {
-        self.shapes.get(&line.len())?.iter().find(|shape| shape.fits(line)).map(|shape| shape.number)
+        self.shapes
+            .get(&line.len())?
+            .iter()
+            .find(|shape| shape.fits(line))
+            .map(|shape| shape.number)
     }
 
     /// The number of any line.
@@ -125,15 +142,22 @@ fn varying_words(line: &[u8], mut found: impl FnMut(Range<usize>)) {
     let mut at = 0;
     // A word without a digit always counts.
     while let Some(digit) = line[at..].iter().position(u8::is_ascii_digit) {
-        let start =
-            line[at..at + digit].iter().rposition(|byte| class(byte) == 0).map_or(at, |end| at + end + 1);
+        let start = line[at..at + digit]
+            .iter()
+            .rposition(|byte| class(byte) == 0)
+            .map_or(at, |end| at + end + 1);
         let mut counts = 0_u64;
         at = start;
-        for class in line[start..].iter().map(class).take_while(|class| *class != 0) {
+        for class in line[start..]
+            .iter()
+            .map(class)
+            .take_while(|class| *class != 0)
+        {
             counts = counts.wrapping_add(class);
             at += 1;
         }
-        let (digits, letters, points) = (counts as u16, (counts >> 16) as u16, (counts >> 32) as u16);
+        let (digits, letters, points) =
+            (counts as u16, (counts >> 16) as u16, (counts >> 32) as u16);
         let length = at - start;
         let is_address = letters == 0 && points == 3;
         let is_time = length == 8 && letters == 0 && digits == 6;

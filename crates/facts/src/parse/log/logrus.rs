@@ -44,14 +44,20 @@ impl Inner {
             return Self::of_text(text);
         }
         if is_json(text) {
-            return Self::of_json(text).unwrap_or_else(|| Self { truncated: true, ..Self::plain(text) });
+            return Self::of_json(text).unwrap_or_else(|| Self {
+                truncated: true,
+                ..Self::plain(text)
+            });
         }
         Self::of_terminal(&without_colours(&controls(text))).unwrap_or_else(|| Self::plain(whole))
     }
 
     /// The whole text as the message.
     pub(super) fn plain(text: &str) -> Self {
-        Self { message: controls(text).trim_end().to_owned(), ..Self::default() }
+        Self {
+            message: controls(text).trim_end().to_owned(),
+            ..Self::default()
+        }
     }
 
     /// `time="…" level=info msg="…" key=value`.
@@ -75,8 +81,12 @@ impl Inner {
         };
         let (time, text) = text[5..].split_once(']')?;
         let (message, fields) = text.split_at(message_end(text));
-        let mut inner =
-            Self { at: rfc3339(time), level, message: message.trim().to_owned(), ..Self::default() };
+        let mut inner = Self {
+            at: rfc3339(time),
+            level,
+            message: message.trim().to_owned(),
+            ..Self::default()
+        };
         inner.truncated = pairs(fields, |key, value| {
             inner.fields.insert(key.to_owned(), value.into_owned());
         });
@@ -149,8 +159,14 @@ fn pairs<'a>(text: &'a str, mut take: impl FnMut(&'a str, Cow<'a, str>)) -> bool
 
 /// The key of a `key=value` and everything after the `=`.
 fn pair_start(text: &str) -> Option<(&str, &str)> {
-    let end = text.bytes().position(|b| !(b.is_ascii_alphanumeric() || b"._-/@".contains(&b)))?;
-    if end == 0 { None } else { Some((&text[..end], text[end..].strip_prefix('=')?)) }
+    let end = text
+        .bytes()
+        .position(|b| !(b.is_ascii_alphanumeric() || b"._-/@".contains(&b)))?;
+    if end == 0 {
+        None
+    } else {
+        Some((&text[..end], text[end..].strip_prefix('=')?))
+    }
 }
 
 /// The end of an unquoted value: before the next key. Logrus of 17.03 quotes only strings and errors, so a struct contains
@@ -187,7 +203,11 @@ mod tests {
     use super::*;
 
     fn fields(inner: &Inner) -> Vec<(&str, &str)> {
-        inner.fields.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect()
+        inner
+            .fields
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.as_str()))
+            .collect()
     }
 
     #[test]
@@ -196,11 +216,19 @@ mod tests {
             r#"time="2026-08-22T10:11:12.123456789+02:00" level=error msg="agent: session failed" backoff=100ms error="rpc error: code = Unavailable desc = \"transport: x\"" module=node/agent node.id=abc"#,
         );
         assert_eq!(inner.at, "2026-08-22T08:11:12.123456789Z".parse().ok());
-        assert_eq!((inner.level, inner.message.as_str()), (Level::Error, "agent: session failed"));
+        assert_eq!(
+            (inner.level, inner.message.as_str()),
+            (Level::Error, "agent: session failed")
+        );
         let error = "rpc error: code = Unavailable desc = \"transport: x\"";
         assert_eq!(
             fields(&inner),
-            [("backoff", "100ms"), ("error", error), ("module", "node/agent"), ("node.id", "abc")]
+            [
+                ("backoff", "100ms"),
+                ("error", error),
+                ("module", "node/agent"),
+                ("node.id", "abc")
+            ]
         );
         assert!(!inner.truncated);
     }
@@ -213,17 +241,26 @@ mod tests {
         assert_eq!(inner.message, "x y");
         assert_eq!(
             fields(&inner),
-            [("backoff", "1m 2s"), ("module", "node/agent"), ("node.id", ""), ("peer", "{a b c}")]
+            [
+                ("backoff", "1m 2s"),
+                ("module", "node/agent"),
+                ("node.id", ""),
+                ("peer", "{a b c}")
+            ]
         );
         assert!(!inner.truncated);
     }
 
     #[test]
     fn reads_empty_values_renamed_keys_and_a_missing_message() {
-        let inner =
-            Inner::read(r#"time="2026-08-22T10:11:12Z" level=debug fields.time=5s data-path-addr= x=1"#);
+        let inner = Inner::read(
+            r#"time="2026-08-22T10:11:12Z" level=debug fields.time=5s data-path-addr= x=1"#,
+        );
         assert_eq!((inner.level, inner.message.as_str()), (Level::Debug, ""));
-        assert_eq!(fields(&inner), [("data-path-addr", ""), ("fields.time", "5s"), ("x", "1")]);
+        assert_eq!(
+            fields(&inner),
+            [("data-path-addr", ""), ("fields.time", "5s"), ("x", "1")]
+        );
     }
 
     #[test]
@@ -232,10 +269,17 @@ mod tests {
             r#"level=warning msg="[core] grpc: createTransport failed to connect to {Addr: \"10.0.0.1:2377\", }. Err: desc = \"x \\\"y\\\"\"" module=grpc"#,
         );
         let wanted = r#"[core] grpc: createTransport failed to connect to {Addr: "10.0.0.1:2377", }. Err: desc = "x \"y\"""#;
-        assert_eq!((inner.message.as_str(), inner.fields["module"].as_str()), (wanted, "grpc"));
-        let inner =
-            Inner::read(r#"level=error msg=x error="1 error occurred:\n\t* failed to join 10.0.0.1\n\n""#);
-        assert_eq!(inner.fields["error"], "1 error occurred:\n\t* failed to join 10.0.0.1\n\n");
+        assert_eq!(
+            (inner.message.as_str(), inner.fields["module"].as_str()),
+            (wanted, "grpc")
+        );
+        let inner = Inner::read(
+            r#"level=error msg=x error="1 error occurred:\n\t* failed to join 10.0.0.1\n\n""#,
+        );
+        assert_eq!(
+            inner.fields["error"],
+            "1 error occurred:\n\t* failed to join 10.0.0.1\n\n"
+        );
     }
 
     #[test]
@@ -256,7 +300,8 @@ mod tests {
 
     #[test]
     fn reads_a_truncated_line() {
-        let inner = Inner::read(r#"time="2026-08-22T10:11:12Z" level=info msg=x error="dial tcp 10.0"#);
+        let inner =
+            Inner::read(r#"time="2026-08-22T10:11:12Z" level=info msg=x error="dial tcp 10.0"#);
         assert_eq!(fields(&inner), [("error", "dial tcp 10.0")]);
         assert!(inner.truncated);
     }
@@ -268,26 +313,43 @@ mod tests {
         );
         assert_eq!(inner.at, "2026-08-22T10:11:12.5Z".parse().ok());
         assert_eq!((inner.level, inner.message.as_str()), (Level::Warning, "x"));
-        assert_eq!(fields(&inner), [("backoff", "100000000"), ("error", "a <b>"), ("module", "node/agent")]);
+        assert_eq!(
+            fields(&inner),
+            [
+                ("backoff", "100000000"),
+                ("error", "a <b>"),
+                ("module", "node/agent")
+            ]
+        );
     }
 
     #[test]
     fn keeps_truncated_json_as_text() {
         let inner = Inner::read(r#"{"error":"a","level":"warning","msg":"x y"#);
-        assert_eq!(inner.message, r#"{"error":"a","level":"warning","msg":"x y"#);
+        assert_eq!(
+            inner.message,
+            r#"{"error":"a","level":"warning","msg":"x y"#
+        );
         assert!(inner.truncated);
     }
 
     #[test]
     fn reads_the_terminal_format() {
-        let inner = Inner::read("INFO[0001] API listen on  two things             addr=\"a b\" module=x");
-        assert_eq!((inner.level, inner.message.as_str()), (Level::Info, "API listen on  two things"));
+        let inner =
+            Inner::read("INFO[0001] API listen on  two things             addr=\"a b\" module=x");
+        assert_eq!(
+            (inner.level, inner.message.as_str()),
+            (Level::Info, "API listen on  two things")
+        );
         assert_eq!(fields(&inner), [("addr", "a b"), ("module", "x")]);
         let inner = Inner::read(
             "WARN[2026-08-22T10:11:12.5+02:00] a message longer than forty-four columns, with x=1 in it  k=v",
         );
         assert_eq!(inner.at, "2026-08-22T08:11:12.5Z".parse().ok());
-        assert_eq!(inner.message, "a message longer than forty-four columns, with x=1 in it");
+        assert_eq!(
+            inner.message,
+            "a message longer than forty-four columns, with x=1 in it"
+        );
         assert_eq!(fields(&inner), [("k", "v")]);
     }
 
@@ -298,7 +360,10 @@ mod tests {
             "#033[31mERRO#033[0m[0001] no quorum           #033[31mmodule#033[0m=raft",
         ] {
             let inner = Inner::read(line);
-            assert_eq!((inner.level, inner.message.as_str()), (Level::Error, "no quorum"));
+            assert_eq!(
+                (inner.level, inner.message.as_str()),
+                (Level::Error, "no quorum")
+            );
             assert_eq!(fields(&inner), [("module", "raft")]);
         }
     }
@@ -308,13 +373,22 @@ mod tests {
         let inner = Inner::read("panic: invalid page#012#012goroutine 1 [running]:");
         assert_eq!(
             (inner.level, inner.message.as_str()),
-            (Level::Unknown, "panic: invalid page\n\ngoroutine 1 [running]:")
+            (
+                Level::Unknown,
+                "panic: invalid page\n\ngoroutine 1 [running]:"
+            )
         );
-        assert_eq!(Inner::read("sync duration of 6.1s, expected less than 1s").at, None);
+        assert_eq!(
+            Inner::read("sync duration of 6.1s, expected less than 1s").at,
+            None
+        );
     }
 
     #[test]
     fn keeps_octal_escapes_in_logrus_lines() {
-        assert_eq!(Inner::read(r#"level=info msg="task #012""#).message, "task #012");
+        assert_eq!(
+            Inner::read(r#"level=info msg="task #012""#).message,
+            "task #012"
+        );
     }
 }

@@ -27,7 +27,10 @@ impl Long {
     /// As many lines as it takes to fill so many bytes, of which one in so many is an engine's.
     fn new(seed: u64, bytes: usize, one_in: usize) -> Self {
         let mut dice = Mutator::new(seed);
-        let mut long = Self { text: String::new(), planted: Vec::new() };
+        let mut long = Self {
+            text: String::new(),
+            planted: Vec::new(),
+        };
         let (mut number, mut second) = (0, BEGINNING);
         while long.text.len() < bytes {
             number += 1;
@@ -49,7 +52,9 @@ impl Long {
             (Level::Info, "info", "INFO"),
         ][dice.below(3)];
         let message = match dice.below(4) {
-            0 => format!("Failed to join memberlist [{peer}] on retry: 1 error occurred:\n\t* \"{peer}\"\n"),
+            0 => format!(
+                "Failed to join memberlist [{peer}] on retry: 1 error occurred:\n\t* \"{peer}\"\n"
+            ),
             1 => format!("Node {number:x}/{peer}, joined gossip cluster"),
             2 => format!("memberlist: Suspect é{number} has failed, no acks received"),
             _ => format!("Initializing Libnetwork Agent Remote-addr-list=[{peer}]"),
@@ -60,7 +65,11 @@ impl Long {
                 serde_json::to_string(&message).unwrap(),
                 stamp(second, "%Y-%m-%dT%H:%M:%SZ")
             ),
-            1 => format!("{short}[{}] {:<44} ", stamp(second, "%Y-%m-%dT%H:%M:%SZ"), one_line(&message)),
+            1 => format!(
+                "{short}[{}] {:<44} ",
+                stamp(second, "%Y-%m-%dT%H:%M:%SZ"),
+                one_line(&message)
+            ),
             // 17.03 leaves a space at the end.
             2 => format!(
                 "time=\"{}\" level={word} msg={message:?} ",
@@ -71,15 +80,28 @@ impl Long {
                 stamp(second, "%Y-%m-%dT%H:%M:%S.000000000Z")
             ),
         };
-        let message = if inner.starts_with(short) { one_line(&message) } else { message };
+        let message = if inner.starts_with(short) {
+            one_line(&message)
+        } else {
+            message
+        };
         let tag = ["dockerd", "dockerd-current", "docker", "docker.dockerd"][dice.below(4)];
         let mut repeated = 1;
         let line = match dice.below(10) {
             0 => format!("{} h {tag}[12]: {inner}", stamp(second, "%b %e %H:%M:%S")),
             1 => format!("{} h {tag}: {inner}", stamp(second, "%b %e %H:%M:%S")),
-            2 => format!("{} h {tag}[12]: {inner}", stamp(second, "%Y-%m-%dT%H:%M:%S.123456+00:00")),
-            3 => format!("<30>1 {} h {tag} 12 - - {inner}", stamp(second, "%Y-%m-%dT%H:%M:%S.123456Z")),
-            4 => format!("{} h {tag}[12]: {inner}", stamp(second, "%a %Y-%m-%d %H:%M:%S UTC")),
+            2 => format!(
+                "{} h {tag}[12]: {inner}",
+                stamp(second, "%Y-%m-%dT%H:%M:%S.123456+00:00")
+            ),
+            3 => format!(
+                "<30>1 {} h {tag} 12 - - {inner}",
+                stamp(second, "%Y-%m-%dT%H:%M:%S.123456Z")
+            ),
+            4 => format!(
+                "{} h {tag}[12]: {inner}",
+                stamp(second, "%a %Y-%m-%d %H:%M:%S UTC")
+            ),
             5 => format!("{second}.123456 h {tag}[12]: {inner}"),
             6 => {
                 let record = serde_json::json!({
@@ -106,7 +128,13 @@ impl Long {
                 format!("{stamp} h {tag}[12]: {inner}\n{stamp} h last message repeated 2 times")
             }
         };
-        self.planted.push(Planted { number: *number, second, level, message, repeated });
+        self.planted.push(Planted {
+            number: *number,
+            second,
+            level,
+            message,
+            repeated,
+        });
         *number += line.matches('\n').count() as u32;
         writeln!(self.text, "{line}").unwrap();
     }
@@ -126,7 +154,9 @@ impl Long {
                 r#"{{"SYSLOG_IDENTIFIER":"dockerd","CONTAINER_ID":"4f66ad9c0b1e","MESSAGE":{inner:?}}}"#
             ),
             6 => format!("{at} h traefik: {inner}"),
-            _ => format!("{at} h NetworkManager[701]: <info>  [{second}.1] device (veth1a2b3c4): carrier"),
+            _ => format!(
+                "{at} h NetworkManager[701]: <info>  [{second}.1] device (veth1a2b3c4): carrier"
+            ),
         };
         writeln!(self.text, "{line}").unwrap();
     }
@@ -135,17 +165,35 @@ impl Long {
     fn is(&self, lines: &[Line], numbered: bool) {
         assert_eq!(lines.len(), self.planted.len());
         for (line, planted) in lines.iter().zip(&self.planted) {
-            let seen = (line.level, line.message.as_str(), line.repeated, line.program);
-            let expected = (planted.level, planted.message.as_str(), planted.repeated, Program::Engine);
+            let seen = (
+                line.level,
+                line.message.as_str(),
+                line.repeated,
+                line.program,
+            );
+            let expected = (
+                planted.level,
+                planted.message.as_str(),
+                planted.repeated,
+                Program::Engine,
+            );
             assert_eq!(seen, expected, "line {}", planted.number);
-            assert_eq!(line.at.map(|at| at.as_second()), Some(planted.second), "line {}", planted.number);
+            assert_eq!(
+                line.at.map(|at| at.as_second()),
+                Some(planted.second),
+                "line {}",
+                planted.number
+            );
             assert!(!numbered || line.number == planted.number);
         }
     }
 }
 
 fn stamp(second: i64, form: &str) -> String {
-    jiff::Timestamp::from_second(second).unwrap().strftime(form).to_string()
+    jiff::Timestamp::from_second(second)
+        .unwrap()
+        .strftime(form)
+        .to_string()
 }
 
 /// On a terminal a message is written as it is, so one of several lines is no line of a log.
@@ -154,13 +202,20 @@ fn one_line(message: &str) -> String {
 }
 
 fn reading(long: &Long) -> Reading {
-    let written = jiff::Timestamp::from_second(BEGINNING + long.text.lines().count() as i64).unwrap();
-    Reading { written, offset_seconds: 0, since: None }
+    let written =
+        jiff::Timestamp::from_second(BEGINNING + long.text.lines().count() as i64).unwrap();
+    Reading {
+        written,
+        offset_seconds: 0,
+        since: None,
+    }
 }
 
 fn filtered(text: &str) -> String {
     let mut filter = LineFilter::default();
-    text.split_inclusive('\n').filter(|line| filter.takes(line)).collect()
+    text.split_inclusive('\n')
+        .filter(|line| filter.takes(line))
+        .collect()
 }
 
 #[test]
@@ -172,7 +227,11 @@ fn finds_in_a_long_log_just_what_was_put_there() {
         // A collector keeps these lines alone, and no more than these.
         let kept = filtered(&long.text);
         long.is(&read("messages", &kept, &reading(&long)).lines, false);
-        let twice = long.planted.iter().filter(|planted| planted.repeated == 3).count();
+        let twice = long
+            .planted
+            .iter()
+            .filter(|planted| planted.repeated == 3)
+            .count();
         assert_eq!(kept.lines().count(), long.planted.len() + twice);
         let mut selected = Vec::new();
         select(long.text.as_bytes(), &mut selected);

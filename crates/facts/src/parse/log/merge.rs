@@ -11,7 +11,11 @@ use std::collections::{BTreeMap, HashMap};
 /// two files, as with journald and rsyslog side by side, is kept once; a line that one file has twice is kept twice.
 pub fn merge(logs: Vec<Log>) -> Log {
     let (lines, lost) = logs.into_iter().map(|log| (log.lines, log.lost)).unzip();
-    Log { lines: joined(lines, by_line), lost: joined(lost, by_lost), ..Log::default() }
+    Log {
+        lines: joined(lines, by_line),
+        lost: joined(lost, by_lost),
+        ..Log::default()
+    }
 }
 
 /// The parts by which items of two files are the same.
@@ -24,12 +28,26 @@ struct Key<'a> {
 }
 
 fn by_line(line: &Line) -> Key<'_> {
-    let Line { at, program, pid, .. } = *line;
-    Key { at, program: Some(program), text: &line.message, pid, fields: Some(&line.fields) }
+    let Line {
+        at, program, pid, ..
+    } = *line;
+    Key {
+        at,
+        program: Some(program),
+        text: &line.message,
+        pid,
+        fields: Some(&line.fields),
+    }
 }
 
 fn by_lost(lost: &LostLines) -> Key<'_> {
-    Key { at: lost.at, program: lost.program, text: &lost.text, pid: None, fields: None }
+    Key {
+        at: lost.at,
+        program: lost.program,
+        text: &lost.text,
+        pid: None,
+        fields: None,
+    }
 }
 
 impl Key<'_> {
@@ -59,9 +77,15 @@ struct Kept<'a> {
 fn joined<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T> {
     let mut items = Vec::with_capacity(logs.iter().map(Vec::len).sum());
     for (source, log) in logs.into_iter().enumerate() {
-        let mut last = log.iter().find_map(|item| key(item).at).unwrap_or(Timestamp::MIN);
+        let mut last = log
+            .iter()
+            .find_map(|item| key(item).at)
+            .unwrap_or(Timestamp::MIN);
         for item in log {
-            last = key(&item).at.filter(|at| !is_within(last, *at)).unwrap_or(last);
+            last = key(&item)
+                .at
+                .filter(|at| !is_within(last, *at))
+                .unwrap_or(last);
             items.push((last, source, item));
         }
     }
@@ -70,7 +94,12 @@ fn joined<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T> {
     for moment in items.chunk_by(|(a, ..), (b, ..)| a == b) {
         mark_copies(moment, key, &mut is_copy);
     }
-    items.into_iter().zip(is_copy).filter(|(_, is_copy)| !is_copy).map(|((.., item), _)| item).collect()
+    items
+        .into_iter()
+        .zip(is_copy)
+        .filter(|(_, is_copy)| !is_copy)
+        .map(|((.., item), _)| item)
+        .collect()
 }
 
 /// Whether a stamp in whole seconds may denote the same moment as a finer one.
@@ -93,7 +122,10 @@ fn mark_copies<T>(
         let item = key(item);
         let Alike { kept, known } = kept.entry((item.program, item.text)).or_default();
         let known = known.entry(*source).or_default();
-        *known += kept[*known..].iter().take_while(|kept| kept.sources.contains(source)).count();
+        *known += kept[*known..]
+            .iter()
+            .take_while(|kept| kept.sources.contains(source))
+            .count();
         let mut others = kept[*known..].iter_mut();
         let is_same = |kept: &&mut Kept<'_>| !kept.sources.contains(source) && item.is(&kept.key);
         // Without a time it is the same as no other.
@@ -101,7 +133,10 @@ fn mark_copies<T>(
         is_copy.push(first.is_some());
         match first {
             Some(kept) => kept.sources.push(*source),
-            None => kept.push(Kept { key: item, sources: vec![*source] }),
+            None => kept.push(Kept {
+                key: item,
+                sources: vec![*source],
+            }),
         }
     }
 }
@@ -112,8 +147,11 @@ mod tests {
     use crate::parse::log::{Reading, read};
 
     fn log(file: &str, text: &str) -> Log {
-        let reading =
-            Reading { written: "2026-08-03T00:00:00Z".parse().unwrap(), offset_seconds: 0, since: None };
+        let reading = Reading {
+            written: "2026-08-03T00:00:00Z".parse().unwrap(),
+            offset_seconds: 0,
+            since: None,
+        };
         read(file, text, &reading)
     }
 
@@ -125,13 +163,22 @@ mod tests {
     fn leaves_a_stamp_in_whole_seconds_where_it_stands() {
         let text = "Aug  2 10:00:00 h dockerd[1]: time=\"2026-08-02T10:00:00.4Z\" level=info msg=\"Starting up\"\n\
                     Aug  2 10:00:00 h dockerd[1]: panic: b\nAug  2 09:59:59 h dockerd[1]: set back";
-        assert_eq!(messages(&merge(vec![log("messages", text)])), ["set back", "Starting up", "panic: b"]);
+        assert_eq!(
+            messages(&merge(vec![log("messages", text)])),
+            ["set back", "Starting up", "panic: b"]
+        );
     }
 
     #[test]
     fn puts_rotated_files_in_order_whatever_their_names() {
-        let new = log("messages", "Aug  2 10:00:00 h dockerd: c\nAug  2 11:00:00 h dockerd: d");
-        let old = log("messages-20260802", "Aug  1 10:00:00 h dockerd: a\nAug  1 11:00:00 h dockerd: b");
+        let new = log(
+            "messages",
+            "Aug  2 10:00:00 h dockerd: c\nAug  2 11:00:00 h dockerd: d",
+        );
+        let old = log(
+            "messages-20260802",
+            "Aug  1 10:00:00 h dockerd: a\nAug  1 11:00:00 h dockerd: b",
+        );
         assert_eq!(messages(&merge(vec![new, old])), ["a", "b", "c", "d"]);
     }
 
@@ -141,12 +188,22 @@ mod tests {
             "docker.log",
             "goroutine 0 [x]:\ntime=\"2026-08-02T10:00:00Z\" level=info msg=a\npanic: b\n\tc\ntime=\"2026-08-02T12:00:00Z\" level=info msg=e",
         );
-        let other =
-            log("messages", "Aug  2 09:00:00 h kernel: IPVS: first\nAug  2 11:00:00 h kernel: IPVS: d");
+        let other = log(
+            "messages",
+            "Aug  2 09:00:00 h kernel: IPVS: first\nAug  2 11:00:00 h kernel: IPVS: d",
+        );
         let merged = merge(vec![other, raw]);
         assert_eq!(
             messages(&merged),
-            ["IPVS: first", "goroutine 0 [x]:", "a", "panic: b", "\tc", "IPVS: d", "e"]
+            [
+                "IPVS: first",
+                "goroutine 0 [x]:",
+                "a",
+                "panic: b",
+                "\tc",
+                "IPVS: d",
+                "e"
+            ]
         );
     }
 
@@ -154,30 +211,56 @@ mod tests {
     fn keeps_a_line_of_two_files_once() {
         let inner = "time=\"2026-08-02T10:00:00.5Z\" level=info msg=a";
         let one = log("messages", &format!("Aug  2 10:00:00 h dockerd: {inner}"));
-        let two = log("syslog", &format!("2026-08-02T10:00:00.6Z h dockerd[7]: {inner} x=1"));
-        let three = log("journal", &format!("2026-08-02T10:00:00.7Z h dockerd[7]: {inner}"));
+        let two = log(
+            "syslog",
+            &format!("2026-08-02T10:00:00.6Z h dockerd[7]: {inner} x=1"),
+        );
+        let three = log(
+            "journal",
+            &format!("2026-08-02T10:00:00.7Z h dockerd[7]: {inner}"),
+        );
         assert_eq!(messages(&merge(vec![one, two, three])), ["a", "a"]);
     }
 
     #[test]
     fn keeps_a_repeated_line_of_one_file() {
         let text = "Aug  2 10:00:00 h kernel: IPVS: a\nAug  2 10:00:00 h kernel: IPVS: a";
-        assert_eq!(merge(vec![log("messages", text), log("syslog", text)]).lines.len(), 2);
+        assert_eq!(
+            merge(vec![log("messages", text), log("syslog", text)])
+                .lines
+                .len(),
+            2
+        );
         let pids = "Aug  2 10:00:00 h dockerd[1]: a\n";
         let others = "Aug  2 10:00:00 h dockerd[2]: a\n";
-        assert_eq!(merge(vec![log("messages", pids), log("syslog", others)]).lines.len(), 2);
+        assert_eq!(
+            merge(vec![log("messages", pids), log("syslog", others)])
+                .lines
+                .len(),
+            2
+        );
     }
 
     #[test]
     fn joins_lost_lines_too() {
-        let text = "Aug  2 10:00:00 h systemd-journald[1]: Suppressed 5 messages from docker.service";
-        assert_eq!(merge(vec![log("messages", text), log("syslog", text)]).lost.len(), 1);
+        let text =
+            "Aug  2 10:00:00 h systemd-journald[1]: Suppressed 5 messages from docker.service";
+        assert_eq!(
+            merge(vec![log("messages", text), log("syslog", text)])
+                .lost
+                .len(),
+            1
+        );
     }
 
     #[test]
     fn joins_a_line_that_is_there_very_often() {
         let text = "panic: x\n".repeat(30_000);
-        let reading = Reading { written: Timestamp::UNIX_EPOCH, offset_seconds: 0, since: None };
+        let reading = Reading {
+            written: Timestamp::UNIX_EPOCH,
+            offset_seconds: 0,
+            since: None,
+        };
         let log = || read("docker.log", &text, &reading);
         assert_eq!(merge(vec![log(), log()]).lines.len(), 60_000);
         let text = "time=\"2026-08-02T10:11:12Z\" level=info msg=x\n".repeat(30_000);

@@ -73,7 +73,11 @@ mod tests {
     use swarm_fuzz::Mutator;
 
     fn reading() -> Reading {
-        Reading { written: "2026-09-01T00:00:00Z".parse().unwrap(), offset_seconds: 7200, since: None }
+        Reading {
+            written: "2026-09-01T00:00:00Z".parse().unwrap(),
+            offset_seconds: 7200,
+            since: None,
+        }
     }
 
     fn log(text: &str) -> Log {
@@ -123,13 +127,29 @@ Mar  6 15:14:46 localhost dockerd-current: time="2017-03-06T15:14:46.109140645-0
             first.message,
             "Failed to join memberlist [172.20.10.3] on retry: 1 error(s) occurred:\n\n* Failed to join 172.20.10.3: dial tcp 172.20.10.3:7946: getsockopt: connection refused"
         );
-        assert_eq!((at(first).as_str(), first.level), ("2017-03-17T06:27:48.650544962Z", Level::Error));
-        assert_eq!((first.number, first.host.as_deref(), first.pid), (1, Some("localhost"), None));
-        assert_eq!(log.lines[3].message, "{Action=leave, Username=root, LoginUID=0, PID=3588}");
+        assert_eq!(
+            (at(first).as_str(), first.level),
+            ("2017-03-17T06:27:48.650544962Z", Level::Error)
+        );
+        assert_eq!(
+            (first.number, first.host.as_deref(), first.pid),
+            (1, Some("localhost"), None)
+        );
+        assert_eq!(
+            log.lines[3].message,
+            "{Action=leave, Username=root, LoginUID=0, PID=3588}"
+        );
         assert_eq!(log.lines[5].level, Level::Warning);
-        assert!(log.lines[12].message.ends_with("Remote-addr =192.168.0.191"));
+        assert!(
+            log.lines[12]
+                .message
+                .ends_with("Remote-addr =192.168.0.191")
+        );
         for (line, raw) in log.lines.iter().zip(SEED.lines()) {
-            assert!(line.fields.is_empty() && !line.truncated && line.program == Program::Engine, "{raw}");
+            assert!(
+                line.fields.is_empty() && !line.truncated && line.program == Program::Engine,
+                "{raw}"
+            );
             assert!(raw.ends_with(&format!("msg={:?}", line.message)), "{raw}");
         }
     }
@@ -154,17 +174,25 @@ Mar  6 15:14:46 localhost dockerd-current: time="2017-03-06T15:14:46.109140645-0
             "Aug 02 10:11:12 dockerd[12]: ",
         ] {
             let line = line(&format!("{before}{INNER}\r\n"));
-            assert_eq!((line.program, line.pid), (Program::Engine, Some(12)), "{before}");
+            assert_eq!(
+                (line.program, line.pid),
+                (Program::Engine, Some(12)),
+                "{before}"
+            );
             assert_eq!(at(&line), "2026-08-02T08:11:12.123456789Z");
-            assert_eq!((line.level, line.message.as_str()), (Level::Error, "agent: session failed"));
+            assert_eq!(
+                (line.level, line.message.as_str()),
+                (Level::Error, "agent: session failed")
+            );
             assert_eq!(line.fields["module"], "node/agent");
         }
     }
 
     #[test]
     fn reads_an_engine_that_has_no_outer_layer() {
-        let text =
-            format!("{INNER}\npanic: x\n\ngoroutine 1 [running]:\nmain.main()\n\t/go/src/x.go:1 +0x1\n");
+        let text = format!(
+            "{INNER}\npanic: x\n\ngoroutine 1 [running]:\nmain.main()\n\t/go/src/x.go:1 +0x1\n"
+        );
         let log = log(&text);
         let panic = [
             "agent: session failed",
@@ -175,7 +203,11 @@ Mar  6 15:14:46 localhost dockerd-current: time="2017-03-06T15:14:46.109140645-0
         ];
         assert_eq!(messages(&log), panic);
         assert_eq!(log.lines[4].number, 6);
-        assert!(log.lines[1..].iter().all(|line| line.at.is_none() && line.level == Level::Unknown));
+        assert!(
+            log.lines[1..]
+                .iter()
+                .all(|line| line.at.is_none() && line.level == Level::Unknown)
+        );
     }
 
     #[test]
@@ -202,14 +234,22 @@ Mar  6 15:14:46 localhost dockerd-current: time="2017-03-06T15:14:46.109140645-0
                 assert_eq!((line.message.as_str(), line.level), (text, Level::Unknown));
             }
         }
-        assert!(log("\tat java.lang.Thread.run(Thread.java:1)").lines.is_empty());
+        assert!(
+            log("\tat java.lang.Thread.run(Thread.java:1)")
+                .lines
+                .is_empty()
+        );
     }
 
     #[test]
     fn reads_an_engine_behind_an_unknown_layer() {
         let line = line(&format!("h;daemon.info;dockerd[12];{INNER}"));
         assert_eq!(line.message, "agent: session failed");
-        assert!(log(&format!("h;daemon.info;traefik[12];{INNER}")).lines.is_empty());
+        assert!(
+            log(&format!("h;daemon.info;traefik[12];{INNER}"))
+                .lines
+                .is_empty()
+        );
         assert!(log("h;daemon.info;sshd[12];nothing").lines.is_empty());
     }
 
@@ -221,15 +261,23 @@ Mar  6 15:14:46 localhost dockerd-current: time="2017-03-06T15:14:46.109140645-0
             "#033[31mERRO#033[0m[0001] agent: session failed   #033[31mmodule#033[0m=node/agent",
         ] {
             let line = line(&format!("Aug  2 12:11:12 h dockerd[12]: {inner}"));
-            assert_eq!((line.level, line.message.as_str()), (Level::Error, "agent: session failed"));
+            assert_eq!(
+                (line.level, line.message.as_str()),
+                (Level::Error, "agent: session failed")
+            );
             assert_eq!(
                 (line.fields["module"].as_str(), at(&line).as_str()),
                 ("node/agent", "2026-08-02T10:11:12Z")
             );
         }
-        let bare = r#"{"level":"error","msg":"agent: session failed","time":"2026-08-02T10:11:12Z"}"#;
+        let bare =
+            r#"{"level":"error","msg":"agent: session failed","time":"2026-08-02T10:11:12Z"}"#;
         assert_eq!(line(bare).message, "agent: session failed");
-        assert!(log(r#"{"log":"x\n","stream":"stdout","time":"2026-08-02T10:11:12Z"}"#).lines.is_empty());
+        assert!(
+            log(r#"{"log":"x\n","stream":"stdout","time":"2026-08-02T10:11:12Z"}"#)
+                .lines
+                .is_empty()
+        );
     }
 
     #[test]
@@ -240,19 +288,41 @@ Mar  6 15:14:46 localhost dockerd-current: time="2017-03-06T15:14:46.109140645-0
             )
         };
         let line = line(&record("dockerd", r#""level=error msg=x""#, ""));
-        assert_eq!((line.level, line.pid, line.host.as_deref()), (Level::Error, Some(12), Some("h")));
+        assert_eq!(
+            (line.level, line.pid, line.host.as_deref()),
+            (Level::Error, Some(12), Some("h"))
+        );
         assert_eq!(at(&line), "2026-08-02T08:11:12.123456Z");
         let lines = [
-            record("kernel", r#""IPVS: rr: FWM 265 0x00000109 - no destination available""#, ""),
-            record("systemd", r#""Started docker.service - Docker Application Container Engine.""#, ""),
+            record(
+                "kernel",
+                r#""IPVS: rr: FWM 265 0x00000109 - no destination available""#,
+                "",
+            ),
+            record(
+                "systemd",
+                r#""Started docker.service - Docker Application Container Engine.""#,
+                "",
+            ),
             record("dockerd", "[97,255]", r#","_LINE_BREAK":"line-max""#),
             record("dockerd", r#""x""#, r#","CONTAINER_ID":"4f66ad9c0b1e""#),
             record("sshd", r#""x""#, ""),
             record("systemd", r#""Started Session 5.""#, ""),
         ];
         let log = log(&lines.join("\n"));
-        let programs: Vec<_> = log.lines.iter().map(|line| (line.program, line.truncated)).collect();
-        assert_eq!(programs, [(Program::Kernel, false), (Program::Systemd, false), (Program::Engine, true)]);
+        let programs: Vec<_> = log
+            .lines
+            .iter()
+            .map(|line| (line.program, line.truncated))
+            .collect();
+        assert_eq!(
+            programs,
+            [
+                (Program::Kernel, false),
+                (Program::Systemd, false),
+                (Program::Engine, true)
+            ]
+        );
     }
 
     #[test]
@@ -268,7 +338,8 @@ Mar  6 15:14:46 localhost dockerd-current: time="2017-03-06T15:14:46.109140645-0
 
     #[test]
     fn skips_separators_and_other_programs() {
-        let text = "-- Logs begin at Sun 2026-08-02 10:11:12 CEST, end at Sun 2026-08-02 10:11:13 CEST. --
+        let text =
+            "-- Logs begin at Sun 2026-08-02 10:11:12 CEST, end at Sun 2026-08-02 10:11:13 CEST. --
 -- Journal begins at Sun 2026-08-02 10:11:12 CEST. --
 -- Boot 0123456789abcdef0123456789abcdef --
 -- Reboot --
@@ -290,7 +361,10 @@ Aug  2 10:11:12 h";
         let unit = line(
             "Aug  2 10:11:12 h systemd[1]: docker.service: Main process exited, code=exited, status=1/FAILURE",
         );
-        assert_eq!((unit.program, unit.level, unit.pid), (Program::Systemd, Level::Unknown, Some(1)));
+        assert_eq!(
+            (unit.program, unit.level, unit.pid),
+            (Program::Systemd, Level::Unknown, Some(1))
+        );
         assert_eq!(at(&unit), "2026-08-02T08:11:12Z");
         for text in [
             "Aug  2 10:11:12 h kernel: [12345.678901] IPVS: [rr] scheduler registered.",
@@ -309,14 +383,25 @@ Aug  2 10:11:12 h";
 
     #[test]
     fn undoes_octal_escapes_of_plain_lines_only() {
-        assert_eq!(line("Aug  2 10:11:12 h dockerd: panic: x#012#011y").message, "panic: x\n\ty");
-        assert_eq!(line(r#"Aug  2 10:11:12 h dockerd: level=info msg="task #012""#).message, "task #012");
+        assert_eq!(
+            line("Aug  2 10:11:12 h dockerd: panic: x#012#011y").message,
+            "panic: x\n\ty"
+        );
+        assert_eq!(
+            line(r#"Aug  2 10:11:12 h dockerd: level=info msg="task #012""#).message,
+            "task #012"
+        );
     }
 
     #[test]
     fn multiplies_repetitions() {
-        let folded = line(&format!("Aug  2 10:11:12 h dockerd[12]: message repeated 5 times: [ {INNER}]"));
-        assert_eq!((folded.repeated, folded.message.as_str()), (5, "agent: session failed"));
+        let folded = line(&format!(
+            "Aug  2 10:11:12 h dockerd[12]: message repeated 5 times: [ {INNER}]"
+        ));
+        assert_eq!(
+            (folded.repeated, folded.message.as_str()),
+            (5, "agent: session failed")
+        );
         assert_eq!(folded.fields["module"], "node/agent");
         let text = "Aug  2 10:11:12 h dockerd: a
 Aug  2 10:11:13 h last message repeated 2 times
@@ -337,7 +422,10 @@ Aug  2 10:11:16 h last message repeated 7 times";
             "Aug  2 10:11:16 h last message repeated 7 times",
         ];
         let mut filter = LineFilter::default();
-        assert_eq!(text.map(|line| filter.takes(line)), [false, true, true, false, false]);
+        assert_eq!(
+            text.map(|line| filter.takes(line)),
+            [false, true, true, false, false]
+        );
     }
 
     #[test]
@@ -361,24 +449,36 @@ Aug  2 10:11:16 h last message repeated 7 times";
         for _ in 0..500 {
             let mut text = String::new();
             for _ in 0..12 {
-                text += &[lines[dice.below(lines.len())], "\n"].concat().repeat([1, 1, 2, 20][dice.below(4)]);
+                text += &[lines[dice.below(lines.len())], "\n"]
+                    .concat()
+                    .repeat([1, 1, 2, 20][dice.below(4)]);
             }
             let (mut filter, mut selected) = (LineFilter::default(), Vec::new());
             select(text.as_bytes(), &mut selected);
-            let taken: String = text.split_inclusive('\n').filter(|line| filter.takes(line)).collect();
+            let taken: String = text
+                .split_inclusive('\n')
+                .filter(|line| filter.takes(line))
+                .collect();
             assert_eq!(String::from_utf8(selected).unwrap(), taken, "{text}");
         }
     }
 
     #[test]
     fn records_lost_lines() {
-        let text = "Aug  2 10:11:12 h systemd-journald[1]: Suppressed 1234 messages from docker.service
+        let text =
+            "Aug  2 10:11:12 h systemd-journald[1]: Suppressed 1234 messages from docker.service
 Aug  2 10:11:13 h rsyslogd: imjournal: begin to drop messages due to rate-limiting";
         assert!(text.lines().all(is_relevant));
         let lost = log(text).lost;
-        assert_eq!((lost[0].program, lost[0].count, lost[0].number), (Some(Program::Engine), Some(1234), 1));
+        assert_eq!(
+            (lost[0].program, lost[0].count, lost[0].number),
+            (Some(Program::Engine), Some(1234), 1)
+        );
         assert_eq!(lost[0].at, "2026-08-02T08:11:12Z".parse().ok());
-        assert_eq!(lost[1].text, "imjournal: begin to drop messages due to rate-limiting");
+        assert_eq!(
+            lost[1].text,
+            "imjournal: begin to drop messages due to rate-limiting"
+        );
     }
 
     #[test]
@@ -405,7 +505,9 @@ Jan  1 00:00:02 h kernel: IPVS: c
         let record = format!(
             r#"{{"__REALTIME_TIMESTAMP":"1785658272123456","SYSLOG_IDENTIFIER":"dockerd","_PID":"12","MESSAGE":{INNER:?}}}"#
         );
-        let plain = format!("<30>1 2026-08-02T10:11:12.123456+02:00 h dockerd 12 ID [x@1 y=\"\\]\"] {INNER}");
+        let plain = format!(
+            "<30>1 2026-08-02T10:11:12.123456+02:00 h dockerd 12 ID [x@1 y=\"\\]\"] {INNER}"
+        );
         let more = [
             record.as_str(),
             plain.as_str(),
@@ -429,7 +531,11 @@ Jan  1 00:00:02 h kernel: IPVS: c
             for line in text.lines() {
                 let mut selected = Vec::new();
                 select(line.as_bytes(), &mut selected);
-                assert_eq!(log(&String::from_utf8_lossy(&selected)), log(line), "{line}");
+                assert_eq!(
+                    log(&String::from_utf8_lossy(&selected)),
+                    log(line),
+                    "{line}"
+                );
                 if !is_relevant(line) {
                     assert_eq!(log(line), Log::default(), "{line}");
                 }
@@ -440,7 +546,11 @@ Jan  1 00:00:02 h kernel: IPVS: c
     #[test]
     fn fuzz_logs() {
         let long = include_str!("../../../../../fixtures/healthy/one-manager/node1/log/messages");
-        let seeds = [SEED, &long[..20_000.min(long.len())], "panic: x\n\ngoroutine 1 [running]:\nx\n"];
+        let seeds = [
+            SEED,
+            &long[..20_000.min(long.len())],
+            "panic: x\n\ngoroutine 1 [running]:\nx\n",
+        ];
         swarm_fuzz::fuzz("logs", 1_000, &seeds, |bytes| {
             let text = String::from_utf8_lossy(bytes);
             let whole = log(&text);

@@ -25,7 +25,12 @@ pub struct Reading {
 ///
 /// The lines keep the order of the file. Lines of other programs and lines that cannot be parsed are left out.
 pub fn read(file: &str, text: &str, reading: &Reading) -> Log {
-    let mut page = Page { file, items: Vec::new(), last: None, engine_owns_file: false };
+    let mut page = Page {
+        file,
+        items: Vec::new(),
+        last: None,
+        engine_owns_file: false,
+    };
     for (line, number) in text.lines().zip(1..) {
         page.line(number, syslog::trimmed(line));
     }
@@ -78,10 +83,17 @@ impl Page<'_> {
 
     /// A line with an outer layer of syslog or `journalctl`.
     fn outer(&mut self, number: u32, outer: &Outer<'_>) {
-        let Some(relevance) = relevance(outer.tag, outer.text) else { return };
+        let Some(relevance) = relevance(outer.tag, outer.text) else {
+            return;
+        };
         let stamp = Stamp::parse(outer.stamp);
         self.message(
-            Origin { number, stamp, host: outer.host, pid: outer.pid },
+            Origin {
+                number,
+                stamp,
+                host: outer.host,
+                pid: outer.pid,
+            },
             relevance,
             outer.text,
             false,
@@ -90,10 +102,16 @@ impl Page<'_> {
 
     /// A line of `journalctl -o json`.
     fn record(&mut self, number: u32, line: &str) {
-        let Some(record) = Record::read(line) else { return };
+        let Some(record) = Record::read(line) else {
+            return;
+        };
         let host = record.host();
-        let origin =
-            Origin { number, stamp: record.at().map(Stamp::Exact), host: host.as_deref(), pid: record.pid() };
+        let origin = Origin {
+            number,
+            stamp: record.at().map(Stamp::Exact),
+            host: host.as_deref(),
+            pid: record.pid(),
+        };
         match record.message() {
             Some(Message::Text(text)) => {
                 if let Some(relevance) = relevance(&record.tag(), &text) {
@@ -116,7 +134,12 @@ impl Page<'_> {
 
     /// A line without an outer layer, or with an unknown one.
     fn bare(&mut self, number: u32, line: &str) {
-        let origin = Origin { number, stamp: None, host: None, pid: None };
+        let origin = Origin {
+            number,
+            stamp: None,
+            host: None,
+            pid: None,
+        };
         let engine = Relevance::Line(Program::Engine);
         if logrus::is_logrus(line) || logrus::is_terminal(line) || begins_crash(line) {
             self.engine_owns_file = true;
@@ -161,15 +184,30 @@ impl Page<'_> {
         ));
     }
 
-    fn lost(&mut self, origin: Origin<'_>, program: Option<Program>, count: Option<u64>, text: &str) {
+    fn lost(
+        &mut self,
+        origin: Origin<'_>,
+        program: Option<Program>,
+        count: Option<u64>,
+        text: &str,
+    ) {
         let text = controls(text).trim_end().to_owned();
-        let lost =
-            LostLines { file: self.file.to_owned(), number: origin.number, at: None, program, count, text };
+        let lost = LostLines {
+            file: self.file.to_owned(),
+            number: origin.number,
+            at: None,
+            program,
+            count,
+            text,
+        };
         self.items.push((origin.stamp, Item::LostLines(lost)));
     }
 
     fn repeat(&mut self, last: Option<usize>, times: u32) {
-        if let Some(Item::Line(line)) = last.and_then(|last| self.items.get_mut(last)).map(|(_, item)| item) {
+        if let Some(Item::Line(line)) = last
+            .and_then(|last| self.items.get_mut(last))
+            .map(|(_, item)| item)
+        {
             line.repeated = line.repeated.saturating_add(times);
         }
         self.last = last;
@@ -187,7 +225,10 @@ impl Page<'_> {
         let mut last = None;
         for (_, mut item) in self.items {
             last = item.at().or(last);
-            if last.zip(reading.since).is_some_and(|(at, since)| at < since) {
+            if last
+                .zip(reading.since)
+                .is_some_and(|(at, since)| at < since)
+            {
                 continue;
             }
             match item {
@@ -211,6 +252,9 @@ impl Item {
 /// The kernel's message without the `[12345.678901] ` that klogd leaves before it.
 fn without_uptime(text: &str) -> &str {
     let uptime = |text: &str| text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'.' | b' '));
-    let rest = text.strip_prefix('[').and_then(|text| text.split_once("] "));
-    rest.filter(|(before, _)| uptime(before)).map_or(text, |(_, message)| message)
+    let rest = text
+        .strip_prefix('[')
+        .and_then(|text| text.split_once("] "));
+    rest.filter(|(before, _)| uptime(before))
+        .map_or(text, |(_, message)| message)
 }

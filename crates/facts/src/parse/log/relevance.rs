@@ -22,7 +22,8 @@ struct HostWords {
     echo: Row,
 }
 
-static WORDS: LazyLock<HostWords> = LazyLock::new(|| embedded(include_str!("../../../words/host-log.toml")));
+static WORDS: LazyLock<HostWords> =
+    LazyLock::new(|| embedded(include_str!("../../../words/host-log.toml")));
 
 /// The relevance of a line.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -38,15 +39,16 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
     let line = |program| Some(Relevance::Line(program));
     match tag {
         _ if !may_be_relevant(tag.as_bytes()) => None,
-        "dockerd" | "docker" | "dockerd-current" | "docker-current" | "docker.dockerd" | "docker.service" => {
-            line(Program::Engine)
-        }
+        "dockerd" | "docker" | "dockerd-current" | "docker-current" | "docker.dockerd"
+        | "docker.service" => line(Program::Engine),
         "containerd" | "docker-containerd" | "docker-containerd-current" | "containerd.service" => {
             line(Program::Containerd)
         }
         // AppArmor loads so many profiles that each boot drops some audit records.
         "kernel" if text.contains("kauditd_printk_skb") => None,
-        "kernel" if text.contains(" callbacks suppressed") => Some(Relevance::Lost(Some(Program::Kernel))),
+        "kernel" if text.contains(" callbacks suppressed") => {
+            Some(Relevance::Lost(Some(Program::Kernel)))
+        }
         "kernel" if WORDS.kernel.iter().any(|row| row.matches(text)) => line(Program::Kernel),
         "systemd" | "init.scope" if WORDS.unit.matches(text) || is_failed_mount(text) => {
             line(Program::Systemd)
@@ -57,7 +59,9 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
         "root" if logrus::is_logrus(unfolded(text).1) => line(Program::Engine),
         "journal" => journald_lost(text),
         _ if tag.starts_with("systemd-journal") => journald_lost(text),
-        _ if tag.starts_with("rsyslogd") && WORDS.rsyslog_lost.matches(text) => Some(Relevance::Lost(None)),
+        _ if tag.starts_with("rsyslogd") && WORDS.rsyslog_lost.matches(text) => {
+            Some(Relevance::Lost(None))
+        }
         _ => None,
     }
 }
@@ -80,7 +84,10 @@ pub(super) fn may_be_relevant(tag: &[u8]) -> bool {
 
 /// Every relevant line has one of these words, in its tag or its text.
 pub(super) fn searched() -> impl Iterator<Item = &'static str> {
-    let rows = [&WORDS.searched].into_iter().chain(&WORDS.kernel).chain([&WORDS.mount, &WORDS.rsyslog_lost]);
+    let rows = [&WORDS.searched]
+        .into_iter()
+        .chain(&WORDS.kernel)
+        .chain([&WORDS.mount, &WORDS.rsyslog_lost]);
     rows.flat_map(Row::words)
 }
 
@@ -97,8 +104,14 @@ pub fn without_echoes(lines: Vec<u8>) -> Vec<u8> {
         return lines;
     }
     let lines: Vec<_> = select::lines(&lines).collect();
-    let (earlier, rest) = lines.split_at(lines.iter().rposition(|line| has_echo(line)).unwrap_or(0));
-    let kept: Vec<_> = earlier.iter().filter(|line| !has_echo(line)).chain(rest).copied().collect();
+    let (earlier, rest) =
+        lines.split_at(lines.iter().rposition(|line| has_echo(line)).unwrap_or(0));
+    let kept: Vec<_> = earlier
+        .iter()
+        .filter(|line| !has_echo(line))
+        .chain(rest)
+        .copied()
+        .collect();
     kept.concat()
 }
 
@@ -134,16 +147,30 @@ mod tests {
     #[test]
     fn keeps_every_kernel_line_that_matters() {
         for text in WORDS.kernel.iter().flat_map(|row| &row.samples) {
-            assert_eq!(relevance("kernel", text), Some(Relevance::Line(Program::Kernel)), "{text}");
+            assert_eq!(
+                relevance("kernel", text),
+                Some(Relevance::Line(Program::Kernel)),
+                "{text}"
+            );
         }
-        assert_eq!(relevance("kernel", "usb 1-1: new high-speed USB device"), None);
-        assert_eq!(relevance("kernel", "br0: port 2(veth0) entered forwarding state"), None);
+        assert_eq!(
+            relevance("kernel", "usb 1-1: new high-speed USB device"),
+            None
+        );
+        assert_eq!(
+            relevance("kernel", "br0: port 2(veth0) entered forwarding state"),
+            None
+        );
     }
 
     #[test]
     fn keeps_the_units_of_engine_and_containerd_and_no_mounts() {
         for text in WORDS.unit.samples.iter().chain(&WORDS.mount.samples) {
-            assert_eq!(relevance("systemd", text), Some(Relevance::Line(Program::Systemd)), "{text}");
+            assert_eq!(
+                relevance("systemd", text),
+                Some(Relevance::Line(Program::Systemd)),
+                "{text}"
+            );
         }
         for text in [
             "Started Session 5 of user root.",
@@ -160,10 +187,30 @@ mod tests {
         let engine = Some(Relevance::Lost(Some(Program::Engine)));
         let kernel = Some(Relevance::Lost(Some(Program::Kernel)));
         for (tag, text, lost, count) in [
-            ("systemd-journald", "Suppressed 1234 messages from docker.service", engine, Some(1234)),
-            ("journal", "Suppressed 7 messages from /system.slice/docker.service", engine, Some(7)),
-            ("systemd-journald", "Suppressed 1234 messages from nginx.service", None, Some(1234)),
-            ("systemd-journald", "Missed 12 kernel messages", kernel, Some(12)),
+            (
+                "systemd-journald",
+                "Suppressed 1234 messages from docker.service",
+                engine,
+                Some(1234),
+            ),
+            (
+                "journal",
+                "Suppressed 7 messages from /system.slice/docker.service",
+                engine,
+                Some(7),
+            ),
+            (
+                "systemd-journald",
+                "Suppressed 1234 messages from nginx.service",
+                None,
+                Some(1234),
+            ),
+            (
+                "systemd-journald",
+                "Missed 12 kernel messages",
+                kernel,
+                Some(12),
+            ),
             (
                 "systemd-journald",
                 "Forwarding to syslog missed 3 messages.",
@@ -188,8 +235,18 @@ mod tests {
                 Some(Relevance::Lost(None)),
                 Some(42),
             ),
-            ("kernel", "net_ratelimit: 9 callbacks suppressed", kernel, Some(9)),
-            ("rsyslogd", "[origin software=\"rsyslogd\"] start", None, None),
+            (
+                "kernel",
+                "net_ratelimit: 9 callbacks suppressed",
+                kernel,
+                Some(9),
+            ),
+            (
+                "rsyslogd",
+                "[origin software=\"rsyslogd\"] start",
+                None,
+                None,
+            ),
         ] {
             assert_eq!(relevance(tag, text), lost, "{text}");
             assert_eq!(lost_count(text), count, "{text}");
@@ -207,19 +264,36 @@ mod tests {
     fn keeps_only_the_last_line_that_a_run_caused() {
         let echo = &WORDS.echo.samples[0];
         let log = format!("a\n{echo} 1\nb\n{echo} 2\n{echo} 3\nc");
-        assert_eq!(without_echoes(log.into_bytes()), format!("a\nb\n{echo} 3\nc").as_bytes());
+        assert_eq!(
+            without_echoes(log.into_bytes()),
+            format!("a\nb\n{echo} 3\nc").as_bytes()
+        );
         assert_eq!(without_echoes(b"a\nb\n".to_vec()), b"a\nb\n");
     }
 
     #[test]
     fn drops_other_programs() {
-        for tag in
-            ["sshd", "CRON", "", "4f66ad9c0b1e", "docker/4f66ad9c0b1e", "dockerd-rootless", "journal", "root"]
-        {
-            assert_eq!(relevance(tag, "Started docker.service, time=\"x\" level=info"), None, "{tag}");
+        for tag in [
+            "sshd",
+            "CRON",
+            "",
+            "4f66ad9c0b1e",
+            "docker/4f66ad9c0b1e",
+            "dockerd-rootless",
+            "journal",
+            "root",
+        ] {
+            assert_eq!(
+                relevance(tag, "Started docker.service, time=\"x\" level=info"),
+                None,
+                "{tag}"
+            );
         }
         let logrus = r#"time="2026-08-02T10:11:12Z" level=info msg=x"#;
-        assert_eq!(relevance("root", logrus), Some(Relevance::Line(Program::Engine)));
+        assert_eq!(
+            relevance("root", logrus),
+            Some(Relevance::Line(Program::Engine))
+        );
     }
 
     #[test]
@@ -229,7 +303,11 @@ mod tests {
             assert!(relevance(outer.tag, outer.text).is_some(), "{line}");
         }
         for text in &WORDS.rsyslog_lost.samples {
-            assert_eq!(relevance("rsyslogd", text), Some(Relevance::Lost(None)), "{text}");
+            assert_eq!(
+                relevance("rsyslogd", text),
+                Some(Relevance::Lost(None)),
+                "{text}"
+            );
         }
         assert!(WORDS.crash.samples.iter().all(|line| begins_crash(line)));
     }

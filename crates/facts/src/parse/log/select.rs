@@ -25,12 +25,20 @@ pub fn select(piece: &[u8], into: &mut Vec<u8>) {
 
 /// Finds those lines.
 pub(super) fn relevant(piece: &[u8], mut found: impl FnMut(&[u8])) {
-    let search = if has_outer_layers(piece) { SEARCH.as_ref() } else { None };
+    let search = if has_outer_layers(piece) {
+        SEARCH.as_ref()
+    } else {
+        None
+    };
     let Some(search) = search else {
         let mut filter = LineFilter::default();
         // An engine that writes to the file itself begins nearly each line like this.
         let mut takes = |line: &[u8]| {
-            if line.starts_with(b"time=\"") { filter.takes_engine_line() } else { filter.takes(&lossy(line)) }
+            if line.starts_with(b"time=\"") {
+                filter.takes_engine_line()
+            } else {
+                filter.takes(&lossy(line))
+            }
         };
         return lines(piece).filter(|line| takes(line)).for_each(found);
     };
@@ -91,14 +99,20 @@ enum Sender {
 impl<'a> Head<'a> {
     fn parse(line: &'a [u8]) -> Option<Self> {
         let text = std::str::from_utf8(line).ok()?;
-        let outer = Outer::open(text).filter(|it| !it.text.is_empty() && text.starts_with(it.stamp))?;
+        let outer =
+            Outer::open(text).filter(|it| !it.text.is_empty() && text.starts_with(it.stamp))?;
         // Only such a program is relevant whatever it says.
         relevance(outer.tag, "")?;
         let stamp = outer.stamp.len();
         let sender = text.get(stamp..text.len() - outer.text.len())?;
         let host_and_tag = sender.as_bytes();
         let host = &host_and_tag[..sender.rfind(outer.tag)?];
-        Some(Self { date: *line[..stamp].first_chunk()?, stamp, host, host_and_tag })
+        Some(Self {
+            date: *line[..stamp].first_chunk()?,
+            stamp,
+            host,
+            host_and_tag,
+        })
     }
 
     fn sender(&self, line: &[u8]) -> Sender {
@@ -110,7 +124,9 @@ impl<'a> Head<'a> {
             return Sender::Engine;
         }
         let text = line.trim_ascii_end();
-        if matches!(text, [.., b's' | b'e']) && (text.ends_with(b" times") || text.ends_with(b" time")) {
+        if matches!(text, [.., b's' | b'e'])
+            && (text.ends_with(b" times") || text.ends_with(b" time"))
+        {
             return Sender::Unknown;
         }
         // Without a host in the engine's lines, what stands there may be the host of another line.
@@ -132,9 +148,10 @@ pub fn written(line: &str, reading: &Reading) -> Option<Timestamp> {
     let (outer, inner) = match Outer::open(line) {
         Some(outer) if outer.repeats().is_some() => return None,
         // The engine's own time is the better one.
-        Some(outer) if relevance(outer.tag, outer.text).is_some() => {
-            (stamp::Stamp::parse(outer.stamp), logrus::Inner::read(outer.text).at)
-        }
+        Some(outer) if relevance(outer.tag, outer.text).is_some() => (
+            stamp::Stamp::parse(outer.stamp),
+            logrus::Inner::read(outer.text).at,
+        ),
         Some(outer) => (stamp::Stamp::parse(outer.stamp), None),
         None if logrus::is_logrus(line) => (None, logrus::Inner::read(line).at),
         None => return None,

@@ -36,14 +36,23 @@ const LONGEST_MONTH: usize = 12;
 /// their own time.
 fn split_localised(line: &str) -> Option<(&str, &str)> {
     // Japanese pads the months before October: ` 1月`.
-    let padded = line.strip_prefix(' ').filter(|rest| rest.starts_with(|first: char| first.is_ascii_digit()));
+    let padded = line
+        .strip_prefix(' ')
+        .filter(|rest| rest.starts_with(|first: char| first.is_ascii_digit()));
     let line = padded.unwrap_or(line);
     let bytes = line.as_bytes();
-    let month = bytes.iter().take(LONGEST_MONTH + 1).position(|b| *b == b' ')?;
-    let is_name = bytes.get(..month)?.iter().any(|b| b.is_ascii_alphabetic() || !b.is_ascii());
+    let month = bytes
+        .iter()
+        .take(LONGEST_MONTH + 1)
+        .position(|b| *b == b' ')?;
+    let is_name = bytes
+        .get(..month)?
+        .iter()
+        .any(|b| b.is_ascii_alphabetic() || !b.is_ascii());
     let day = skip_spaces(bytes, month);
     let after = word_end(bytes, day);
-    let is_day = (1..=2).contains(&(after - day)) && bytes.get(day..after)?.iter().all(u8::is_ascii_digit);
+    let is_day =
+        (1..=2).contains(&(after - day)) && bytes.get(day..after)?.iter().all(u8::is_ascii_digit);
     let time = skip_spaces(bytes, after);
     if !is_name || !is_day {
         return None;
@@ -64,7 +73,8 @@ fn split_english(line: &str) -> Option<(&str, &str)> {
             let dot = bytes.iter().position(|b| !b.is_ascii_digit())?;
             let end = word_end(bytes, dot);
             let fraction = bytes.get(dot + 1..end)?;
-            (dot >= 9 && bytes[dot] == b'.' && fraction.iter().all(u8::is_ascii_digit)).then_some(end)?
+            (dot >= 9 && bytes[dot] == b'.' && fraction.iter().all(u8::is_ascii_digit))
+                .then_some(end)?
         }
         b'A'..=b'Z' if is_one_of(MONTHS, bytes) => {
             let day = skip_spaces(bytes, 3);
@@ -90,14 +100,21 @@ impl Stamp {
             b'0'..=b'9' => {
                 let (seconds, fraction) = text.split_once('.')?;
                 let nanos = i32::try_from(nanoseconds(fraction)?.0).ok()?;
-                Timestamp::new(seconds.parse().ok()?, nanos).ok().map(Self::Exact)
+                Timestamp::new(seconds.parse().ok()?, nanos)
+                    .ok()
+                    .map(Self::Exact)
             }
             _ if is_one_of(MONTHS, bytes) => {
                 let month = 1 + MONTHS.chunks(3).position(|m| bytes.starts_with(m))?;
                 let mut words = text.split(' ').skip(1).filter(|w| !w.is_empty());
                 let day = words.next()?.parse().ok()?;
                 let (time, _) = clock(words.next()?)?;
-                Some(Self::Yearless(at(LEAP_YEAR, i8::try_from(month).ok()?, day, time)?))
+                Some(Self::Yearless(at(
+                    LEAP_YEAR,
+                    i8::try_from(month).ok()?,
+                    day,
+                    time,
+                )?))
             }
             _ => dated(text.get(4..)?),
         }
@@ -136,14 +153,26 @@ fn clock(text: &str) -> Option<(Time, &str)> {
     };
     // A leap second is the 61st of its minute, for which jiff has no name.
     let second = number(6..8)?.min(59);
-    Some(((number(0..2)?, number(3..5)?, second, i32::try_from(nanos).ok()?), rest))
+    Some((
+        (
+            number(0..2)?,
+            number(3..5)?,
+            second,
+            i32::try_from(nanos).ok()?,
+        ),
+        rest,
+    ))
 }
 
 /// The digits of a fraction as nanoseconds, and what follows them.
 fn nanoseconds(text: &str) -> Option<(u32, &str)> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let nanos = (0..9).fold(0, |nanos, at| {
-        let digit = if at < digits { text.as_bytes()[at] - b'0' } else { 0 };
+        let digit = if at < digits {
+            text.as_bytes()[at] - b'0'
+        } else {
+            0
+        };
         nanos * 10 + u32::from(digit)
     });
     Some((nanos, text.get(digits..)?))
@@ -160,7 +189,12 @@ fn offset(zone: &str) -> Option<Offset> {
         _ => return None,
     };
     let hours: i32 = zone.get(1..3)?.parse().ok()?;
-    let minutes: i32 = zone.get(3..)?.trim_start_matches(':').get(..2)?.parse().ok()?;
+    let minutes: i32 = zone
+        .get(3..)?
+        .trim_start_matches(':')
+        .get(..2)?
+        .parse()
+        .ok()?;
     Offset::from_seconds(sign * (hours * 3600 + minutes * 60)).ok()
 }
 
@@ -171,24 +205,38 @@ fn at(year: i16, month: i8, day: i8, (hour, minute, second, nanos): Time) -> Opt
 /// Whether the text has the digits and marks of the pattern; at `free` a `T` may stand for the mark.
 fn shaped(bytes: &[u8], pattern: &[u8], free: usize) -> Option<()> {
     let text = bytes.get(..pattern.len())?;
-    let fits = text.iter().zip(pattern).enumerate().all(|(index, (byte, wanted))| match wanted {
-        b'0' => byte.is_ascii_digit(),
-        _ => byte == wanted || (index == free && *byte == b'T'),
-    });
+    let fits = text
+        .iter()
+        .zip(pattern)
+        .enumerate()
+        .all(|(index, (byte, wanted))| match wanted {
+            b'0' => byte.is_ascii_digit(),
+            _ => byte == wanted || (index == free && *byte == b'T'),
+        });
     fits.then_some(())
 }
 
 fn is_one_of(names: &[u8], bytes: &[u8]) -> bool {
     bytes.get(3) == Some(&b' ')
-        && bytes.first_chunk::<3>().is_some_and(|name| names.as_chunks().0.contains(name))
+        && bytes
+            .first_chunk::<3>()
+            .is_some_and(|name| names.as_chunks().0.contains(name))
 }
 
 fn word_end(bytes: &[u8], from: usize) -> usize {
-    bytes.iter().skip(from).position(|b| *b == b' ').map_or(bytes.len(), |at| from + at)
+    bytes
+        .iter()
+        .skip(from)
+        .position(|b| *b == b' ')
+        .map_or(bytes.len(), |at| from + at)
 }
 
 fn skip_spaces(bytes: &[u8], from: usize) -> usize {
-    bytes.iter().skip(from).position(|b| *b != b' ').map_or(bytes.len(), |at| from + at)
+    bytes
+        .iter()
+        .skip(from)
+        .position(|b| *b != b' ')
+        .map_or(bytes.len(), |at| from + at)
 }
 
 /// Gives stamps their year and zone, taking a file's lines from the last to the first.
@@ -208,11 +256,18 @@ const MAX_DISORDER: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 impl Calendar {
     pub(super) fn new(written: Timestamp, offset_seconds: i32) -> Self {
-        Self { next: written, offset: Offset::from_seconds(offset_seconds).unwrap_or(Offset::UTC) }
+        Self {
+            next: written,
+            offset: Offset::from_seconds(offset_seconds).unwrap_or(Offset::UTC),
+        }
     }
 
     /// The time of a line from the stamps of its outer and inner layers.
-    pub(super) fn settle(&mut self, outer: Option<Stamp>, inner: Option<Timestamp>) -> Option<Timestamp> {
+    pub(super) fn settle(
+        &mut self,
+        outer: Option<Stamp>,
+        inner: Option<Timestamp>,
+    ) -> Option<Timestamp> {
         let at = match (inner, outer) {
             (Some(inner), outer) => {
                 if let Some(offset) = outer.and_then(|outer| zone_between(outer, inner)) {
@@ -258,7 +313,8 @@ fn zone_between(outer: Stamp, inner: Timestamp) -> Option<Offset> {
         )?,
     };
     let apart = Offset::UTC.to_timestamp(civil).ok()?.as_second() - inner.as_second();
-    let rounded = (apart + QUARTER_HOUR_SECONDS / 2).div_euclid(QUARTER_HOUR_SECONDS) * QUARTER_HOUR_SECONDS;
+    let rounded =
+        (apart + QUARTER_HOUR_SECONDS / 2).div_euclid(QUARTER_HOUR_SECONDS) * QUARTER_HOUR_SECONDS;
     // More than moments apart, the line was held up on its way and tells nothing about zones.
     if (apart - rounded).abs() > 5 || rounded.abs() > 14 * 3600 {
         return None;
@@ -287,9 +343,18 @@ mod tests {
     #[test]
     fn reads_every_form_of_stamp() {
         let civil: DateTime = "2000-08-02T10:11:12".parse().unwrap();
-        assert_eq!(stamp_of("Aug  2 10:11:12 host x"), Some(Stamp::Yearless(civil)));
-        assert_eq!(stamp_of("Aug 02 10:11:12 host x"), Some(Stamp::Yearless(civil)));
-        assert_eq!(stamp_of("Aug 2 10:11:12 host x"), Some(Stamp::Yearless(civil)));
+        assert_eq!(
+            stamp_of("Aug  2 10:11:12 host x"),
+            Some(Stamp::Yearless(civil))
+        );
+        assert_eq!(
+            stamp_of("Aug 02 10:11:12 host x"),
+            Some(Stamp::Yearless(civil))
+        );
+        assert_eq!(
+            stamp_of("Aug 2 10:11:12 host x"),
+            Some(Stamp::Yearless(civil))
+        );
         let precise = Stamp::Yearless("2000-08-02T10:11:12.123456".parse().unwrap());
         assert_eq!(stamp_of("Aug 02 10:11:12.123456 host x"), Some(precise));
         let utc = exact("2026-08-02T08:11:12.123456Z");
@@ -310,7 +375,16 @@ mod tests {
 
     #[test]
     fn takes_nothing_else_for_a_stamp() {
-        for line in ["", "Aug", "Aug ", "Aug  2", "12 2 10:11:12 h", "12345", "1785658272 h", "2026-08-02"] {
+        for line in [
+            "",
+            "Aug",
+            "Aug ",
+            "Aug  2",
+            "12 2 10:11:12 h",
+            "12345",
+            "1785658272 h",
+            "2026-08-02",
+        ] {
             assert_eq!(split(line), None, "{line}");
         }
         assert_eq!(Stamp::parse("Aug 32 10:11:12"), None);
@@ -333,12 +407,20 @@ mod tests {
 
     #[test]
     fn takes_a_leap_second_for_the_second_before() {
-        assert_eq!(Stamp::parse("2016-12-31T23:59:60Z"), Some(exact("2016-12-31T23:59:59Z")));
+        assert_eq!(
+            Stamp::parse("2016-12-31T23:59:60Z"),
+            Some(exact("2016-12-31T23:59:59Z"))
+        );
     }
 
     fn settled(written: &str, stamps: &[&str]) -> Vec<String> {
         let mut calendar = Calendar::new(written.parse().unwrap(), 0);
-        let settle = |stamp: &&str| calendar.settle(Stamp::parse(stamp), None).unwrap().to_string();
+        let settle = |stamp: &&str| {
+            calendar
+                .settle(Stamp::parse(stamp), None)
+                .unwrap()
+                .to_string()
+        };
         let mut settled: Vec<_> = stamps.iter().rev().map(settle).collect();
         settled.reverse();
         settled
@@ -346,28 +428,55 @@ mod tests {
 
     #[test]
     fn steps_back_a_year_from_january_to_december() {
-        let years =
-            settled("2026-01-02T00:00:00Z", &["Dec 30 10:00:00", "Dec 31 23:59:59", "Jan  1 00:00:01"]);
-        assert_eq!(years, ["2025-12-30T10:00:00Z", "2025-12-31T23:59:59Z", "2026-01-01T00:00:01Z"]);
+        let years = settled(
+            "2026-01-02T00:00:00Z",
+            &["Dec 30 10:00:00", "Dec 31 23:59:59", "Jan  1 00:00:01"],
+        );
+        assert_eq!(
+            years,
+            [
+                "2025-12-30T10:00:00Z",
+                "2025-12-31T23:59:59Z",
+                "2026-01-01T00:00:01Z"
+            ]
+        );
     }
 
     #[test]
     fn keeps_the_year_of_lines_out_of_order() {
-        let years =
-            settled("2026-01-02T00:00:00Z", &["Jan  1 00:00:01", "Dec 31 23:59:59", "Jan  1 00:00:02"]);
-        assert_eq!(years, ["2026-01-01T00:00:01Z", "2025-12-31T23:59:59Z", "2026-01-01T00:00:02Z"]);
+        let years = settled(
+            "2026-01-02T00:00:00Z",
+            &["Jan  1 00:00:01", "Dec 31 23:59:59", "Jan  1 00:00:02"],
+        );
+        assert_eq!(
+            years,
+            [
+                "2026-01-01T00:00:01Z",
+                "2025-12-31T23:59:59Z",
+                "2026-01-01T00:00:02Z"
+            ]
+        );
     }
 
     #[test]
     fn finds_the_leap_year_of_a_29_february() {
-        assert_eq!(settled("2026-03-01T00:00:00Z", &["Feb 29 10:00:00"]), ["2024-02-29T10:00:00Z"]);
-        assert_eq!(settled("1903-03-01T00:00:00Z", &["Feb 29 10:00:00"]), ["1896-02-29T10:00:00Z"]);
+        assert_eq!(
+            settled("2026-03-01T00:00:00Z", &["Feb 29 10:00:00"]),
+            ["2024-02-29T10:00:00Z"]
+        );
+        assert_eq!(
+            settled("1903-03-01T00:00:00Z", &["Feb 29 10:00:00"]),
+            ["1896-02-29T10:00:00Z"]
+        );
     }
 
     #[test]
     fn learns_year_and_zone_from_a_line_that_tells_both() {
         let mut calendar = Calendar::new("2026-08-02T00:00:00Z".parse().unwrap(), 0);
-        calendar.settle(Stamp::parse("Mar 17 02:27:48"), "2017-03-17T06:27:48.6Z".parse().ok());
+        calendar.settle(
+            Stamp::parse("Mar 17 02:27:48"),
+            "2017-03-17T06:27:48.6Z".parse().ok(),
+        );
         let before = calendar.settle(Stamp::parse("Mar 17 02:27:47"), None);
         assert_eq!(before.unwrap().to_string(), "2017-03-17T06:27:47Z");
     }
@@ -375,7 +484,10 @@ mod tests {
     #[test]
     fn learns_no_zone_from_a_line_that_came_late() {
         let mut calendar = Calendar::new("2026-08-02T00:00:00Z".parse().unwrap(), 7200);
-        calendar.settle(Stamp::parse("Aug  1 10:04:00"), "2026-08-01T08:00:00Z".parse().ok());
+        calendar.settle(
+            Stamp::parse("Aug  1 10:04:00"),
+            "2026-08-01T08:00:00Z".parse().ok(),
+        );
         assert_eq!(calendar.offset.seconds(), 7200);
     }
 }

@@ -16,7 +16,8 @@ pub(super) struct Outer<'a> {
 
 /// The line without byte order mark and line end, and without the zeros that a loss of power leaves before it.
 pub(super) fn trimmed(line: &str) -> &str {
-    line.trim_start_matches(['\0', '\u{feff}']).trim_end_matches(['\r', '\n'])
+    line.trim_start_matches(['\0', '\u{feff}'])
+        .trim_end_matches(['\r', '\n'])
 }
 
 /// `-- Boot 0123… --`, `-- Reboot --`, `-- Logs begin at … --`, `-- No entries --`.
@@ -48,7 +49,9 @@ impl<'a> Outer<'a> {
             }
             None => line,
         };
-        let Some((stamp, rest)) = stamp::split(line) else { return Self::unstamped(line) };
+        let Some((stamp, rest)) = stamp::split(line) else {
+            return Self::unstamped(line);
+        };
         // A hostname that was deleted from the line leaves two spaces.
         let rest = rest.trim_start_matches(' ');
         let end = rest.bytes().position(|b| b == b' ').unwrap_or(rest.len());
@@ -56,54 +59,93 @@ impl<'a> Outer<'a> {
         if rest[..end].ends_with(':') {
             return Some(Self::tagged(stamp, None, rest));
         }
-        Some(Self::tagged(stamp, Some(&rest[..end]), without_priority(rest[end..].trim_start_matches(' '))))
+        Some(Self::tagged(
+            stamp,
+            Some(&rest[..end]),
+            without_priority(rest[end..].trim_start_matches(' ')),
+        ))
     }
 
     /// `dockerd[1234]: text`: stamp and host were cut off before the log was sent.
     fn unstamped(line: &'a str) -> Option<Self> {
-        let is_tagged = ["dockerd[", "containerd[", "systemd["].iter().any(|tag| line.starts_with(tag));
-        is_tagged.then(|| Self::tagged("", None, line)).filter(|outer| outer.pid.is_some())
+        let is_tagged = ["dockerd[", "containerd[", "systemd["]
+            .iter()
+            .any(|tag| line.starts_with(tag));
+        is_tagged
+            .then(|| Self::tagged("", None, line))
+            .filter(|outer| outer.pid.is_some())
     }
 
     /// `dockerd[1234]: text` or `dockerd: text`.
     fn tagged(stamp: &'a str, host: Option<&'a str>, rest: &'a str) -> Self {
-        let untagged = Self { stamp, host, tag: "", pid: None, text: rest };
-        let Some(end) = rest.bytes().position(|b| matches!(b, b'[' | b':' | b' ')) else { return untagged };
+        let untagged = Self {
+            stamp,
+            host,
+            tag: "",
+            pid: None,
+            text: rest,
+        };
+        let Some(end) = rest.bytes().position(|b| matches!(b, b'[' | b':' | b' ')) else {
+            return untagged;
+        };
         let (tag, after) = rest.split_at(end);
         let (pid, text) = match after.as_bytes()[0] {
             b':' => (None, &after[1..]),
             b'[' => {
-                let Some(end) = after.bytes().position(|b| b == b']') else { return untagged };
+                let Some(end) = after.bytes().position(|b| b == b']') else {
+                    return untagged;
+                };
                 let (pid, text) = (&after[1..end], &after[end + 1..]);
                 (pid.parse().ok(), text.strip_prefix(':').unwrap_or(text))
             }
             _ => return untagged,
         };
-        Self { tag, pid, text: text.strip_prefix(' ').unwrap_or(text), ..untagged }
+        Self {
+            tag,
+            pid,
+            text: text.strip_prefix(' ').unwrap_or(text),
+            ..untagged
+        }
     }
 
     /// `2026-08-02T10:11:12.123456+02:00 host dockerd 1234 - - text`, after the version.
     fn rfc5424(line: &'a str) -> Option<Self> {
         let mut words = line.splitn(6, ' ');
         let mut word = || words.next();
-        let (stamp, host, tag, pid, _id, rest) = (word()?, word()?, word()?, word()?, word()?, word()?);
+        let (stamp, host, tag, pid, _id, rest) =
+            (word()?, word()?, word()?, word()?, word()?, word()?);
         let text = structured_data_end(rest).and_then(|end| rest.get(end..))?;
         Some(Self {
             stamp,
             host: (host != "-").then_some(host),
             tag,
             pid: pid.parse().ok(),
-            text: text.strip_prefix(' ').unwrap_or(text).trim_start_matches('\u{feff}'),
+            text: text
+                .strip_prefix(' ')
+                .unwrap_or(text)
+                .trim_start_matches('\u{feff}'),
         })
     }
 
     /// `12345.678901] text` or `Sun Aug  2 10:11:12 2026] text`: the format of `dmesg`, after the bracket.
     fn ring_buffer(line: &'a str) -> Option<Self> {
         let (stamp, text) = line.split_once("] ")?;
-        let since_boot = !stamp.is_empty() && stamp.bytes().all(|b| matches!(b, b'0'..=b'9' | b'.' | b' '));
-        let stamp =
-            if since_boot { "" } else { stamp::split(stamp.get(4..)?).map(|(stamp, _year)| stamp)? };
-        Some(Self { stamp, host: None, tag: "kernel", pid: None, text })
+        let since_boot = !stamp.is_empty()
+            && stamp
+                .bytes()
+                .all(|b| matches!(b, b'0'..=b'9' | b'.' | b' '));
+        let stamp = if since_boot {
+            ""
+        } else {
+            stamp::split(stamp.get(4..)?).map(|(stamp, _year)| stamp)?
+        };
+        Some(Self {
+            stamp,
+            host: None,
+            tag: "kernel",
+            pid: None,
+            text,
+        })
     }
 
     /// The repetitions of the line before, where this line reports nothing else.
@@ -118,10 +160,20 @@ impl<'a> Outer<'a> {
 
 /// BusyBox writes the facility and the level between the host and the tag: `daemon.err dockerd[12]: text`.
 fn without_priority(text: &str) -> &str {
-    const LEVELS: [&str; 10] =
-        ["emerg", "panic", "alert", "crit", "err", "warn", "warning", "notice", "info", "debug"];
-    let Some((word, rest)) = text.split_once(' ') else { return text };
-    if word.split_once('.').is_some_and(|(_, level)| LEVELS.contains(&level)) { rest } else { text }
+    const LEVELS: [&str; 10] = [
+        "emerg", "panic", "alert", "crit", "err", "warn", "warning", "notice", "info", "debug",
+    ];
+    let Some((word, rest)) = text.split_once(' ') else {
+        return text;
+    };
+    if word
+        .split_once('.')
+        .is_some_and(|(_, level)| LEVELS.contains(&level))
+    {
+        rest
+    } else {
+        text
+    }
 }
 
 /// `-` or `[id name="value"]…`, in which `\]` closes nothing (RFC 5424, 6.3).
@@ -150,8 +202,14 @@ fn structured_data_end(text: &str) -> Option<usize> {
 /// Unfolds rsyslog's `message repeated 5 times: [ text]`.
 pub(super) fn unfolded(text: &str) -> (u32, &str) {
     let folded = || {
-        let (times, text) = text.trim_start().strip_prefix("message repeated ")?.split_once(" times: [")?;
-        Some((times.parse().ok()?, text.strip_suffix(']').unwrap_or(text).trim_start()))
+        let (times, text) = text
+            .trim_start()
+            .strip_prefix("message repeated ")?
+            .split_once(" times: [")?;
+        Some((
+            times.parse().ok()?,
+            text.strip_suffix(']').unwrap_or(text).trim_start(),
+        ))
     };
     folded().unwrap_or((1, text))
 }
@@ -167,14 +225,26 @@ mod tests {
 
     #[test]
     fn opens_syslog_with_and_without_a_pid() {
-        assert_eq!(parts("Aug  2 10:11:12 h dockerd[12]: a: b"), (Some("h"), "dockerd", Some(12), "a: b"));
-        assert_eq!(parts("Aug  2 10:11:12 h dockerd: a: b"), (Some("h"), "dockerd", None, "a: b"));
+        assert_eq!(
+            parts("Aug  2 10:11:12 h dockerd[12]: a: b"),
+            (Some("h"), "dockerd", Some(12), "a: b")
+        );
+        assert_eq!(
+            parts("Aug  2 10:11:12 h dockerd: a: b"),
+            (Some("h"), "dockerd", None, "a: b")
+        );
         assert_eq!(
             parts("Aug  2 10:11:12 h docker.dockerd[1]: a"),
             (Some("h"), "docker.dockerd", Some(1), "a")
         );
-        assert_eq!(parts("<30>Aug  2 10:11:12 h dockerd: a"), (Some("h"), "dockerd", None, "a"));
-        assert_eq!(parts("Aug  2 10:11:12 dockerd[12]: a"), (None, "dockerd", Some(12), "a"));
+        assert_eq!(
+            parts("<30>Aug  2 10:11:12 h dockerd: a"),
+            (Some("h"), "dockerd", None, "a")
+        );
+        assert_eq!(
+            parts("Aug  2 10:11:12 dockerd[12]: a"),
+            (None, "dockerd", Some(12), "a")
+        );
     }
 
     #[test]
@@ -183,38 +253,71 @@ mod tests {
         assert_eq!(parts(line), (Some("h"), "dockerd", Some(12), "a"));
         let line = "<30>1 2026-08-02T10:11:12.1+02:00 - dockerd - ID47 [a@1 b=\"x\\]]\\\"\"][c d=\"\"] \u{feff}a [b]";
         assert_eq!(parts(line), (None, "dockerd", None, "a [b]"));
-        assert_eq!(Outer::open(r#"<30>1 2026-08-02T10:11:12.1+02:00 h dockerd 12 - [a b="x] a"#), None);
+        assert_eq!(
+            Outer::open(r#"<30>1 2026-08-02T10:11:12.1+02:00 h dockerd 12 - [a b="x] a"#),
+            None
+        );
     }
 
     #[test]
     fn opens_lines_without_their_host_or_stamp() {
-        assert_eq!(parts("Aug  2 10:11:12  dockerd[12]: a"), (None, "dockerd", Some(12), "a"));
-        assert_eq!(parts("dockerd[12]: a: b"), (None, "dockerd", Some(12), "a: b"));
+        assert_eq!(
+            parts("Aug  2 10:11:12  dockerd[12]: a"),
+            (None, "dockerd", Some(12), "a")
+        );
+        assert_eq!(
+            parts("dockerd[12]: a: b"),
+            (None, "dockerd", Some(12), "a: b")
+        );
         assert_eq!(Outer::open("dockerd[x] a"), None);
     }
 
     #[test]
     fn opens_the_ring_buffer() {
-        assert_eq!(parts("[12345.678901] IPVS: x"), (None, "kernel", None, "IPVS: x"));
-        assert_eq!(parts("[    5.678901] IPVS: x"), (None, "kernel", None, "IPVS: x"));
-        assert_eq!(parts("[Sun Aug  2 10:11:12 2026] IPVS: x"), (None, "kernel", None, "IPVS: x"));
-        assert_eq!(Outer::open("[signal SIGSEGV: segmentation violation code=0x1] x"), None);
+        assert_eq!(
+            parts("[12345.678901] IPVS: x"),
+            (None, "kernel", None, "IPVS: x")
+        );
+        assert_eq!(
+            parts("[    5.678901] IPVS: x"),
+            (None, "kernel", None, "IPVS: x")
+        );
+        assert_eq!(
+            parts("[Sun Aug  2 10:11:12 2026] IPVS: x"),
+            (None, "kernel", None, "IPVS: x")
+        );
+        assert_eq!(
+            Outer::open("[signal SIGSEGV: segmentation violation code=0x1] x"),
+            None
+        );
     }
 
     #[test]
     fn finds_no_outer_layer_where_there_is_none() {
-        for line in
-            ["", "<", "<30>", "time=\"2026-08-02T10:11:12Z\" level=info", "INFO[0001] x", "goroutine 1 [x]:"]
-        {
+        for line in [
+            "",
+            "<",
+            "<30>",
+            "time=\"2026-08-02T10:11:12Z\" level=info",
+            "INFO[0001] x",
+            "goroutine 1 [x]:",
+        ] {
             assert_eq!(Outer::open(line), None, "{line}");
         }
     }
 
     #[test]
     fn recognises_repetitions_in_both_formats() {
-        assert!(repeats_last("Aug  2 10:11:12 h last message repeated 5 times"));
-        assert!(!repeats_last("Aug  2 10:11:12 h dockerd: last message repeated 5 times"));
+        assert!(repeats_last(
+            "Aug  2 10:11:12 h last message repeated 5 times"
+        ));
+        assert!(!repeats_last(
+            "Aug  2 10:11:12 h dockerd: last message repeated 5 times"
+        ));
         assert_eq!(unfolded("message repeated 5 times: [ a [b]]"), (5, "a [b]"));
-        assert_eq!(unfolded("message repeated x times: [ a]"), (1, "message repeated x times: [ a]"));
+        assert_eq!(
+            unfolded("message repeated x times: [ a]"),
+            (1, "message repeated x times: [ a]")
+        );
     }
 }

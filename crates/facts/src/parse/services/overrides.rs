@@ -26,7 +26,10 @@ const STACK_KEYS: [(&str, &str); 14] = [
 
 /// What a stack file calls this key of `ContainerSpec`.
 pub fn stack_key(key: &str) -> Option<&'static str> {
-    STACK_KEYS.iter().find(|(own, _)| *own == key).map(|(_, in_stack)| *in_stack)
+    STACK_KEYS
+        .iter()
+        .find(|(own, _)| *own == key)
+        .map(|(_, in_stack)| *in_stack)
 }
 
 impl ContainerSpec {
@@ -37,13 +40,18 @@ impl ContainerSpec {
             match stack_key(key) {
                 Some("ulimits") => {
                     for ulimit in value.as_array().into_iter().flatten() {
-                        values.insert(format!("ulimits.{}", text(&ulimit["Name"])), text(&ulimit["Soft"]));
+                        values.insert(
+                            format!("ulimits.{}", text(&ulimit["Name"])),
+                            text(&ulimit["Soft"]),
+                        );
                     }
                 }
                 Some("dns") => {
-                    for (part, key) in
-                        [("Nameservers", "dns"), ("Search", "dns_search"), ("Options", "dns_opt")]
-                    {
+                    for (part, key) in [
+                        ("Nameservers", "dns"),
+                        ("Search", "dns_search"),
+                        ("Options", "dns_opt"),
+                    ] {
                         values.insert(key.to_owned(), text(&value[part]));
                     }
                 }
@@ -76,7 +84,11 @@ impl ContainerSpec {
             ("ReadOnly", json!(self.read_only)),
             ("Sysctls", json!(self.sysctls)),
         ];
-        let all = self.rest.iter().map(|(key, value)| (key.as_str(), value.clone())).chain(typed);
+        let all = self
+            .rest
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.clone()))
+            .chain(typed);
         // `Withheld` is a mark of bundles, not a setting.
         all.filter(|(key, value)| *key != "Withheld" && is_set(value))
     }
@@ -87,9 +99,12 @@ fn text(value: &Value) -> String {
         Value::Null => String::new(),
         Value::String(text) => text.clone(),
         Value::Array(items) => Vec::from_iter(items.iter().map(text)).join(","),
-        Value::Object(entries) => {
-            Vec::from_iter(entries.iter().map(|(key, value)| format!("{key}={}", text(value)))).join(",")
-        }
+        Value::Object(entries) => Vec::from_iter(
+            entries
+                .iter()
+                .map(|(key, value)| format!("{key}={}", text(value))),
+        )
+        .join(","),
         other => other.to_string(),
     }
 }

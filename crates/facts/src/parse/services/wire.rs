@@ -196,7 +196,12 @@ pub(super) struct ContainerSpec {
 /// A secret or a config of a service.
 #[derive(Deserialize)]
 pub(super) struct Reference {
-    #[serde(rename = "SecretName", alias = "ConfigName", default, deserialize_with = "or_default")]
+    #[serde(
+        rename = "SecretName",
+        alias = "ConfigName",
+        default,
+        deserialize_with = "or_default"
+    )]
     pub(super) name: String,
     #[serde(rename = "File", default, deserialize_with = "or_default")]
     pub(super) file: FileTarget,

@@ -12,7 +12,9 @@ pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {
     let (mut clean, mut copied) = (String::new(), 0);
     let mut events = Parser::new_from_str(text).map_while(Result::ok).peekable();
     while let Some((event, span)) = events.next() {
-        let Event::Scalar(value, ScalarStyle::Plain, ..) = event else { continue };
+        let Event::Scalar(value, ScalarStyle::Plain, ..) = event else {
+            continue;
+        };
         let (start, end) = (byte(span.start.index()), byte(span.end.index()));
         if start < copied || text.get(start..end) != Some(&value) {
             continue;
@@ -24,8 +26,12 @@ pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {
             mapping(line()).zip(Some(line()))
         } else if is_key && before.ends_with(['[', ',']) {
             // In brackets, the entry ends with the value of this key.
-            let entry = events.peek().and_then(|(_, next)| text.get(start..byte(next.end.index())));
-            entry.filter(|entry| !entry.contains('\n')).and_then(|entry| mapping(entry).zip(Some(entry)))
+            let entry = events
+                .peek()
+                .and_then(|(_, next)| text.get(start..byte(next.end.index())));
+            entry
+                .filter(|entry| !entry.contains('\n'))
+                .and_then(|entry| mapping(entry).zip(Some(entry)))
         } else if after.trim_start_matches(' ').starts_with('#') {
             commented(&value, line()).zip(Some(line()))
         } else {
@@ -36,21 +42,36 @@ pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {
             copied = start + original.len();
         }
     }
-    if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(clean + &text[copied..]) }
+    if copied == 0 {
+        Cow::Borrowed(text)
+    } else {
+        Cow::Owned(clean + &text[copied..])
+    }
 }
 
 /// What comes before the first secret of the entry as a key, and the mark as its value.
 fn mapping(entry: &str) -> Option<String> {
     // A password in a login has neither a space nor a colon.
-    let readings = [entry.to_owned(), entry.replace(": ", ":"), entry.replace(": ", "")];
+    let readings = [
+        entry.to_owned(),
+        entry.replace(": ", ":"),
+        entry.replace(": ", ""),
+    ];
     let secret_at = |entry: &String| {
         let clean = redact(entry);
-        if clean != *entry { clean.find(MARK) } else { None }
+        if clean != *entry {
+            clean.find(MARK)
+        } else {
+            None
+        }
     };
     let at = readings.iter().filter_map(secret_at).min()?;
     let key = entry.split(": ").next()?;
-    let key =
-        if at < key.len() { format!("{}{MARK}", key.get(..at).unwrap_or_default()) } else { key.to_owned() };
+    let key = if at < key.len() {
+        format!("{}{MARK}", key.get(..at).unwrap_or_default())
+    } else {
+        key.to_owned()
+    };
     Some(format!("{}: \"{MARK}\"", serde_json::Value::from(key)))
 }
 
@@ -81,13 +102,25 @@ mod tests {
         ] {
             let text = format!("a:\n  {line}\n  - b\n");
             let clean = redact(&text);
-            assert!(!["Xy7", "77", "Qk2m"].iter().any(|half| clean.contains(half)), "{clean}");
+            assert!(
+                !["Xy7", "77", "Qk2m"]
+                    .iter()
+                    .any(|half| clean.contains(half)),
+                "{clean}"
+            );
             assert_eq!(redact(&clean), clean);
             let yaml = parse_yaml(&clean).unwrap();
             let items = yaml.get("a").unwrap().items();
-            assert_eq!((!items[0].entries().is_empty(), items[1].line), (is_mapping, 3), "{clean}");
+            assert_eq!(
+                (!items[0].entries().is_empty(), items[1].line),
+                (is_mapping, 3),
+                "{clean}"
+            );
         }
-        assert_eq!(redact("[URL=pg://app:Xy7: Qk2m@db, A=b]\n"), "[\"URL=pg://***\": \"***\", A=b]\n");
+        assert_eq!(
+            redact("[URL=pg://app:Xy7: Qk2m@db, A=b]\n"),
+            "[\"URL=pg://***\": \"***\", A=b]\n"
+        );
         assert!(!redact("URL: postgres://app:Xy7: Qk2m@db\n").contains("Qk2m"));
     }
 }

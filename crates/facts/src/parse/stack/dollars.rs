@@ -5,7 +5,17 @@ use super::redact::MARK;
 use crate::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
 
 /// How password hashes begin behind their first `$`.
-const HASHES: [&str; 9] = ["apr1$", "2a$", "2b$", "2y$", "1$", "5$", "6$", "argon2id$", "argon2i$"];
+const HASHES: [&str; 9] = [
+    "apr1$",
+    "2a$",
+    "2b$",
+    "2y$",
+    "1$",
+    "5$",
+    "6$",
+    "argon2id$",
+    "argon2i$",
+];
 
 /// Whether a variable has a value in the shell that deploys.
 pub(super) type IsSet<'a> = &'a dyn Fn(&str) -> bool;
@@ -17,7 +27,9 @@ pub(super) fn masked(value: &str) -> String {
     for piece in &pieces {
         match piece {
             Piece::Variable(it) if it.braced => clean.push_str(&braced(it)),
-            Piece::Variable(it) if pieces.len() == 1 && it.operator.is_empty() && is_name(it.name) => {
+            Piece::Variable(it)
+                if pieces.len() == 1 && it.operator.is_empty() && is_name(it.name) =>
+            {
                 return value.to_owned();
             }
             _ if clean.ends_with(MARK) => {}
@@ -44,7 +56,16 @@ fn name<'a>(it: &Reference<'a>) -> &'a str {
 }
 
 fn references<'a>(pieces: &[Piece<'a>]) -> Vec<Reference<'a>> {
-    pieces.iter().filter_map(|piece| if let Piece::Variable(it) = piece { Some(*it) } else { None }).collect()
+    pieces
+        .iter()
+        .filter_map(|piece| {
+            if let Piece::Variable(it) = piece {
+                Some(*it)
+            } else {
+                None
+            }
+        })
+        .collect()
 }
 
 /// The clean text, with what redaction took away: a reference in braces, a `$` that docker refuses, and a variable that stands
@@ -55,12 +76,18 @@ pub(super) fn restored(value: &str, clean: String, is_set: IsSet<'_>) -> String 
     }
     let original = pieces(value);
     let wanted = references(&original);
-    let has = |all: &[Reference<'_>], it: &Reference<'_>| all.iter().any(|other| name(other) == name(it));
+    let has =
+        |all: &[Reference<'_>], it: &Reference<'_>| all.iter().any(|other| name(other) == name(it));
     // Half of a `$$`, or the first part of a hash, may be left.
     let left = pieces(&clean);
-    let is_damaged = left.contains(&Piece::Wrong) || references(&left).iter().any(|it| !has(&wanted, it));
+    let is_damaged =
+        left.contains(&Piece::Wrong) || references(&left).iter().any(|it| !has(&wanted, it));
     let clean = match hash(&clean).filter(|at| clean[*at..].contains(MARK)) {
-        Some(at) => format!("{}{}", &clean[..at], &clean[clean.rfind(MARK).unwrap_or(at)..]),
+        Some(at) => format!(
+            "{}{}",
+            &clean[..at],
+            &clean[clean.rfind(MARK).unwrap_or(at)..]
+        ),
         None if is_damaged => clean.replace('$', ""),
         None => clean,
     };
@@ -72,9 +99,10 @@ pub(super) fn restored(value: &str, clean: String, is_set: IsSet<'_>) -> String 
         if has(&kept, it) || is_set(name(it)) || it.braced && it.operator.ends_with('-') {
             continue;
         }
-        let begins_value =
-            matches!(original[..at].last(), Some(Piece::Text(text)) if text.ends_with(['=', ':', ' ']));
-        if it.braced || begins_value && it.operator.is_empty() && is_name(it.name) && hash(value).is_none() {
+        let begins_value = matches!(original[..at].last(), Some(Piece::Text(text)) if text.ends_with(['=', ':', ' ']));
+        if it.braced
+            || begins_value && it.operator.is_empty() && is_name(it.name) && hash(value).is_none()
+        {
             added.push_str(&braced(it))
         } else {
             is_cut = true
@@ -90,7 +118,10 @@ pub(super) fn restored(value: &str, clean: String, is_set: IsSet<'_>) -> String 
         added.push_str(&format!("${{{SINGLE_DOLLAR_SECRET}}}"));
     }
     // Behind the last mark, unless that is the default of a variable.
-    match clean.rsplit_once(MARK).filter(|(_, after)| !after.starts_with('}')) {
+    match clean
+        .rsplit_once(MARK)
+        .filter(|(_, after)| !after.starts_with('}'))
+    {
         Some((before, after)) => format!("{before}{MARK}{added}{after}{end}"),
         None => format!("{clean}{added}{end}"),
     }

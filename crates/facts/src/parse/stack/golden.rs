@@ -8,11 +8,18 @@ use std::path::Path;
 const NEWEST: u32 = 13;
 
 fn files(kind: &str) -> Vec<(String, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/parse/stack/golden").join(kind);
-    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("src/parse/stack/golden")
+        .join(kind);
+    let entries = std::fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
     entries
         .map(|path| {
-            (path.file_name().unwrap().to_string_lossy().into_owned(), std::fs::read_to_string(path).unwrap())
+            (
+                path.file_name().unwrap().to_string_lossy().into_owned(),
+                std::fs::read_to_string(path).unwrap(),
+            )
         })
         .collect()
 }
@@ -24,17 +31,29 @@ fn refusals(text: &str) -> Vec<String> {
         Ok(compose) => compose,
         Err(fault) => return vec![format!("line {}: {}", fault.line, fault.what)],
     };
-    let version = compose.version.as_ref().map_or("3", |version| version.value.as_str());
+    let version = compose
+        .version
+        .as_ref()
+        .map_or("3", |version| version.value.as_str());
     let minor = match version.split_once('.') {
         _ if compose.version_is_number => None,
         None if version == "3" => Some(NEWEST),
         Some(("3", minor)) => minor.parse().ok(),
         _ => None,
     };
-    let Some(minor) = minor else { return vec![format!("version {version}")] };
-    let newer = compose.since.iter().filter(|it| it.value.0 > minor).map(|it| it.value.1.clone());
+    let Some(minor) = minor else {
+        return vec![format!("version {version}")];
+    };
+    let newer = compose
+        .since
+        .iter()
+        .filter(|it| it.value.0 > minor)
+        .map(|it| it.value.1.clone());
     let faults = compose.faults.iter().map(|fault| fault.what.clone());
-    newer.chain(faults).chain(compose.repeated.iter().map(|key| key.value.clone())).collect()
+    newer
+        .chain(faults)
+        .chain(compose.repeated.iter().map(|key| key.value.clone()))
+        .collect()
 }
 
 #[test]
@@ -45,7 +64,11 @@ fn what_docker_accepts_is_accepted() {
         assert_eq!(refusals(&text), [""; 0], "{name}");
         let clean = redact(&text);
         assert_eq!(refusals(&clean), [""; 0], "{name}, redacted:\n{clean}");
-        assert_eq!(redact(&clean), clean, "{name}: redacting twice changes nothing");
+        assert_eq!(
+            redact(&clean),
+            clean,
+            "{name}: redacting twice changes nothing"
+        );
         assert!(!clean.contains("hunter2"), "{name}:\n{clean}");
     }
 }
@@ -65,10 +88,17 @@ fn a_damaged_file_is_redacted_without_a_panic() {
     for (_, text) in files("accepted") {
         let lines: Vec<&str> = text.lines().collect();
         for cut in 0..lines.len() {
-            let damaged: Vec<&str> =
-                lines.iter().enumerate().filter(|(at, _)| *at != cut).map(|(_, line)| *line).collect();
+            let damaged: Vec<&str> = lines
+                .iter()
+                .enumerate()
+                .filter(|(at, _)| *at != cut)
+                .map(|(_, line)| *line)
+                .collect();
             let damaged = damaged.join("\n");
-            let half = (0..=text.len() * cut / lines.len()).rev().find_map(|end| text.get(..end)).unwrap();
+            let half = (0..=text.len() * cut / lines.len())
+                .rev()
+                .find_map(|end| text.get(..end))
+                .unwrap();
             for damaged in [damaged.as_str(), half] {
                 let clean = redact(damaged);
                 if yaml::parse(damaged).is_ok() {
@@ -81,7 +111,11 @@ fn a_damaged_file_is_redacted_without_a_panic() {
 
 #[test]
 fn fuzz_compose() {
-    let seeds: Vec<_> = files("accepted").into_iter().chain(files("refused")).map(|(_, text)| text).collect();
+    let seeds: Vec<_> = files("accepted")
+        .into_iter()
+        .chain(files("refused"))
+        .map(|(_, text)| text)
+        .collect();
     swarm_fuzz::fuzz("compose", 1_000, &seeds, |bytes| {
         let text = String::from_utf8_lossy(bytes);
         refusals(&text);

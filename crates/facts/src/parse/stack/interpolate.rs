@@ -36,7 +36,12 @@ pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
             (None, Some((expression, behind))) => {
                 let (name, operator, operand) = parts(expression);
                 (
-                    Piece::Variable(Reference { name, operator, operand, braced: after.starts_with('{') }),
+                    Piece::Variable(Reference {
+                        name,
+                        operator,
+                        operand,
+                        braced: after.starts_with('{'),
+                    }),
                     behind,
                 )
             }
@@ -52,7 +57,10 @@ pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
 
 /// Whether docker refuses the value. It forgets a wrong `$`, with the `$` itself, once another variable follows.
 pub(super) fn is_refused(pieces: &[Piece<'_>]) -> bool {
-    pieces.iter().rfind(|piece| !matches!(piece, Piece::Text(_))) == Some(&Piece::Wrong)
+    pieces
+        .iter()
+        .rfind(|piece| !matches!(piece, Piece::Text(_)))
+        == Some(&Piece::Wrong)
 }
 
 /// The text with its variables replaced; what is not set and has no default is empty, as docker takes it.
@@ -65,18 +73,29 @@ pub(super) fn interpolate(
 ) -> Result<String, String> {
     let pieces = pieces(text);
     if is_refused(&pieces) {
-        if text.rsplit_once("${").is_some_and(|(_, rest)| !rest.contains('}')) {
+        if text
+            .rsplit_once("${")
+            .is_some_and(|(_, rest)| !rest.contains('}'))
+        {
             return Err(format!("{text:?} lacks the }} that closes its variable"));
         }
-        return Err(format!("{text:?} has a $ that starts no variable; write $$ for a dollar sign"));
+        return Err(format!(
+            "{text:?} has a $ that starts no variable; write $$ for a dollar sign"
+        ));
     }
     let mut out = String::with_capacity(text.len());
     for (at, piece) in pieces.iter().enumerate() {
         match *piece {
             Piece::Text(text) => out.push_str(text),
             Piece::Wrong => {}
-            Piece::Variable(Reference { name, operator, operand, .. }) => {
-                let (has_default, empty_is_unset) = (operator.ends_with('-'), operator.starts_with(':'));
+            Piece::Variable(Reference {
+                name,
+                operator,
+                operand,
+                ..
+            }) => {
+                let (has_default, empty_is_unset) =
+                    (operator.ends_with('-'), operator.starts_with(':'));
                 met.push(Variable {
                     line,
                     name: name.to_owned(),
@@ -100,9 +119,17 @@ fn expression(text: &str) -> Option<(&str, &str)> {
     let inner = braced.unwrap_or(text);
     let name = name_length(inner);
     let operator = inner[name..].strip_prefix(':').unwrap_or(&inner[name..]);
-    let end = if operator.starts_with(['-', '?']) { inner.find('}').unwrap_or(inner.len()) } else { name };
+    let end = if operator.starts_with(['-', '?']) {
+        inner.find('}').unwrap_or(inner.len())
+    } else {
+        name
+    };
     let (expression, after) = inner.split_at(end);
-    let after = if braced.is_some() { after.strip_prefix('}')? } else { after };
+    let after = if braced.is_some() {
+        after.strip_prefix('}')?
+    } else {
+        after
+    };
     (name > 0).then_some((expression, after))
 }
 
@@ -131,8 +158,10 @@ mod tests {
     use std::collections::BTreeMap;
 
     fn of(text: &str) -> Result<String, String> {
-        let values =
-            BTreeMap::from([("A".to_owned(), Some("1".to_owned())), ("E".to_owned(), Some(String::new()))]);
+        let values = BTreeMap::from([
+            ("A".to_owned(), Some("1".to_owned())),
+            ("E".to_owned(), Some(String::new())),
+        ]);
         interpolate(text, 1, &values, &mut Vec::new())
     }
 
@@ -148,7 +177,10 @@ mod tests {
         assert_eq!(of("app:$A-alpine").as_deref(), Ok("app:1"));
         assert_eq!(of("app:$N-alpine").as_deref(), Ok("app:alpine"));
         assert_eq!(of("x$A-${A}.$$A").as_deref(), Ok("x1}.$A"));
-        assert_eq!(of("if [ $? -eq 2 ]; then $A").as_deref(), Ok("if [ ? -eq 2 ]; then 1"));
+        assert_eq!(
+            of("if [ $? -eq 2 ]; then $A").as_deref(),
+            Ok("if [ ? -eq 2 ]; then 1")
+        );
         assert!(of("$A; if [ $? -eq 2 ]").is_err());
     }
 }

@@ -11,16 +11,26 @@ use std::mem::take;
 pub(super) fn merge(base: &mut Yaml, over: Yaml) {
     by_key(base, over, &|key, base, over| match key {
         "services" => by_key(base, over, &|_, base, over| service(base, over)),
-        "networks" | "volumes" | "secrets" | "configs" => by_key(base, over, &|_, base, over| *base = over),
+        "networks" | "volumes" | "secrets" | "configs" => {
+            by_key(base, over, &|_, base, over| *base = over)
+        }
         _ => {}
     });
 }
 
 /// Adds the keys that are new, and combines the values of the others.
 fn by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) {
-    let YamlValue::Map(entries) = &mut base.kind else { return *base = over };
-    let YamlValue::Map(added) = over.kind else { return };
-    let places: BTreeMap<String, usize> = entries.iter().map(|entry| entry.0.clone()).zip(0..).collect();
+    let YamlValue::Map(entries) = &mut base.kind else {
+        return *base = over;
+    };
+    let YamlValue::Map(added) = over.kind else {
+        return;
+    };
+    let places: BTreeMap<String, usize> = entries
+        .iter()
+        .map(|entry| entry.0.clone())
+        .zip(0..)
+        .collect();
     for (key, line, value) in added {
         match places.get(&key).and_then(|at| entries.get_mut(*at)) {
             Some((_, own_line, own)) => {
@@ -38,15 +48,27 @@ fn by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) 
 fn service(base: &mut Yaml, over: Yaml) {
     by_key(base, over, &setting);
     // Docker keeps one entry for each published number, whatever its protocol, even where only one file has ports.
-    let YamlValue::Map(entries) = &mut base.kind else { return };
+    let YamlValue::Map(entries) = &mut base.kind else {
+        return;
+    };
     for (key, _, list) in entries {
         match key.as_str() {
-            "ports" => {
-                keep_last(list, |it| ports(it).iter().filter_map(|port| port.value.published).collect())
-            }
-            "volumes" => keep_last(list, |it| mount(it).map(|it| it.0.value.target).into_iter().collect()),
+            "ports" => keep_last(list, |it| {
+                ports(it)
+                    .iter()
+                    .filter_map(|port| port.value.published)
+                    .collect()
+            }),
+            "volumes" => keep_last(list, |it| {
+                mount(it).map(|it| it.0.value.target).into_iter().collect()
+            }),
             "secrets" | "configs" => keep_last(list, |it| {
-                it.get("source").unwrap_or(it).text().map(str::to_owned).into_iter().collect()
+                it.get("source")
+                    .unwrap_or(it)
+                    .text()
+                    .map(str::to_owned)
+                    .into_iter()
+                    .collect()
             }),
             _ => {}
         }
@@ -70,15 +92,25 @@ fn setting(key: &str, base: &mut Yaml, over: Yaml) {
         }
         "environment" | "labels" | "sysctls" => {
             let (mut all, added) = (as_list(base, '='), as_list(&over, '='));
-            let name = |entry: &Yaml| entry.text().unwrap_or_default().split('=').next().map(str::to_owned);
+            let name = |entry: &Yaml| {
+                entry
+                    .text()
+                    .unwrap_or_default()
+                    .split('=')
+                    .next()
+                    .map(str::to_owned)
+            };
             let known: BTreeSet<_> = all.iter().map(name).collect();
             // An empty value replaces none in the environment.
-            let has_value =
-                |it: &Yaml| it.text().and_then(|it| it.split_once('=')).is_some_and(|it| !it.1.is_empty());
+            let has_value = |it: &Yaml| {
+                it.text()
+                    .and_then(|it| it.split_once('='))
+                    .is_some_and(|it| !it.1.is_empty())
+            };
             all.extend(
-                added
-                    .into_iter()
-                    .filter(|it| key != "environment" || has_value(it) || !known.contains(&name(it))),
+                added.into_iter().filter(|it| {
+                    key != "environment" || has_value(it) || !known.contains(&name(it))
+                }),
             );
             base.kind = YamlValue::List(all);
             keep_last(base, |entry| name(entry).into_iter().collect());
@@ -105,7 +137,9 @@ fn append(base: &mut Yaml, over: &Yaml) {
 
 /// Removes each item that shares a key with a later one.
 fn keep_last<K: Ord>(list: &mut Yaml, keys: impl Fn(&Yaml) -> Vec<K>) {
-    let YamlValue::List(items) = &mut list.kind else { return };
+    let YamlValue::List(items) = &mut list.kind else {
+        return;
+    };
     let mut later = BTreeSet::new();
     let mut is_last = |item: &Yaml| {
         let keys = keys(item);
@@ -113,7 +147,11 @@ fn keep_last<K: Ord>(list: &mut Yaml, keys: impl Fn(&Yaml) -> Vec<K>) {
         later.extend(keys);
         is_last
     };
-    *items = take(items).into_iter().rev().filter(|item| is_last(item)).collect();
+    *items = take(items)
+        .into_iter()
+        .rev()
+        .filter(|item| is_last(item))
+        .collect();
     items.reverse();
 }
 
@@ -121,7 +159,10 @@ fn keep_last<K: Ord>(list: &mut Yaml, keys: impl Fn(&Yaml) -> Vec<K>) {
 fn as_list(yaml: &Yaml, between: char) -> Vec<Yaml> {
     let entry = |(key, line, value): &(String, u32, Yaml)| Yaml {
         line: *line,
-        kind: YamlValue::Scalar(format!("{key}{between}{}", value.text().unwrap_or_default()), Style::Quoted),
+        kind: YamlValue::Scalar(
+            format!("{key}{between}{}", value.text().unwrap_or_default()),
+            Style::Quoted,
+        ),
     };
     match &yaml.kind {
         YamlValue::Map(entries) => entries.iter().map(entry).collect(),
@@ -133,11 +174,21 @@ fn as_list(yaml: &Yaml, between: char) -> Vec<Yaml> {
 /// A list of names as a mapping without values.
 fn as_map(yaml: &Yaml) -> Yaml {
     let entry = |item: &Yaml| {
-        let nothing = Yaml { line: item.line, kind: YamlValue::Scalar(String::new(), Style::Plain) };
+        let nothing = Yaml {
+            line: item.line,
+            kind: YamlValue::Scalar(String::new(), Style::Plain),
+        };
         Some((item.text()?.to_owned(), item.line, nothing))
     };
-    let entries = yaml.entries().iter().cloned().chain(yaml.items().iter().filter_map(entry));
-    Yaml { line: yaml.line, kind: YamlValue::Map(entries.collect()) }
+    let entries = yaml
+        .entries()
+        .iter()
+        .cloned()
+        .chain(yaml.items().iter().filter_map(entry));
+    Yaml {
+        line: yaml.line,
+        kind: YamlValue::Map(entries.collect()),
+    }
 }
 
 #[cfg(test)]
@@ -160,8 +211,20 @@ mod tests {
         assert_eq!(web.command, ["c"]);
         assert_eq!((web.env["A"].value.as_str(), web.env["A"].line), ("5", 14));
         assert_eq!(web.env["B"].value, "2");
-        assert_eq!(web.ports.iter().map(|port| port.value.target).collect::<Vec<_>>(), [53, 81]);
-        assert_eq!(web.mounts.iter().map(|mount| &mount.value.source).collect::<Vec<_>>(), ["/y"]);
+        assert_eq!(
+            web.ports
+                .iter()
+                .map(|port| port.value.target)
+                .collect::<Vec<_>>(),
+            [53, 81]
+        );
+        assert_eq!(
+            web.mounts
+                .iter()
+                .map(|mount| &mount.value.source)
+                .collect::<Vec<_>>(),
+            ["/y"]
+        );
         assert_eq!(web.networks().collect::<Vec<_>>(), ["one", "two"]);
         assert_eq!((web.replicas.value, web.constraints.len()), (0, 2));
         assert!(!compose.resources[0].external);
@@ -170,6 +233,13 @@ mod tests {
     #[test]
     fn files_of_two_versions_are_refused() {
         let compose = compose_files(&[BASE, "version: '3.8'\n"], &BTreeMap::new()).unwrap();
-        assert_eq!(compose.faults.iter().map(|fault| fault.line).collect::<Vec<_>>(), [11]);
+        assert_eq!(
+            compose
+                .faults
+                .iter()
+                .map(|fault| fault.line)
+                .collect::<Vec<_>>(),
+            [11]
+        );
     }
 }

@@ -17,8 +17,8 @@ use super::{RawArtifact, source};
 use crate::encoding::undecoded_line;
 use crate::engine::ParseError;
 use crate::stack::{
-    Compose, Kind, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, StackResource,
-    Surroundings, Variable, WithLine, resolved,
+    Compose, Kind, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack,
+    StackResource, Surroundings, Variable, WithLine, resolved,
 };
 use crate::{Fact, Sourced, Text};
 pub use redact::{redact, redact_in_shell};
@@ -40,10 +40,18 @@ const KINDS: [(&str, Kind); 4] = [
 
 /// The stack that was asked about; `None` where none was.
 pub(crate) fn stack(file: RawArtifact<'_>) -> Fact<Stack> {
-    let surroundings: Fact<Surroundings> =
-        RawArtifact { path: SURROUNDINGS, ..file }.optional_json().map(Option::unwrap_or_default);
+    let surroundings: Fact<Surroundings> = RawArtifact {
+        path: SURROUNDINGS,
+        ..file
+    }
+    .optional_json()
+    .map(Option::unwrap_or_default);
     let first = file.content().map(Option::unwrap_or_default);
-    let seen = if let Fact::Seen(seen) = &first { Some(seen.clone()) } else { None };
+    let seen = if let Fact::Seen(seen) = &first {
+        Some(seen.clone())
+    } else {
+        None
+    };
     let given: Vec<Sourced<&[u8]>> = seen.into_iter().chain(stored(file, OVERRIDES)).collect();
     first.map(|_| {
         let known = match &surroundings {
@@ -51,17 +59,28 @@ pub(crate) fn stack(file: RawArtifact<'_>) -> Fact<Stack> {
             Fact::Unseen(_) => None,
         };
         let files = files(file);
-        let texts: Vec<_> = given.iter().map(|part| String::from_utf8_lossy(part.value)).collect();
+        let texts: Vec<_> = given
+            .iter()
+            .map(|part| String::from_utf8_lossy(part.value))
+            .collect();
         let texts: Vec<&str> = texts.iter().map(AsRef::as_ref).collect();
         let parts = given.iter().zip(starts(&texts));
-        let parts: Vec<_> =
-            parts.map(|(part, value)| Sourced { value, source: part.source.clone() }).collect();
-        let unreadable =
-            given.iter().zip(&parts).find_map(|(part, before)| not_utf8(part.value, before.value));
+        let parts: Vec<_> = parts
+            .map(|(part, value)| Sourced {
+                value,
+                source: part.source.clone(),
+            })
+            .collect();
+        let unreadable = given
+            .iter()
+            .zip(&parts)
+            .find_map(|(part, before)| not_utf8(part.value, before.value));
         let no_variables = BTreeMap::new();
         let variables = known.map_or(&no_variables, |known| &known.variables);
         let mut parsed = unreadable.map_or_else(|| compose_files(&texts, variables), Err);
-        let whole = texts.iter().flat_map(|text| [*text, if text.ends_with('\n') { "" } else { "\n" }]);
+        let whole = texts
+            .iter()
+            .flat_map(|text| [*text, if text.ends_with('\n') { "" } else { "\n" }]);
         if let (Ok(compose), Some(known)) = (&mut parsed, known) {
             add_env_files(compose, &known.directory, &files);
         }
@@ -107,7 +126,11 @@ fn add_env_files(compose: &mut Compose, directory: &str, files: &[Sourced<Mounte
                         undecoded_line(&file.text.0),
                         env_file.value
                     );
-                    compose.faults.push(Refused { line: env_file.line, path: Vec::new(), what });
+                    compose.faults.push(Refused {
+                        line: env_file.line,
+                        path: Vec::new(),
+                        what,
+                    });
                 }
                 service::add_env_file(service, env_file, &file.text.0);
             }
@@ -116,11 +139,19 @@ fn add_env_files(compose: &mut Compose, directory: &str, files: &[Sourced<Mounte
 }
 
 /// The artifacts in a folder of the bundle, by name.
-fn stored<'a>(RawArtifact { bundle, need, .. }: RawArtifact<'a>, folder: &str) -> Vec<Sourced<&'a [u8]>> {
-    let entries = bundle.entries(need).filter(|entry| entry.artifact.starts_with(folder));
+fn stored<'a>(
+    RawArtifact { bundle, need, .. }: RawArtifact<'a>,
+    folder: &str,
+) -> Vec<Sourced<&'a [u8]>> {
+    let entries = bundle
+        .entries(need)
+        .filter(|entry| entry.artifact.starts_with(folder));
     let mut all: Vec<_> = entries
         .filter_map(|entry| {
-            Some(Sourced { value: bundle.artifacts.get(&entry.artifact)?.as_slice(), source: source(entry) })
+            Some(Sourced {
+                value: bundle.artifacts.get(&entry.artifact)?.as_slice(),
+                source: source(entry),
+            })
         })
         .collect();
     all.sort_by(|a, b| a.source.artifact.cmp(&b.source.artifact));
@@ -130,21 +161,41 @@ fn stored<'a>(RawArtifact { bundle, need, .. }: RawArtifact<'a>, folder: &str) -
 fn files(file: RawArtifact<'_>) -> Vec<Sourced<MountedFile>> {
     let mounted = |Sourced { value, source }: Sourced<&[u8]>| {
         let text = Text(String::from_utf8_lossy(value).into_owned());
-        Sourced { value: MountedFile { path: source.origin.clone(), text }, source }
+        Sourced {
+            value: MountedFile {
+                path: source.origin.clone(),
+                text,
+            },
+            source,
+        }
     };
-    let mut files: Vec<_> = stored(file, MOUNTED_FILES).into_iter().map(mounted).collect();
+    let mut files: Vec<_> = stored(file, MOUNTED_FILES)
+        .into_iter()
+        .map(mounted)
+        .collect();
     files.sort_by(|a, b| a.path.cmp(&b.path));
     files
 }
 
 /// What is wrong at these keys; none stand for the file.
 fn refused_at(line: u32, path: Vec<String>, problem: &str) -> Refused {
-    let place = if path.is_empty() { "the file".to_owned() } else { path.join(".") };
-    Refused { line, path, what: format!("{place} {problem}") }
+    let place = if path.is_empty() {
+        "the file".to_owned()
+    } else {
+        path.join(".")
+    };
+    Refused {
+        line,
+        path,
+        what: format!("{place} {problem}"),
+    }
 }
 
 /// Reads a compose file, with these values for its variables.
-pub fn compose(text: &str, variables: &BTreeMap<String, Option<String>>) -> Result<Compose, ParseError> {
+pub fn compose(
+    text: &str,
+    variables: &BTreeMap<String, Option<String>>,
+) -> Result<Compose, ParseError> {
     compose_files(&[text], variables)
 }
 
@@ -157,12 +208,25 @@ fn load(
     met: &mut Vec<Variable>,
 ) -> Result<Yaml, ParseError> {
     let text = "\n".repeat(before as usize) + text;
-    let last = u32::try_from(text.lines().count()).unwrap_or(u32::MAX).max(before + 1);
-    let mut root = parse_noting(&text, notes)
-        .map_err(|fault| in_secret(ParseError { line: fault.line.min(last), ..fault }, &text))?;
+    let last = u32::try_from(text.lines().count())
+        .unwrap_or(u32::MAX)
+        .max(before + 1);
+    let mut root = parse_noting(&text, notes).map_err(|fault| {
+        in_secret(
+            ParseError {
+                line: fault.line.min(last),
+                ..fault
+            },
+            &text,
+        )
+    })?;
     let yaml::YamlValue::Map(entries) = &mut root.kind else {
         let what = "the file must be a mapping with the key services".into();
-        return Err(ParseError { line: root.line.clamp(before + 1, last), column: 0, what });
+        return Err(ParseError {
+            line: root.line.clamp(before + 1, last),
+            column: 0,
+            what,
+        });
     };
     for (name, _, value) in entries.iter_mut() {
         if WITH_VARIABLES.contains(&name.as_str()) {
@@ -179,7 +243,10 @@ fn load(
 
 /// Redaction leaves a mark without quotes where a secret was not valid YAML.
 fn in_secret(fault: ParseError, text: &str) -> ParseError {
-    let line = text.lines().nth(fault.line.saturating_sub(1) as usize).unwrap_or_default();
+    let line = text
+        .lines()
+        .nth(fault.line.saturating_sub(1) as usize)
+        .unwrap_or_default();
     if line.trim_end().ends_with(" ***")
         && line.chars().nth(fault.column.saturating_sub(1) as usize) == Some('*')
     {
@@ -195,13 +262,21 @@ fn in_secret(fault: ParseError, text: &str) -> ParseError {
 
 /// A later file whose version is not that of the first.
 fn other_version(first: &Yaml, later: &Yaml) -> Option<Refused> {
-    let [one, other] = [first, later]
-        .map(|root| root.get("version").and_then(Yaml::text).filter(|text| *text != "3").unwrap_or(LATEST));
+    let [one, other] = [first, later].map(|root| {
+        root.get("version")
+            .and_then(Yaml::text)
+            .filter(|text| *text != "3")
+            .unwrap_or(LATEST)
+    });
     let line = later.get("version").unwrap_or(later).line;
     let what = format!(
         "all files need the same version, but the first has {one} and this one {other} (none means {LATEST})"
     );
-    (one != other).then(|| Refused { line, path: vec!["version".into()], what })
+    (one != other).then(|| Refused {
+        line,
+        path: vec!["version".into()],
+        what,
+    })
 }
 
 /// Reads the files of one stack and merges them. Lines are counted through all files.
@@ -210,15 +285,26 @@ pub fn compose_files(
     variables: &BTreeMap<String, Option<String>>,
 ) -> Result<Compose, ParseError> {
     let (mut notes, mut met) = (Notes::default(), Vec::new());
-    let mut root = load(texts.first().unwrap_or(&""), 0, variables, &mut notes, &mut met)?;
+    let mut root = load(
+        texts.first().unwrap_or(&""),
+        0,
+        variables,
+        &mut notes,
+        &mut met,
+    )?;
     // The schema holds for each file, and all else for the result.
     let mut judged = schema::judge(&root);
     for (text, before) in texts.iter().zip(starts(texts)).skip(1) {
         let later = load(text, before, variables, &mut notes, &mut met)?;
         // Merging spells out the ports of both.
-        [&root, &later].into_iter().filter_map(|file| file.get("services")).try_for_each(limit_ports)?;
+        [&root, &later]
+            .into_iter()
+            .filter_map(|file| file.get("services"))
+            .try_for_each(limit_ports)?;
         let own = schema::judge(&later);
-        judged.faults.extend(own.faults.into_iter().chain(other_version(&root, &later)));
+        judged
+            .faults
+            .extend(own.faults.into_iter().chain(other_version(&root, &later)));
         judged.since.extend(own.since);
         judged.refused_from.extend(own.refused_from);
         judged.refused_before.extend(own.refused_before);
@@ -234,23 +320,42 @@ pub fn compose_files(
     })?;
     limit_ports(services)?;
     for (name, line, value) in services.entries() {
-        judged.faults.extend(refused::of_service(name, *line, value));
+        judged
+            .faults
+            .extend(refused::of_service(name, *line, value));
     }
     for (kind, name, line, value) in used(&root, services) {
-        judged.faults.extend(refused::of_resource(kind, name, line, value));
+        judged
+            .faults
+            .extend(refused::of_resource(kind, name, line, value));
     }
-    let volumes = root.get("volumes").map(Yaml::entries).unwrap_or_default().iter();
-    judged.faults.extend(volumes.filter_map(|(name, _, value)| refused::of_volume(name, value)));
+    let volumes = root
+        .get("volumes")
+        .map(Yaml::entries)
+        .unwrap_or_default()
+        .iter();
+    judged
+        .faults
+        .extend(volumes.filter_map(|(name, _, value)| refused::of_volume(name, value)));
     let networks: Vec<(&str, &Yaml)> = used(&root, services)
         .filter(|(kind, ..)| *kind == Kind::Network)
         .map(|(_, name, _, value)| (name, value))
         .collect();
     judged.faults.extend(refused::overlaps(&networks));
-    let refused_from = networks.iter().flat_map(|(_, network)| refused::not_first(network));
-    let refused_from = refused_from.map(|subnet| WithLine { line: subnet.line, value: (25, subnet.value) });
+    let refused_from = networks
+        .iter()
+        .flat_map(|(_, network)| refused::not_first(network));
+    let refused_from = refused_from.map(|subnet| WithLine {
+        line: subnet.line,
+        value: (25, subnet.value),
+    });
     judged.refused_from.extend(refused_from);
     let names = KINDS.iter().flat_map(|(section, _)| {
-        let entries = root.get(section).map(Yaml::entries).unwrap_or_default().iter();
+        let entries = root
+            .get(section)
+            .map(Yaml::entries)
+            .unwrap_or_default()
+            .iter();
         entries.filter_map(move |(key, line, value)| refused::of_names(section, key, *line, value))
     });
     // These are less specific than another fault on the same line.
@@ -261,7 +366,12 @@ pub fn compose_files(
     }
     judged.faults.sort_by_key(|fault| fault.line);
     Ok(Compose {
-        version: version.and_then(|v| Some(WithLine { line: v.line, value: v.text()?.to_owned() })),
+        version: version.and_then(|v| {
+            Some(WithLine {
+                line: v.line,
+                value: v.text()?.to_owned(),
+            })
+        }),
         version_is_number: version.is_some_and(Yaml::is_number),
         services: services
             .entries()
@@ -272,7 +382,9 @@ pub fn compose_files(
             .iter()
             .filter_map(|(key, kind)| Some((root.get(key)?, *kind)))
             .flat_map(|(map, kind)| {
-                map.entries().iter().map(move |(key, line, value)| resource(kind, key, *line, value))
+                map.entries()
+                    .iter()
+                    .map(move |(key, line, value)| resource(kind, key, *line, value))
             })
             .collect(),
         faults: judged.faults,
@@ -288,7 +400,12 @@ pub fn compose_files(
 fn limit_ports(services: &Yaml) -> Result<(), ParseError> {
     const MAX_TOTAL_PORTS: usize = 500_000;
     let mut ports = 0;
-    for entry in services.entries().iter().filter_map(|(_, _, it)| it.get("ports")).flat_map(Yaml::items) {
+    for entry in services
+        .entries()
+        .iter()
+        .filter_map(|(_, _, it)| it.get("ports"))
+        .flat_map(Yaml::items)
+    {
         ports += service::ports(entry).len();
         if ports > MAX_TOTAL_PORTS {
             return Err(ParseError {
@@ -302,19 +419,27 @@ fn limit_ports(services: &Yaml) -> Result<(), ParseError> {
 }
 
 /// The secrets and configs of the file, and the networks that a service is attached to: docker creates no other network.
-fn used<'a>(root: &'a Yaml, services: &'a Yaml) -> impl Iterator<Item = (Kind, &'a str, u32, &'a Yaml)> {
+fn used<'a>(
+    root: &'a Yaml,
+    services: &'a Yaml,
+) -> impl Iterator<Item = (Kind, &'a str, u32, &'a Yaml)> {
     let is_attached = |network: &str| {
-        services.entries().iter().any(|(_, _, service)| match service.get("networks") {
-            Some(networks) if !networks.is_null() => {
-                networks.get(network).is_some()
-                    || networks.items().iter().any(|it| it.text() == Some(network))
-            }
-            _ => network == "default",
-        })
+        services
+            .entries()
+            .iter()
+            .any(|(_, _, service)| match service.get("networks") {
+                Some(networks) if !networks.is_null() => {
+                    networks.get(network).is_some()
+                        || networks.items().iter().any(|it| it.text() == Some(network))
+                }
+                _ => network == "default",
+            })
     };
     let of_kind = |(key, kind): &(&str, Kind)| Some((root.get(key)?, *kind));
     let all = KINDS.iter().filter_map(of_kind).flat_map(|(map, kind)| {
-        map.entries().iter().map(move |(name, line, value)| (kind, name.as_str(), *line, value))
+        map.entries()
+            .iter()
+            .map(move |(name, line, value)| (kind, name.as_str(), *line, value))
     });
     all.filter(move |(kind, name, ..)| *kind != Kind::Network || is_attached(name))
 }
@@ -328,18 +453,22 @@ fn replace(
         yaml::YamlValue::Scalar(text, style) if text.contains('$') => {
             let line = value.line;
             *style = yaml::Style::Replaced;
-            *text = interpolate::interpolate(text, line, variables, met).map_err(|what| ParseError {
-                line,
-                column: 0,
-                what,
+            *text = interpolate::interpolate(text, line, variables, met).map_err(|what| {
+                ParseError {
+                    line,
+                    column: 0,
+                    what,
+                }
             })?;
         }
         yaml::YamlValue::Scalar(..) => {}
-        yaml::YamlValue::List(items) => {
-            items.iter_mut().try_for_each(|item| replace(item, variables, met))?
-        }
+        yaml::YamlValue::List(items) => items
+            .iter_mut()
+            .try_for_each(|item| replace(item, variables, met))?,
         yaml::YamlValue::Map(entries) => {
-            entries.iter_mut().try_for_each(|(_, _, value)| replace(value, variables, met))?;
+            entries
+                .iter_mut()
+                .try_for_each(|(_, _, value)| replace(value, variables, met))?;
         }
     }
     Ok(())
@@ -349,15 +478,24 @@ fn resource(kind: Kind, key: &str, line: u32, value: &Yaml) -> StackResource {
     let text = |key: &str| value.get(key).and_then(Yaml::text).map(str::to_owned);
     let external = value.get("external");
     // `external: {name: x}` is the old way to say it.
-    let named = external.and_then(|external| external.get("name")).and_then(Yaml::text).map(str::to_owned);
+    let named = external
+        .and_then(|external| external.get("name"))
+        .and_then(Yaml::text)
+        .map(str::to_owned);
     StackResource {
         kind,
-        key: WithLine { line, value: key.to_owned() },
+        key: WithLine {
+            line,
+            value: key.to_owned(),
+        },
         external: named.is_some() || external.and_then(Yaml::text).is_some_and(service::is_true),
         name: text("name").or(named),
-        file: value
-            .get("file")
-            .and_then(|file| Some(WithLine { line: file.line, value: file.text()?.to_owned() })),
+        file: value.get("file").and_then(|file| {
+            Some(WithLine {
+                line: file.line,
+                value: file.text()?.to_owned(),
+            })
+        }),
         driver: text("driver"),
         driver_opts: value
             .get("driver_opts")
@@ -365,7 +503,13 @@ fn resource(kind: Kind, key: &str, line: u32, value: &Yaml) -> StackResource {
             .unwrap_or_default()
             .iter()
             .filter_map(|(name, line, value)| {
-                Some((name.clone(), WithLine { line: *line, value: value.text()?.to_owned() }))
+                Some((
+                    name.clone(),
+                    WithLine {
+                        line: *line,
+                        value: value.text()?.to_owned(),
+                    },
+                ))
             })
             .collect(),
     }
@@ -383,9 +527,15 @@ pub(crate) fn yaml_leaves(text: &str) -> Result<Vec<YamlLeaf>, crate::engine::Pa
     fn below(key: &mut Vec<String>, yaml: &Yaml, leaves: &mut Vec<YamlLeaf>) {
         if yaml.entries().is_empty() && yaml.items().is_empty() {
             let value = yaml.text().unwrap_or_default().to_owned();
-            leaves.push(YamlLeaf { key: key.clone(), value, line: yaml.line });
+            leaves.push(YamlLeaf {
+                key: key.clone(),
+                value,
+                line: yaml.line,
+            });
         }
-        yaml.items().iter().for_each(|item| below(key, item, leaves));
+        yaml.items()
+            .iter()
+            .for_each(|item| below(key, item, leaves));
         for (name, _, value) in yaml.entries() {
             key.push(name.chars().take(MAX_KEY_LENGTH).collect());
             below(key, value, leaves);
@@ -403,12 +553,18 @@ pub(crate) fn yaml_leaves(text: &str) -> Result<Vec<YamlLeaf>, crate::engine::Pa
 pub fn yaml_paths(text: &str) -> Vec<(String, String)> {
     fn below(path: &str, yaml: &yaml::Yaml, all: &mut Vec<(String, String)>) {
         for (key, _, value) in yaml.entries() {
-            let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
+            let path = if path.is_empty() {
+                key.clone()
+            } else {
+                format!("{path}.{key}")
+            };
             all.push((path.clone(), value.text().unwrap_or_default().to_owned()));
             below(&path, value, all);
         }
     }
     let mut all = Vec::new();
-    yaml::parse(text).iter().for_each(|yaml| below("", yaml, &mut all));
+    yaml::parse(text)
+        .iter()
+        .for_each(|yaml| below("", yaml, &mut all));
     all
 }

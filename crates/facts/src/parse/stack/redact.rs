@@ -89,12 +89,19 @@ fn values(
                 let start = value_start(text, end_of_last, start, style);
                 comments(text, end_of_last, start, comment, &mut values);
                 end_of_last = end;
-                let is_key = levels.last().is_some_and(|level| level.mapping && level.expects_key);
+                let is_key = levels
+                    .last()
+                    .is_some_and(|level| level.mapping && level.expects_key);
                 // `- PASSWORD=a: b` is a mapping, and its key has half of the secret.
                 let of_key = || {
-                    Some(redact_text(&value).into_owned()).filter(|it| value.contains('=') && *it != value)
+                    Some(redact_text(&value).into_owned())
+                        .filter(|it| value.contains('=') && *it != value)
                 };
-                if let Some(clean) = if is_key { of_key() } else { clean(&levels, &value) } {
+                if let Some(clean) = if is_key {
+                    of_key()
+                } else {
+                    clean(&levels, &value)
+                } {
                     let end = start + text.get(start..end).unwrap_or_default().trim_end().len();
                     let value = quoted(&clean, lines(text, start, end), span);
                     values.push(Replacement { start, end, value });
@@ -102,12 +109,18 @@ fn values(
                 next(&mut levels, Some(value.into_owned()));
             }
             Event::Alias(_) => next(&mut levels, None),
-            Event::MappingStart(..) => {
-                levels.push(Level { mapping: true, last: None, items: Vec::new(), expects_key: true })
-            }
-            Event::SequenceStart(..) => {
-                levels.push(Level { mapping: false, last: None, items: Vec::new(), expects_key: false })
-            }
+            Event::MappingStart(..) => levels.push(Level {
+                mapping: true,
+                last: None,
+                items: Vec::new(),
+                expects_key: true,
+            }),
+            Event::SequenceStart(..) => levels.push(Level {
+                mapping: false,
+                last: None,
+                items: Vec::new(),
+                expects_key: false,
+            }),
             Event::MappingEnd | Event::SequenceEnd => {
                 levels.pop();
                 next(&mut levels, None);
@@ -122,11 +135,16 @@ fn values(
 /// Where the value itself begins: behind an anchor and a tag, and at the `|` or `>` of a block.
 fn value_start(text: &str, from: usize, start: usize, style: ScalarStyle) -> usize {
     if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
-        let header = text.get(from..start).and_then(|before| before.rfind(['|', '>']));
+        let header = text
+            .get(from..start)
+            .and_then(|before| before.rfind(['|', '>']));
         return header.map_or(start, |at| from + at);
     }
     let mut start = start;
-    while let Some(rest) = text.get(start..).filter(|rest| rest.starts_with(['&', '!'])) {
+    while let Some(rest) = text
+        .get(start..)
+        .filter(|rest| rest.starts_with(['&', '!']))
+    {
         let property = rest.find(char::is_whitespace).unwrap_or(rest.len());
         let value = rest[property..].trim_start();
         start = text.len() - value.len();
@@ -136,7 +154,9 @@ fn value_start(text: &str, from: usize, start: usize, style: ScalarStyle) -> usi
 
 /// Moves on behind a value or a key.
 fn next(levels: &mut [Level], text: Option<String>) {
-    let Some(level) = levels.last_mut() else { return };
+    let Some(level) = levels.last_mut() else {
+        return;
+    };
     if level.mapping {
         level.expects_key = !level.expects_key;
         if level.expects_key {
@@ -159,17 +179,23 @@ const MAX_ITEMS: usize = 16;
 
 /// The value as the items before it make it: `redis-cli`, `-a` and a password, or `curl`, `-u` and `user:***`.
 fn argument(items: &[String], value: &str) -> Option<String> {
-    let list = serde_json::Value::from_iter(items.iter().map(String::as_str).chain([value])).to_string();
+    let list =
+        serde_json::Value::from_iter(items.iter().map(String::as_str).chain([value])).to_string();
     let clean: Vec<String> = serde_json::from_str(&redact_text(&list)).ok()?;
     clean.into_iter().next_back().filter(|clean| clean != value)
 }
 
 /// Whether the value, or that of a variable in a list, is the path of a secret and no secret.
 fn is_secret_file(value: &str) -> bool {
-    let name = value.rsplit('=').next().and_then(|path| path.strip_prefix("/run/secrets/"));
+    let name = value
+        .rsplit('=')
+        .next()
+        .and_then(|path| path.strip_prefix("/run/secrets/"));
     name.is_some_and(|name| {
         (1..=64).contains(&name.len())
-            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+            && name
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
     })
 }
 
@@ -179,7 +205,10 @@ fn clean(level: Option<&Level>, value: &str, is_set: IsSet<'_>) -> Option<String
         return None;
     }
     let references = [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET].map(|name| format!("${{{name}}}"));
-    if let Some(reference) = references.into_iter().find(|reference| value.contains(reference)) {
+    if let Some(reference) = references
+        .into_iter()
+        .find(|reference| value.contains(reference))
+    {
         // It is no part of a secret: the text around it is redacted as it was before.
         let bare = value.replace(&reference, "");
         let clean = clean(level, &bare, is_set).unwrap_or_else(|| bare.clone());
@@ -202,7 +231,11 @@ fn clean(level: Option<&Level>, value: &str, is_set: IsSet<'_>) -> Option<String
         }
         None => false,
     };
-    let of_list = || level.filter(|level| !level.mapping).and_then(|level| argument(&level.items, value));
+    let of_list = || {
+        level
+            .filter(|level| !level.mapping)
+            .and_then(|level| argument(&level.items, value))
+    };
     let clean = if !whole {
         of_list().unwrap_or_else(|| redact_text(value).into_owned())
     } else if is_switch(value) {
@@ -223,7 +256,12 @@ fn server(value: &str) -> Option<String> {
     if !is_url {
         return None;
     }
-    Some(entry.strip_prefix("'SECRET=")?.strip_suffix('\'')?.to_owned())
+    Some(
+        entry
+            .strip_prefix("'SECRET=")?
+            .strip_suffix('\'')?
+            .to_owned(),
+    )
 }
 
 /// Whether the value of a setting such as `RANDOM_PASSWORD` only turns it on or off.
@@ -235,12 +273,21 @@ fn is_switch(value: &str) -> bool {
 }
 
 /// The comments between two scalars. They bear no structure, and people comment passwords out.
-fn comments(text: &str, start: usize, end: usize, clean: fn(&str) -> String, values: &mut Vec<Replacement>) {
-    let Some(between) = text.get(start..end) else { return };
+fn comments(
+    text: &str,
+    start: usize,
+    end: usize,
+    clean: fn(&str) -> String,
+    values: &mut Vec<Replacement>,
+) {
+    let Some(between) = text.get(start..end) else {
+        return;
+    };
     let mut at = start;
     for line in between.split_inclusive('\n') {
         let comment = line.find('#').filter(|hash| {
-            line[..*hash].ends_with([' ', '\t']) || (*hash == 0 && (at == 0 || text[..at].ends_with('\n')))
+            line[..*hash].ends_with([' ', '\t'])
+                || (*hash == 0 && (at == 0 || text[..at].ends_with('\n')))
         });
         if let Some(hash) = comment {
             let comment = line[hash..].trim_end();
@@ -256,7 +303,10 @@ fn comments(text: &str, start: usize, end: usize, clean: fn(&str) -> String, val
 
 /// How many line ends a value holds in the file.
 fn lines(text: &str, start: usize, end: usize) -> usize {
-    text.get(start..end).unwrap_or_default().matches('\n').count()
+    text.get(start..end)
+        .unwrap_or_default()
+        .matches('\n')
+        .count()
 }
 
 /// The text in double quotes, on as many lines as the value has in the file.
@@ -300,13 +350,17 @@ fn same_shape(one: &Yaml, other: &Yaml) -> bool {
 
 /// Line by line. A mark that would begin a value is put into quotes, for a bare `*` begins an alias.
 fn by_line(text: &str) -> Cow<'_, str> {
-    let Cow::Owned(clean) = redact_text(text) else { return Cow::Borrowed(text) };
+    let Cow::Owned(clean) = redact_text(text) else {
+        return Cow::Borrowed(text);
+    };
     let mut quoted = String::with_capacity(clean.len());
     let mut rest = clean.as_str();
     while let Some((before, after)) = rest.split_once(MARK) {
         quoted.push_str(before);
         let bare = quoted.ends_with([' ', '[', '\t']) && !quoted.ends_with("\" ");
-        let begins = quoted.trim_end_matches([' ', '\t']).ends_with([':', '-', '[', ',', '\n']);
+        let begins = quoted
+            .trim_end_matches([' ', '\t'])
+            .ends_with([':', '-', '[', ',', '\n']);
         quoted.push_str(if bare && begins { "\"***\"" } else { MARK });
         rest = after;
     }
@@ -317,17 +371,36 @@ fn by_line(text: &str) -> Cow<'_, str> {
 /// The clean text with the syntax error of the original, where that was in a secret: the mark stands there without quotes.
 fn with_error(original: &str, clean: String) -> String {
     let error = |text: &str| parse_yaml(text).err().map(|fault| fault.line as usize);
-    let Some(line) = error(original) else { return clean };
+    let Some(line) = error(original) else {
+        return clean;
+    };
     let mut lines: Vec<&str> = clean.split('\n').collect();
-    let Some(at) = lines.iter().take(line).rposition(|line| line.contains(MARK)) else { return clean };
-    let before = lines[at].split(MARK).next().unwrap_or_default().trim_end_matches('"');
+    let Some(at) = lines
+        .iter()
+        .take(line)
+        .rposition(|line| line.contains(MARK))
+    else {
+        return clean;
+    };
+    let before = lines[at]
+        .split(MARK)
+        .next()
+        .unwrap_or_default()
+        .trim_end_matches('"');
     // The secret may go on behind the place at which YAML gave up.
     let is_whole = lines[at].trim_end().trim_end_matches('"').ends_with(MARK);
     if error(&clean).is_some_and(|other| other <= line) && (is_whole || at + 1 < line) {
         return clean;
     }
     let indent = before.len() - before.trim_start_matches([' ', '\t', '-']).len();
-    let bare = format!("{}{MARK}", if before.ends_with(": ") { before } else { &before[..indent] });
+    let bare = format!(
+        "{}{MARK}",
+        if before.ends_with(": ") {
+            before
+        } else {
+            &before[..indent]
+        }
+    );
     lines[at] = &bare;
     lines.join("\n")
 }
@@ -348,9 +421,18 @@ mod tests {
             "services:\n  db:\n    environment:\n      POSTGRES_PASSWORD: hunter2\n      USER: app\n",
             "services:\n  db:\n    environment:\n      POSTGRES_PASSWORD: \"***\"\n      USER: app\n",
         );
-        redacts("a:\n  - DB_PASSWORD=hunter2\n", "a:\n  - \"DB_PASSWORD=***\"\n");
-        redacts("a: {API_TOKEN: x1, b: c}\n", "a: {API_TOKEN: \"***\", b: c}\n");
-        redacts("command: [--password, hunter2, -v]\n", "command: [--password, \"***\", -v]\n");
+        redacts(
+            "a:\n  - DB_PASSWORD=hunter2\n",
+            "a:\n  - \"DB_PASSWORD=***\"\n",
+        );
+        redacts(
+            "a: {API_TOKEN: x1, b: c}\n",
+            "a: {API_TOKEN: \"***\", b: c}\n",
+        );
+        redacts(
+            "command: [--password, hunter2, -v]\n",
+            "command: [--password, \"***\", -v]\n",
+        );
         redacts("a: 'x'\nTOKEN: 'hunter ''2'\n", "a: 'x'\nTOKEN: \"***\"\n");
         redacts(
             "- auth.users=bob:$apr1$H6uskkkW$IgXLP6ewTrSuBkTrqE8wj/\n",
@@ -360,13 +442,17 @@ mod tests {
 
     #[test]
     fn a_hash_with_doubled_dollars_stays_one_for_docker() {
-        for hash in
-            ["$$apr1$$H6uskkkW$$IgXLP6ewTrSuBkTrqE8wj/", "$$2y$$05$$C1h0oKzC6kYvJ5xN6l0b5eTqD8t7nTqY1vQ0wE9"]
-        {
+        for hash in [
+            "$$apr1$$H6uskkkW$$IgXLP6ewTrSuBkTrqE8wj/",
+            "$$2y$$05$$C1h0oKzC6kYvJ5xN6l0b5eTqD8t7nTqY1vQ0wE9",
+        ] {
             for name in ["auth.users", "web.users"] {
                 let text = format!("- {name}=bob:{hash}\n");
                 let clean = redact(&text);
-                assert!(clean.contains("***") && !clean.contains(SINGLE_DOLLAR_HASH), "{clean}");
+                assert!(
+                    clean.contains("***") && !clean.contains(SINGLE_DOLLAR_HASH),
+                    "{clean}"
+                );
             }
         }
     }
@@ -380,21 +466,37 @@ mod tests {
             ("$${PW}", "***"),
             ("pa$$word", "***"),
         ] {
-            redacts(&format!("DB_PASSWORD: {value}\n"), &format!("DB_PASSWORD: \"{wanted}\"\n"));
+            redacts(
+                &format!("DB_PASSWORD: {value}\n"),
+                &format!("DB_PASSWORD: \"{wanted}\"\n"),
+            );
         }
-        redacts("- DB_PASSWORD=Xy7$Qk2m\n", "- \"DB_PASSWORD=***${SINGLE_DOLLAR_SECRET}\"\n");
+        redacts(
+            "- DB_PASSWORD=Xy7$Qk2m\n",
+            "- \"DB_PASSWORD=***${SINGLE_DOLLAR_SECRET}\"\n",
+        );
         redacts("- DB_PASSWORD=pa$!x\n", "- \"DB_PASSWORD=***$\"\n");
         redacts("- DB_PASSWORD=$PW\n", "- \"DB_PASSWORD=***${PW}\"\n");
         redacts("- DB_PASSWORD=a: b\n", "- \"DB_PASSWORD=***\": \"***\"\n");
-        let default = redact("auth.users: ${USER:-bob}:${HASH:-$2y$05$oZcj4FgdSFEYNCH0EH/3Vu7Hp72gkvEad}\n");
-        assert!(!default.contains("oZcj") && !default.contains("SINGLE_DOLLAR"), "{default}");
-        assert_eq!(redact_in_shell("TOKEN: v2.$ID\n", &|name| name == "ID"), "TOKEN: \"***\"\n");
+        let default =
+            redact("auth.users: ${USER:-bob}:${HASH:-$2y$05$oZcj4FgdSFEYNCH0EH/3Vu7Hp72gkvEad}\n");
+        assert!(
+            !default.contains("oZcj") && !default.contains("SINGLE_DOLLAR"),
+            "{default}"
+        );
+        assert_eq!(
+            redact_in_shell("TOKEN: v2.$ID\n", &|name| name == "ID"),
+            "TOKEN: \"***\"\n"
+        );
     }
 
     #[test]
     fn a_secret_that_is_no_yaml_leaves_the_file_broken() {
         for value in ["@abc", "*abc", "ab: cde"] {
-            redacts(&format!("a:\n  DB_PASSWORD: {value}\n  b: c\n"), "a:\n  DB_PASSWORD: ***\n  b: c\n");
+            redacts(
+                &format!("a:\n  DB_PASSWORD: {value}\n  b: c\n"),
+                "a:\n  DB_PASSWORD: ***\n  b: c\n",
+            );
         }
     }
 
@@ -409,7 +511,10 @@ mod tests {
         ] {
             assert!(matches!(redact(text), Cow::Borrowed(_)), "{}", redact(text));
         }
-        redacts("a_password: &p hunter2\nb: *p\n", "a_password: &p \"***\"\nb: *p\n");
+        redacts(
+            "a_password: &p hunter2\nb: *p\n",
+            "a_password: &p \"***\"\nb: *p\n",
+        );
         redacts("A_PASSWORD: ${P:-hunter2}\n", "A_PASSWORD: \"${P:-***}\"\n");
     }
 
@@ -419,15 +524,26 @@ mod tests {
         let clean = redact(text);
         assert!(!clean.contains("line"), "{clean}");
         let yaml = parse_yaml(&clean).unwrap();
-        assert_eq!(yaml.get("a").and_then(|a| a.get("b")).map(|b| b.line), Some(5));
-        assert_eq!(yaml.get("a").and_then(|a| a.get("PRIVATE_KEY")).and_then(Yaml::text), Some("***"));
+        assert_eq!(
+            yaml.get("a").and_then(|a| a.get("b")).map(|b| b.line),
+            Some(5)
+        );
+        assert_eq!(
+            yaml.get("a")
+                .and_then(|a| a.get("PRIVATE_KEY"))
+                .and_then(Yaml::text),
+            Some("***")
+        );
         let folded = "a:\n  TOKEN:\n    hunter2\n    hunter3\n  b: c\n";
         assert!(!redact(folded).contains("hunter"), "{}", redact(folded));
     }
 
     #[test]
     fn comments_and_broken_files_are_redacted_too() {
-        redacts("a: b # PASSWORD=hunter2\n# API_TOKEN: hunter2\n", "a: b # PASSWORD=***\n# API_TOKEN: ***\n");
+        redacts(
+            "a: b # PASSWORD=hunter2\n# API_TOKEN: hunter2\n",
+            "a: b # PASSWORD=***\n# API_TOKEN: ***\n",
+        );
         let broken = "a: [\nDB_PASSWORD: hunter2\n";
         assert!(!redact(broken).contains("hunter2"), "{}", redact(broken));
     }

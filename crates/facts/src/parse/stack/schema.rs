@@ -83,7 +83,15 @@ const SERVICE: &[Key] = &[
     ("command", 0, TextOrList),
     ("configs", 3, List(&FileReference)),
     ("container_name", 0, Text),
-    ("credential_spec", 3, Map(&[("config", 8, Text), ("file", 0, Text), ("registry", 0, Text)])),
+    (
+        "credential_spec",
+        3,
+        Map(&[
+            ("config", 8, Text),
+            ("file", 0, Text),
+            ("registry", 0, Text),
+        ]),
+    ),
     ("depends_on", 0, Unique(&List(&Text))),
     ("deploy", 0, Maybe(&Map(DEPLOY))),
     ("devices", 0, Unique(&List(&Text))),
@@ -104,10 +112,21 @@ const SERVICE: &[Key] = &[
     ("isolation", 5, Text),
     ("labels", 0, ListOrMap),
     ("links", 0, Unique(&List(&Text))),
-    ("logging", 0, Map(&[("driver", 0, Text), ("options", 0, Named(&Maybe(&TextOrNumber)))])),
+    (
+        "logging",
+        0,
+        Map(&[
+            ("driver", 0, Text),
+            ("options", 0, Named(&Maybe(&TextOrNumber))),
+        ]),
+    ),
     ("mac_address", 0, Text),
     ("network_mode", 0, Text),
-    ("networks", 0, Unique(&TextsOrNamed(&Maybe(&Map(ATTACHMENT))))),
+    (
+        "networks",
+        0,
+        Unique(&TextsOrNamed(&Maybe(&Map(ATTACHMENT)))),
+    ),
     ("oom_score_adj", 13, Integer),
     ("pid", 0, Maybe(&Text)),
     ("ports", 0, List(&TextOrNumberOrMap(PORT))),
@@ -123,7 +142,11 @@ const SERVICE: &[Key] = &[
     ("sysctls", 0, ListOrMap),
     ("tmpfs", 0, Unique(&TextOrList)),
     ("tty", 0, Bool),
-    ("ulimits", 0, Named(&IntegerOrAll(&[("soft", 0, Integer), ("hard", 0, Integer)]))),
+    (
+        "ulimits",
+        0,
+        Named(&IntegerOrAll(&[("soft", 0, Integer), ("hard", 0, Integer)])),
+    ),
     ("user", 0, Text),
     ("userns_mode", 0, Text),
     ("volumes", 0, List(&TextOrMap(MOUNT))),
@@ -143,8 +166,13 @@ const BUILD: &[Key] = &[
     ("target", 4, Text),
 ];
 
-const FILE_REFERENCE: &[Key] =
-    &[("source", 0, Text), ("target", 0, Text), ("uid", 0, Text), ("gid", 0, Text), ("mode", 0, Number)];
+const FILE_REFERENCE: &[Key] = &[
+    ("source", 0, Text),
+    ("target", 0, Text),
+    ("uid", 0, Text),
+    ("gid", 0, Text),
+    ("mode", 0, Number),
+];
 
 const HEALTHCHECK: &[Key] = &[
     ("disable", 0, Bool),
@@ -163,8 +191,12 @@ const ATTACHMENT: &[Key] = &[
     ("ipv6_address", 0, Text),
 ];
 
-const PORT: &[Key] =
-    &[("mode", 2, Text), ("protocol", 2, Text), ("published", 2, Integer), ("target", 2, Integer)];
+const PORT: &[Key] = &[
+    ("mode", 2, Text),
+    ("protocol", 2, Text),
+    ("published", 2, Integer),
+    ("target", 2, Integer),
+];
 
 const MOUNT: &[Key] = &[
     ("bind", 2, OpenMap(&[("propagation", 0, Text)])),
@@ -196,21 +228,40 @@ const PLACEMENT: &[Key] = &[
 ];
 
 const RESOURCES: &[Key] = &[
-    ("limits", 0, Map(&[("cpus", 0, Text), ("memory", 0, Size), ("pids", 9, Literal(&Integer))])),
+    (
+        "limits",
+        0,
+        Map(&[
+            ("cpus", 0, Text),
+            ("memory", 0, Size),
+            ("pids", 9, Literal(&Integer)),
+        ]),
+    ),
     (
         "reservations",
         0,
-        Map(&[("cpus", 0, Text), ("memory", 0, Size), ("generic_resources", 5, List(&Map(GENERIC)))]),
+        Map(&[
+            ("cpus", 0, Text),
+            ("memory", 0, Size),
+            ("generic_resources", 5, List(&Map(GENERIC))),
+        ]),
     ),
 ];
 
-const GENERIC: &[Key] =
-    &[("discrete_resource_spec", 0, Map(&[("kind", 0, Text), ("value", 0, Literal(&Number))]))];
+const GENERIC: &[Key] = &[(
+    "discrete_resource_spec",
+    0,
+    Map(&[("kind", 0, Text), ("value", 0, Literal(&Number))]),
+)];
 
 const EXTERNAL: &[Key] = &[("name", 0, Text)];
 
-const RESTART_POLICY: &[Key] =
-    &[("condition", 0, Text), ("delay", 0, Duration), ("max_attempts", 0, Integer), ("window", 0, Duration)];
+const RESTART_POLICY: &[Key] = &[
+    ("condition", 0, Text),
+    ("delay", 0, Duration),
+    ("max_attempts", 0, Integer),
+    ("window", 0, Duration),
+];
 
 const UPDATE_CONFIG: &[Key] = &[
     ("delay", 0, Duration),
@@ -227,7 +278,14 @@ const NETWORK: &[Key] = &[
     ("driver_opts", 0, Named(&TextOrNumber)),
     ("external", 0, External),
     ("internal", 0, Bool),
-    ("ipam", 0, Map(&[("config", 0, List(&Map(&[("subnet", 0, Text)]))), ("driver", 0, Text)])),
+    (
+        "ipam",
+        0,
+        Map(&[
+            ("config", 0, List(&Map(&[("subnet", 0, Text)]))),
+            ("driver", 0, Text),
+        ]),
+    ),
     ("labels", 0, ListOrMap),
     ("name", 5, Text),
 ];
@@ -281,20 +339,28 @@ pub(super) fn judge(root: &Yaml) -> Judged {
 }
 
 fn map(value: &Yaml, line: u32, keys: &[Key], path: &[String], out: &mut Judged) {
-    let YamlValue::Map(entries) = &value.kind else { return refuse(line, path, "must be a mapping", out) };
+    let YamlValue::Map(entries) = &value.kind else {
+        return refuse(line, path, "must be a mapping", out);
+    };
     for (name, line, value) in entries {
         let below = joined(path, name);
         match keys.iter().find(|(key, ..)| key == name) {
             Some((_, since, shape)) => {
                 if *since > 0 {
-                    out.since.push(WithLine { line: *line, value: (*since, name.clone()) });
+                    out.since.push(WithLine {
+                        line: *line,
+                        value: (*since, name.clone()),
+                    });
                 }
                 check(value, *line, shape, &below, out);
             }
             // Extension fields are valid at the top and directly in a service, network, volume, secret or config.
             None if name.starts_with("x-") && path.len() <= 2 => {
                 let since = if path.is_empty() { 4 } else { 7 };
-                out.since.push(WithLine { line: *line, value: (since, name.clone()) });
+                out.since.push(WithLine {
+                    line: *line,
+                    value: (since, name.clone()),
+                });
             }
             None => refuse(*line, &below, "is not a known key", out),
         }
@@ -302,7 +368,9 @@ fn map(value: &Yaml, line: u32, keys: &[Key], path: &[String], out: &mut Judged)
 }
 
 fn named(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judged) {
-    let YamlValue::Map(entries) = &value.kind else { return refuse(line, path, "must be a mapping", out) };
+    let YamlValue::Map(entries) = &value.kind else {
+        return refuse(line, path, "must be a mapping", out);
+    };
     for (name, line, value) in entries {
         check(value, *line, shape, &joined(path, name), out);
     }
@@ -320,7 +388,12 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
             unique(value, path, out);
         }
         Literal(_) if matches!(value.kind, YamlValue::Scalar(_, Style::Replaced)) => {
-            refuse(line, path, "has a variable, which docker reads as a string there; write the value", out);
+            refuse(
+                line,
+                path,
+                "has a variable, which docker reads as a string there; write the value",
+                out,
+            );
         }
         Literal(shape) => check(value, line, shape, path, out),
         Map(keys) => map(value, line, keys, path, out),
@@ -346,9 +419,15 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
         TextOrOpenMap(keys, since) if is_map => {
             check(value, line, &OpenMap(keys), path, out);
             for (name, line, _) in value.entries() {
-                let since = keys.iter().find(|(key, ..)| key == name).map_or(*since, |(_, since, _)| *since);
+                let since = keys
+                    .iter()
+                    .find(|(key, ..)| key == name)
+                    .map_or(*since, |(_, since, _)| *since);
                 if since > 0 {
-                    out.since.push(WithLine { line: *line, value: (since, name.clone()) });
+                    out.since.push(WithLine {
+                        line: *line,
+                        value: (since, name.clone()),
+                    });
                 }
             }
         }
@@ -365,7 +444,9 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
         TextOrList if is_list => list(value, line, &Text, path, out),
         TextOrList => check(value, line, &Text, path, out),
         ListOrMap if is_list => check(value, line, &Unique(&List(&Text)), path, out),
-        ListOrMap if value.is_null() => refuse(line, path, "is empty; add an entry or remove the key", out),
+        ListOrMap if value.is_null() => {
+            refuse(line, path, "is empty; add an entry or remove the key", out)
+        }
         ListOrMap => named(value, line, &Maybe(&TextOrNumber), path, out),
         External if is_map => match path.first().map(String::as_str) {
             Some("secrets" | "configs") => check(value, line, &OpenMap(EXTERNAL), path, out),
@@ -385,12 +466,21 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
             match (problem, scalar(&truth, shape)) {
                 (Some(problem), Some(_)) => refuse(line, path, &problem, out),
                 (Some(problem), None) => {
-                    let what = format!("{place} {problem}: docker reads {text} as a text from 28 on");
-                    out.refused_from.push(WithLine { line, value: (YAML_1_2, what) });
+                    let what =
+                        format!("{place} {problem}: docker reads {text} as a text from 28 on");
+                    out.refused_from.push(WithLine {
+                        line,
+                        value: (YAML_1_2, what),
+                    });
                 }
                 (None, Some(problem)) => {
-                    let what = format!("{place} {problem}: docker before 28 reads {text} as true or false");
-                    out.refused_before.push(WithLine { line, value: (YAML_1_2, what) });
+                    let what = format!(
+                        "{place} {problem}: docker before 28 reads {text} as true or false"
+                    );
+                    out.refused_before.push(WithLine {
+                        line,
+                        value: (YAML_1_2, what),
+                    });
                 }
                 (None, None) => {}
             }
@@ -399,9 +489,17 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
 }
 
 fn list(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judged) {
-    let YamlValue::List(items) = &value.kind else { return refuse(line, path, "must be a list", out) };
+    let YamlValue::List(items) = &value.kind else {
+        return refuse(line, path, "must be a list", out);
+    };
     for (number, item) in items.iter().enumerate() {
-        check(item, item.line, shape, &joined(path, &number.to_string()), out);
+        check(
+            item,
+            item.line,
+            shape,
+            &joined(path, &number.to_string()),
+            out,
+        );
     }
 }
 
@@ -409,9 +507,16 @@ fn list(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judge
 fn unique(value: &Yaml, path: &[String], out: &mut Judged) {
     let mut seen = BTreeSet::new();
     for (number, item) in value.items().iter().enumerate() {
-        let Some(text) = item.text().filter(|text| !hides(text)) else { continue };
+        let Some(text) = item.text().filter(|text| !hides(text)) else {
+            continue;
+        };
         if !seen.insert((text, item.is_number())) {
-            refuse(item.line, &joined(path, &number.to_string()), &format!("repeats {text:?}"), out);
+            refuse(
+                item.line,
+                &joined(path, &number.to_string()),
+                &format!("repeats {text:?}"),
+                out,
+            );
         }
     }
 }
@@ -419,7 +524,11 @@ fn unique(value: &Yaml, path: &[String], out: &mut Judged) {
 /// Why a value is not of the kind; `None` where it is.
 fn scalar(value: &Yaml, shape: &Shape) -> Option<String> {
     let YamlValue::Scalar(text, style) = &value.kind else {
-        let found = if matches!(value.kind, YamlValue::Map(_)) { "a mapping" } else { "a list" };
+        let found = if matches!(value.kind, YamlValue::Map(_)) {
+            "a mapping"
+        } else {
+            "a list"
+        };
         let wanted = kind(shape).split(';').next().unwrap_or_default();
         return Some(format!("must be {wanted}, and is {found}"));
     };
@@ -432,13 +541,17 @@ fn scalar(value: &Yaml, shape: &Shape) -> Option<String> {
         Text => is_text,
         Duration => {
             if is_text && !is_duration(text) {
-                return Some(format!("is {text:?}, and a duration is a number with a unit, such as 1m30s"));
+                return Some(format!(
+                    "is {text:?}, and a duration is a number with a unit, such as 1m30s"
+                ));
             }
             is_text
         }
         Size => {
             if is_text && !hides(text) && size(text).is_none() {
-                return Some(format!("is {text:?}, but must be a size such as 512M or 1.5GiB"));
+                return Some(format!(
+                    "is {text:?}, but must be a size such as 512M or 1.5GiB"
+                ));
             }
             is_text
         }
@@ -448,7 +561,9 @@ fn scalar(value: &Yaml, shape: &Shape) -> Option<String> {
             }
             is_text
         }
-        Integer => (plain && is_integer(text)) || (replaced && text.parse::<i64>().is_ok()) || hides(text),
+        Integer => {
+            (plain && is_integer(text)) || (replaced && text.parse::<i64>().is_ok()) || hides(text)
+        }
         Number => number || (replaced && text.parse::<f64>().is_ok()) || hides(text),
         TextOrNumber => is_text || number,
         Bool => truth || (replaced && converts_to_bool(text)) || hides(text),
@@ -462,13 +577,18 @@ const YAML_1_2: u32 = 28;
 
 /// The truth value that a bare `yes` or `off` was before [`YAML_1_2`].
 fn old_truth(value: &Yaml) -> Option<Yaml> {
-    let YamlValue::Scalar(text, Style::Plain) = &value.kind else { return None };
+    let YamlValue::Scalar(text, Style::Plain) = &value.kind else {
+        return None;
+    };
     let truth = match text.to_ascii_lowercase().as_str() {
         "y" | "yes" | "on" => "true",
         "n" | "no" | "off" => "false",
         _ => return None,
     };
-    Some(Yaml { line: value.line, kind: YamlValue::Scalar(truth.to_owned(), Style::Plain) })
+    Some(Yaml {
+        line: value.line,
+        kind: YamlValue::Scalar(truth.to_owned(), Style::Plain),
+    })
 }
 
 /// Whether a secret was taken out of the value, so that its kind is not known.
@@ -488,7 +608,10 @@ fn kind(shape: &Shape) -> &'static str {
 
 /// Whether docker converts the value of a variable to `true` or `false`.
 fn converts_to_bool(text: &str) -> bool {
-    matches!(text.to_ascii_lowercase().as_str(), "true" | "yes" | "y" | "on" | "false" | "no" | "n" | "off")
+    matches!(
+        text.to_ascii_lowercase().as_str(),
+        "true" | "yes" | "y" | "on" | "false" | "no" | "n" | "off"
+    )
 }
 
 pub(super) fn is_bool(text: &str) -> bool {
@@ -497,7 +620,11 @@ pub(super) fn is_bool(text: &str) -> bool {
 
 /// `42`, `65_536`, `0x1f`, `0o440` or `0b11`, of at most 64 bits.
 fn is_integer(text: &str) -> bool {
-    let bare = text.strip_prefix(['-', '+']).unwrap_or(text).replace('_', "").to_ascii_lowercase();
+    let bare = text
+        .strip_prefix(['-', '+'])
+        .unwrap_or(text)
+        .replace('_', "")
+        .to_ascii_lowercase();
     let (digits, radix) = match bare.split_at_checked(2) {
         Some(("0x", digits)) => (digits, 16),
         Some(("0o", digits)) => (digits, 8),
@@ -510,7 +637,9 @@ fn is_integer(text: &str) -> bool {
 pub(super) fn is_number(text: &str) -> bool {
     // `inf` and `nan` are texts in YAML, and numbers for Rust.
     is_integer(text)
-        || text.bytes().all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(&byte))
+        || text
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(&byte))
             && text.parse::<f64>().is_ok()
 }
 
@@ -529,7 +658,8 @@ fn is_duration(text: &str) -> bool {
         let units = ["ns", "us", "µs", "μs", "ms", "s", "m", "h"];
         let Some(unit_found) = units.iter().find(|known| {
             unit.strip_prefix(**known).is_some_and(|after| {
-                after.is_empty() || after.starts_with(|char: char| char.is_ascii_digit() || char == '.')
+                after.is_empty()
+                    || after.starts_with(|char: char| char.is_ascii_digit() || char == '.')
             })
         }) else {
             return false;

@@ -16,7 +16,10 @@ const MAX_DEPTH: usize = 64;
 /// How many lines [`indented`] moves.
 const MAX_MOVED: usize = 256;
 /// How the parser refuses a line of a list or mapping in brackets that stands too far left.
-const TOO_FAR_LEFT: [&str; 2] = ["invalid indentation", "invalid indentation in flow construct"];
+const TOO_FAR_LEFT: [&str; 2] = [
+    "invalid indentation",
+    "invalid indentation in flow construct",
+];
 
 /// How it refuses a tab after a colon, which docker accepts.
 const TAB_AFTER_COLON: &str = "':' must be followed by a valid YAML whitespace";
@@ -70,7 +73,10 @@ impl Yaml {
 
     /// The value of a key.
     pub(super) fn get(&self, key: &str) -> Option<&Yaml> {
-        self.entries().iter().find(|(name, _, _)| name == key).map(|(_, _, value)| value)
+        self.entries()
+            .iter()
+            .find(|(name, _, _)| name == key)
+            .map(|(_, _, value)| value)
     }
 
     /// The keys and values of a mapping.
@@ -141,15 +147,17 @@ pub(super) fn indented(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
     for _ in 0..MAX_MOVED {
         let error = Parser::new_from_str(&text).find_map(Result::err);
-        let Some(error) =
-            error.filter(|error| TOO_FAR_LEFT.contains(&error.info()) || error.info() == TAB_AFTER_COLON)
-        else {
+        let Some(error) = error.filter(|error| {
+            TOO_FAR_LEFT.contains(&error.info()) || error.info() == TAB_AFTER_COLON
+        }) else {
             break;
         };
         let before = error.marker().line().saturating_sub(1);
         let start: usize = text.split_inclusive('\n').take(before).map(str::len).sum();
         if error.info() == TAB_AFTER_COLON {
-            let Some(colon) = text[start..].find(":\t").map(|at| start + at) else { break };
+            let Some(colon) = text[start..].find(":\t").map(|at| start + at) else {
+                break;
+            };
             text.to_mut().replace_range(colon..colon + 2, ": ");
         } else {
             text.to_mut().insert_str(start, "    ");
@@ -177,11 +185,18 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
             if let Some(line) = lines.get(mark.line().saturating_sub(1))
                 && what.ends_with("unknown anchor")
             {
-                let name: String =
-                    line.chars().skip(mark.col() + 1).take_while(|char| !" ,]}".contains(*char)).collect();
+                let name: String = line
+                    .chars()
+                    .skip(mark.col() + 1)
+                    .take_while(|char| !" ,]}".contains(*char))
+                    .collect();
                 what = format!("the anchor &{name} is not defined earlier in this file");
             }
-            fault(number(mark.line()), number(mark.col()).saturating_add(1), &what)
+            fault(
+                number(mark.line()),
+                number(mark.col()).saturating_add(1),
+                &what,
+            )
         })?;
         let line = number(span.start.line());
         let (done, anchor) = match event {
@@ -196,10 +211,20 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
                     last_plain_line = line;
                     notes.faults.extend(tab_after(line, &lines));
                 }
-                let is_text = tag.is_some_and(|tag| tag.is_yaml_core_schema() && tag.suffix == "str");
-                let style =
-                    if style == ScalarStyle::Plain && !is_text { Style::Plain } else { Style::Quoted };
-                (Yaml { line, kind: YamlValue::Scalar(text.into_owned(), style) }, anchor)
+                let is_text =
+                    tag.is_some_and(|tag| tag.is_yaml_core_schema() && tag.suffix == "str");
+                let style = if style == ScalarStyle::Plain && !is_text {
+                    Style::Plain
+                } else {
+                    Style::Quoted
+                };
+                (
+                    Yaml {
+                        line,
+                        kind: YamlValue::Scalar(text.into_owned(), style),
+                    },
+                    anchor,
+                )
             }
             Event::Alias(id) => {
                 let of = "an alias of what is not complete yet";
@@ -213,13 +238,29 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
                 if open.len() == MAX_DEPTH {
                     return Err(at(span, "lists and mappings lie too deep in one another"));
                 }
-                open.push(Open { line, anchor, items: Vec::new(), mapping });
+                open.push(Open {
+                    line,
+                    anchor,
+                    items: Vec::new(),
+                    mapping,
+                });
                 continue;
             }
             Event::SequenceEnd | Event::MappingEnd => {
-                let Some(Open { line, anchor, items, mapping }) = open.pop() else { continue };
-                let kind =
-                    if mapping { YamlValue::Map(mapped(items, notes)?) } else { YamlValue::List(items) };
+                let Some(Open {
+                    line,
+                    anchor,
+                    items,
+                    mapping,
+                }) = open.pop()
+                else {
+                    continue;
+                };
+                let kind = if mapping {
+                    YamlValue::Map(mapped(items, notes)?)
+                } else {
+                    YamlValue::List(items)
+                };
                 (Yaml { line, kind }, anchor)
             }
             Event::DocumentEnd | Event::StreamEnd => break,
@@ -227,10 +268,16 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
         };
         size.values += 1;
         if size.bytes > MAX_BYTES {
-            return Err(at(span, "it is larger than 16 MiB once its aliases are followed"));
+            return Err(at(
+                span,
+                "it is larger than 16 MiB once its aliases are followed",
+            ));
         }
         if size.values > MAX_VALUES {
-            return Err(at(span, "it holds too many values once its aliases are followed"));
+            return Err(at(
+                span,
+                "it holds too many values once its aliases are followed",
+            ));
         }
         if anchor > 0 {
             anchors.insert(anchor, done.clone());
@@ -241,7 +288,10 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
             None => return Ok(done),
         }
     }
-    Ok(Yaml { line: 1, kind: YamlValue::Scalar(String::new(), Style::Plain) })
+    Ok(Yaml {
+        line: 1,
+        kind: YamlValue::Scalar(String::new(), Style::Plain),
+    })
 }
 
 /// Docker reads on after a line that ends with an unquoted value, and refuses a tab there, even on an empty line or before a comment.
@@ -268,25 +318,42 @@ fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)
         };
         if style == Style::Plain && (is_number(&name) || is_bool(&name) || is_null(&name)) {
             let what = format!("the key {name} must be a string; put it in quotes");
-            notes.faults.push(Refused { line: key.line, path: Vec::new(), what });
+            notes.faults.push(Refused {
+                line: key.line,
+                path: Vec::new(),
+                what,
+            });
         }
         if style == Style::Plain && name == "<<" {
             if has_merge {
-                notes.repeated.push(WithLine { line: key.line, value: name });
+                notes.repeated.push(WithLine {
+                    line: key.line,
+                    value: name,
+                });
             }
             has_merge = true;
             let maps = match value.kind {
                 YamlValue::List(list) => list,
                 _ => vec![value],
             };
-            if maps.iter().any(|map| !matches!(map.kind, YamlValue::Map(_))) {
+            if maps
+                .iter()
+                .any(|map| !matches!(map.kind, YamlValue::Map(_)))
+            {
                 let what = "the merge key << takes only a mapping or a list of mappings".to_owned();
-                notes.faults.push(Refused { line: key.line, path: Vec::new(), what });
+                notes.faults.push(Refused {
+                    line: key.line,
+                    path: Vec::new(),
+                    what,
+                });
             }
             merged.extend(maps);
         } else if let Some(at) = seen.insert(name.clone(), entries.len()) {
             // Older docker takes the last of two; newer refuses both.
-            notes.repeated.push(WithLine { line: key.line, value: name.clone() });
+            notes.repeated.push(WithLine {
+                line: key.line,
+                value: name.clone(),
+            });
             let place = entries.get_mut(at);
             seen.insert(name.clone(), at);
             if let Some(place) = place {
@@ -306,11 +373,19 @@ fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)
 }
 
 fn at(span: Span, what: &str) -> ParseError {
-    fault(number(span.start.line()), number(span.start.col()).saturating_add(1), what)
+    fault(
+        number(span.start.line()),
+        number(span.start.col()).saturating_add(1),
+        what,
+    )
 }
 
 fn fault(line: u32, column: u32, what: &str) -> ParseError {
-    ParseError { line, column, what: what.to_owned() }
+    ParseError {
+        line,
+        column,
+        what: what.to_owned(),
+    }
 }
 
 fn number(number: usize) -> u32 {
@@ -329,7 +404,8 @@ mod tests {
 
     #[test]
     fn merges_what_is_anchored_and_keeps_what_is_there() {
-        let yaml = parse("x: &x\n  a: 1\n  b: 2\ny:\n  <<: *x\n  b: 3\nz:\n  <<: [*x, {c: 4}]\n").unwrap();
+        let yaml =
+            parse("x: &x\n  a: 1\n  b: 2\ny:\n  <<: *x\n  b: 3\nz:\n  <<: [*x, {c: 4}]\n").unwrap();
         let text = |map: &str, key: &str| yaml.get(map)?.get(key)?.text().map(str::to_owned);
         assert_eq!(text("y", "a").as_deref(), Some("1"));
         assert_eq!(text("y", "b").as_deref(), Some("3"));
@@ -351,10 +427,17 @@ mod tests {
 
     #[test]
     fn brackets_may_close_at_any_column() {
-        let yaml = parse("a:\n  b:\n    c: [\n      x,\n    ]\n    d: {\n  e: 1\n}\n  f: [1,\n2]\n").unwrap();
+        let yaml =
+            parse("a:\n  b:\n    c: [\n      x,\n    ]\n    d: {\n  e: 1\n}\n  f: [1,\n2]\n")
+                .unwrap();
         let b = yaml.get("a").and_then(|a| a.get("b")).unwrap();
         assert_eq!(b.get("c").unwrap().items().len(), 1);
-        assert_eq!(b.get("d").and_then(|d| d.get("e")).and_then(super::Yaml::text), Some("1"));
+        assert_eq!(
+            b.get("d")
+                .and_then(|d| d.get("e"))
+                .and_then(super::Yaml::text),
+            Some("1")
+        );
         assert!(parse("a:\n    b: 1\n  c: 2\n").is_err());
     }
 

@@ -39,7 +39,10 @@ impl Cut<'_> {
     fn evidence(&self, host: &Host) -> Vec<Evidence> {
         let mut evidence = Vec::new();
         if let (Ok(capture), Some((heard, _))) = (host.gossip_capture.get(), self.heard) {
-            evidence.push(Evidence::value(capture, describe(heard, capture.listened_ms)));
+            evidence.push(Evidence::value(
+                capture,
+                describe(heard, capture.listened_ms),
+            ));
         }
         if let (Ok(log), Some(line)) = (host.log.get(), self.lines.last()) {
             evidence.push(Evidence::log(log, line));
@@ -52,16 +55,23 @@ impl Cut<'_> {
 pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let log = host.log.get().ok();
     // A node that left the swarm complains while it leaves.
-    if host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Inactive) {
+    if host
+        .info
+        .get()
+        .is_ok_and(|info| info.swarm.state == LocalState::Inactive)
+    {
         return;
     }
     let reaches = by_peer(host.probes.items());
     let logged = log.and_then(|log| members_by_log(log)).unwrap_or_default();
     let members = i64::try_from(logged.max(reaches.len() + 1)).unwrap_or(i64::MAX);
-    let recent = MIN_COUNTING_WINDOW.as_secs().max(members.saturating_mul(ROUNDS));
+    let recent = MIN_COUNTING_WINDOW
+        .as_secs()
+        .max(members.saturating_mul(ROUNDS));
     let cuts = cuts(host, &reaches, recent, ctx);
-    let (once, cuts): (Vec<_>, Vec<_>) =
-        cuts.iter().partition(|(_, cut)| cut.heard.is_none() && cut.lines.len() == 1);
+    let (once, cuts): (Vec<_>, Vec<_>) = cuts
+        .iter()
+        .partition(|(_, cut)| cut.heard.is_none() && cut.lines.len() == 1);
     // The gap leaves the question open, so that `--wait` runs again.
     for (to, cut) in once {
         let Some(log) = log else { break };
@@ -78,7 +88,9 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         let (here, port) = (&host.name, Flow::udp(GOSSIP_PORT));
         let (summary, remedy) = if all {
             (
-                format!("{port} is blocked between {here} and {peers}, while {GOSSIP_PORT}/tcp is open"),
+                format!(
+                    "{port} is blocked between {here} and {peers}, while {GOSSIP_PORT}/tcp is open"
+                ),
                 open_port(here.clone(), port, Direction::In, host),
             )
         } else {
@@ -88,7 +100,11 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         let Some(finding) = out.report_all(subject, summary, evidence) else {
             continue;
         };
-        let confidence = if cut.heard.is_some() { Confidence::High } else { Confidence::Medium };
+        let confidence = if cut.heard.is_some() {
+            Confidence::High
+        } else {
+            Confidence::Medium
+        };
         finding.about(port).confidence(confidence).remedy(remedy);
         if all {
             finding.suspect(format!("the firewall of {here} is the first suspect"));
@@ -115,7 +131,11 @@ fn cuts<'a>(
         }
     }
     if let Ok(capture) = host.gossip_capture.get() {
-        for heard in capture.peers.iter().filter_map(|peer| capture.with(peer.addr)) {
+        for heard in capture
+            .peers
+            .iter()
+            .filter_map(|peer| capture.with(peer.addr))
+        {
             let verdict = capture.gossip(heard);
             if verdict != Gossip::NoProof && !is_cleared(heard.addr, host, reaches) {
                 cuts.entry(ctx.name_of(heard.addr)).or_default().heard = Some((heard, verdict));
@@ -127,12 +147,19 @@ fn cuts<'a>(
 
 /// Where TCP is blocked as well, the fault is not limited to UDP. A capture that shows gossip is newer than the log.
 fn is_cleared(addr: IpAddr, host: &Host, reaches: &[Reach<'_>]) -> bool {
-    let tcp = reaches.iter().find(|reach| reach.peer.addr == addr).and_then(Reach::gossip);
+    let tcp = reaches
+        .iter()
+        .find(|reach| reach.peer.addr == addr)
+        .and_then(Reach::gossip);
     if tcp.is_some_and(|outcome| *outcome != Outcome::Open) {
         return true;
     }
-    let Ok(capture) = host.gossip_capture.get() else { return false };
-    capture.with(addr).is_some_and(|heard| capture.gossip(heard) == Gossip::Proven)
+    let Ok(capture) = host.gossip_capture.get() else {
+        return false;
+    };
+    capture
+        .with(addr)
+        .is_some_and(|heard| capture.gossip(heard) == Gossip::Proven)
 }
 
 /// The summary and the remedy for the path to one node.
@@ -143,7 +170,10 @@ fn of_one_path(host: &Host, to: &NodeName, cut: &Cut<'_>, recent: i64) -> (Strin
     let unanswered = format!("datagrams from {here} get no reply");
     let verdict = cut.heard.map(|(_, verdict)| verdict);
     let summary = match verdict {
-        None => format!("{blocked} (memberlist logged it {} times in the last {recent} s)", cut.lines.len()),
+        None => format!(
+            "{blocked} (memberlist logged it {} times in the last {recent} s)",
+            cut.lines.len()
+        ),
         Some(Gossip::Refused) => {
             format!("{port} from {here} to {to} is rejected with an ICMP error {while_tcp}")
         }
@@ -160,17 +190,32 @@ fn of_one_path(host: &Host, to: &NodeName, cut: &Cut<'_>, recent: i64) -> (Strin
         Some(Gossip::DeafHere) => own,
         None => theirs,
         // A capture on one end does not show which end drops the packets.
-        Some(_) => {
-            Remedy { title: format!("Open {port} between {here} and {to}").into(), ..theirs.then(own.steps) }
-        }
+        Some(_) => Remedy {
+            title: format!("Open {port} between {here} and {to}").into(),
+            ..theirs.then(own.steps)
+        },
     };
     (summary, remedy)
 }
 
 /// The captured datagrams, on one line.
 fn describe(heard: &PeerCapture, listened_ms: u64) -> String {
-    let PeerCapture { addr, received, sent, answers, answered, unanswered, ignored, refused, .. } = heard;
-    let refused = if *refused { ", ICMP port unreachable received" } else { "" };
+    let PeerCapture {
+        addr,
+        received,
+        sent,
+        answers,
+        answered,
+        unanswered,
+        ignored,
+        refused,
+        ..
+    } = heard;
+    let refused = if *refused {
+        ", ICMP port unreachable received"
+    } else {
+        ""
+    };
     format!(
         "{GOSSIP_PORT}/udp with {addr}, captured for {}.{} s: {received} received ({answers} replies; {ignored} got no reply), \
          {sent} sent ({answered} replies; {unanswered} got no reply){refused}",
@@ -183,10 +228,19 @@ fn describe(heard: &PeerCapture, listened_ms: u64) -> String {
 /// node1(3a5f0c2b7d11) - netID:... leaving:false netPeers:30 entries:212 ...`.
 fn members_by_log(log: &Log) -> Option<usize> {
     let peers = |line: &Line| {
-        let rest = line.message.strip_prefix("NetworkDB stats ")?.split_once("netPeers:")?.1;
+        let rest = line
+            .message
+            .strip_prefix("NetworkDB stats ")?
+            .split_once("netPeers:")?
+            .1;
         rest.split(' ').next()?.parse().ok()
     };
-    since_gossip_start(log).iter().rev().filter_map(peers).take(STATISTICS).max()
+    since_gossip_start(log)
+        .iter()
+        .rev()
+        .filter_map(peers)
+        .take(STATISTICS)
+        .max()
 }
 
 /// memberlist's complaints that TCP passes and UDP does not, by member, where they go on.
@@ -204,7 +258,10 @@ fn complaints<'a>(
         }
     }
     complaints.retain(|_, lines| {
-        let times: Vec<i64> = lines.iter().filter_map(|line| Some(line.at?.as_second())).collect();
+        let times: Vec<i64> = lines
+            .iter()
+            .filter_map(|line| Some(line.at?.as_second()))
+            .collect();
         goes_on(&times, now)
     });
     complaints
@@ -223,13 +280,21 @@ fn goes_on(times: &[i64], now: i64) -> bool {
 
 /// The member that is reachable by TCP and not by UDP, if the line says so.
 pub fn member_without_udp(message: &str) -> Option<String> {
-    match_signature(Kind::WithoutUdp, message)?.value("member").map(str::to_owned)
+    match_signature(Kind::WithoutUdp, message)?
+        .value("member")
+        .map(str::to_owned)
 }
 
 /// The address of a member. Gossip names members by 12 hex digits, and logs the address when one joins or leaves.
 fn addr_of(log: &Log, member: &str) -> Option<IpAddr> {
-    let mut events = log.lines.iter().rev().filter_map(|line| event(&line.message));
-    events.find(|event| event.member == member).map(|event| event.addr)
+    let mut events = log
+        .lines
+        .iter()
+        .rev()
+        .filter_map(|line| event(&line.message));
+    events
+        .find(|event| event.member == member)
+        .map(|event| event.addr)
 }
 
 #[cfg(test)]
@@ -244,9 +309,16 @@ mod tests {
             "memberlist: Was able to connect to node2-5f over TCP but UDP probes failed, network may be misconfigured",
         ];
         for line in lines {
-            assert_eq!(member_without_udp(line).as_deref(), Some("node2-5f"), "{line}");
+            assert_eq!(
+                member_without_udp(line).as_deref(),
+                Some("node2-5f"),
+                "{line}"
+            );
         }
-        assert_eq!(member_without_udp("memberlist: Suspect node2-5f has failed, no acks received"), None);
+        assert_eq!(
+            member_without_udp("memberlist: Suspect node2-5f has failed, no acks received"),
+            None
+        );
     }
 
     #[test]

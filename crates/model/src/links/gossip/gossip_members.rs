@@ -21,7 +21,11 @@ pub fn event(message: &str) -> Option<Event<'_>> {
         return None;
     }
     let (member, addr) = node.split_once('/')?;
-    Some(Event { member, addr: addr.parse().ok()?, joined })
+    Some(Event {
+        member,
+        addr: addr.parse().ok()?,
+        joined,
+    })
 }
 
 /// The address of the node, if the message reports that it joined.
@@ -31,7 +35,10 @@ pub fn joined_addr(message: &str) -> Option<IpAddr> {
 
 /// The name in gossip of the node that did not answer, if the message reports one.
 pub fn suspect(message: &str) -> Option<&str> {
-    message.strip_prefix("memberlist: Suspect ")?.split(' ').next()
+    message
+        .strip_prefix("memberlist: Suspect ")?
+        .split(' ')
+        .next()
 }
 
 /// Addresses by gossip name, from the peers of networks and from the log.
@@ -42,8 +49,12 @@ pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> BTreeMap<&'a str, IpA
         .filter(|it| it.joined)
         .map(|it| (it.member, it.addr));
     let networks = host.networks.items();
-    let peers = networks.iter().flat_map(|network| network.peers.iter().flatten());
-    joined.chain(peers.map(|peer| (peer.name.as_str(), peer.addr))).collect()
+    let peers = networks
+        .iter()
+        .flat_map(|network| network.peers.iter().flatten());
+    joined
+        .chain(peers.map(|peer| (peer.name.as_str(), peer.addr)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -52,7 +63,13 @@ mod tests {
 
     #[test]
     fn reads_the_node_that_joined() {
-        assert_eq!(joined_addr("Node 5f0c/192.0.2.1, joined gossip cluster"), "192.0.2.1".parse().ok());
-        assert_eq!(joined_addr("Node 5f0c/192.0.2.1, left gossip cluster"), None);
+        assert_eq!(
+            joined_addr("Node 5f0c/192.0.2.1, joined gossip cluster"),
+            "192.0.2.1".parse().ok()
+        );
+        assert_eq!(
+            joined_addr("Node 5f0c/192.0.2.1, left gossip cluster"),
+            None
+        );
     }
 }

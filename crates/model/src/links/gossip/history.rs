@@ -28,7 +28,9 @@ pub(crate) struct GossipHistory<'a> {
 
 impl GossipHistory<'_> {
     fn note_silence(&mut self, at: Timestamp) {
-        let ongoing = self.silent.filter(|(_, last)| at.duration_since(*last) < MAX_PAUSE);
+        let ongoing = self
+            .silent
+            .filter(|(_, last)| at.duration_since(*last) < MAX_PAUSE);
         self.silent = Some((ongoing.map_or(at, |(first, _)| first), at));
     }
 
@@ -39,7 +41,11 @@ impl GossipHistory<'_> {
 
 /// The history of each address since the engine last started.
 pub(crate) fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_>> {
-    let start = log.lines.iter().rposition(|line| line.is_engine_start()).unwrap_or(0);
+    let start = log
+        .lines
+        .iter()
+        .rposition(|line| line.is_engine_start())
+        .unwrap_or(0);
     let mut by_address: BTreeMap<IpAddr, GossipHistory<'_>> = BTreeMap::new();
     for line in log.lines.iter().skip(start) {
         let Some(at) = line.at else { continue };
@@ -55,17 +61,25 @@ pub(crate) fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_
             history.note_silence(at);
             history.last_failed_dial = Some(at);
         }
-        let Some(event) = gossip_members::event(&line.message) else { continue };
-        let history = by_address.entry(event.addr).or_insert_with(|| GossipHistory {
-            name: event.member,
-            joined: line.at,
-            ..GossipHistory::default()
-        });
+        let Some(event) = gossip_members::event(&line.message) else {
+            continue;
+        };
+        let history = by_address
+            .entry(event.addr)
+            .or_insert_with(|| GossipHistory {
+                name: event.member,
+                joined: line.at,
+                ..GossipHistory::default()
+            });
         match (event.member == history.name, event.joined) {
             (true, true) => history.left = None,
             (true, false) => {
                 history.departures += 1;
-                history.left = if history.departures == 1 { line.at } else { None };
+                history.left = if history.departures == 1 {
+                    line.at
+                } else {
+                    None
+                };
             }
             (false, true) => {
                 *history = GossipHistory {

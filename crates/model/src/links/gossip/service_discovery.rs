@@ -41,10 +41,14 @@ pub fn examined_containers<'a>(
 ) -> Vec<(&'a Host, &'a Container, &'a Sourced<Netns>)> {
     let mut examined = Vec::new();
     for host in &ctx.snapshot.hosts {
-        let Some(containers) = out.known(host, host.containers.get()) else { continue };
+        let Some(containers) = out.known(host, host.containers.get()) else {
+            continue;
+        };
         for container in &containers.value {
-            examined
-                .extend(out.known(container, container.netns.get()).map(|netns| (host, container, netns)));
+            examined.extend(
+                out.known(container, container.netns.get())
+                    .map(|netns| (host, container, netns)),
+            );
         }
     }
     examined
@@ -60,7 +64,10 @@ impl<'a> Expected<'a> {
             tasks,
             services,
             taken: snapshot.taken,
-            services_by_id: services.iter().map(|service| (&service.id, service)).collect(),
+            services_by_id: services
+                .iter()
+                .map(|service| (&service.id, service))
+                .collect(),
             ready: ready.map(|node| (&node.id, node)).collect(),
             node_addresses: nodes.iter().flat_map(addresses).collect(),
         })
@@ -72,7 +79,8 @@ impl<'a> Expected<'a> {
     }
 
     pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
-        self.tasks.get(self.tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
+        self.tasks
+            .get(self.tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
     }
 
     pub fn service_of(&self, task: &Task) -> Option<&'a Service> {
@@ -86,28 +94,37 @@ impl<'a> Expected<'a> {
 
     /// The node with this address, if it is Ready.
     pub fn ready_node_at(&self, addr: IpAddr) -> Option<&'a Node> {
-        self.ready.values().copied().find(|node| addresses(node).any(|it| it == addr))
+        self.ready
+            .values()
+            .copied()
+            .find(|node| addresses(node).any(|it| it == addr))
     }
 
     /// Whether a service and all its tasks have been unchanged for long enough when `host` was examined.
     pub fn is_settled(&self, service: &Service, host: &Host) -> bool {
         let since = |at: Option<Timestamp>| lasted(at, host) >= PROPAGATION_GRACE.as_secs();
-        let mut tasks = self.tasks.value.iter().filter(|task| task.service == service.id);
+        let mut tasks = self
+            .tasks
+            .value
+            .iter()
+            .filter(|task| task.service == service.id);
         since(service.updated) && tasks.all(|task| since(task.since))
     }
 
     /// The running tasks that every node has to know when `host` was examined.
     pub fn settled(&self, host: &Host) -> impl Iterator<Item = &'a Task> {
-        self.tasks.value.iter().filter(|task| self.has_settled(task, host))
+        self.tasks
+            .value
+            .iter()
+            .filter(|task| self.has_settled(task, host))
     }
 
     /// Those with an address on the network.
     pub fn running_on(&self, network: &Network, host: &Host) -> impl Iterator<Item = &'a Task> {
         self.tasks.value.iter().filter(|task| {
-            let is_attached = task
-                .attachments
-                .iter()
-                .any(|attachment| attachment.network == network.id && !attachment.addresses.is_empty());
+            let is_attached = task.attachments.iter().any(|attachment| {
+                attachment.network == network.id && !attachment.addresses.is_empty()
+            });
             is_attached && self.has_settled(task, host)
         })
     }
@@ -136,8 +153,15 @@ impl<'a> Expected<'a> {
 
 /// The addresses of a node in the node list.
 pub fn addresses(node: &Node) -> impl Iterator<Item = IpAddr> {
-    let manager = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
-    node.addr.into_iter().chain(manager).filter(|addr| !addr.is_unspecified() && !addr.is_loopback())
+    let manager = node
+        .manager
+        .as_ref()
+        .and_then(|manager| manager.addr)
+        .map(|addr| addr.ip());
+    node.addr
+        .into_iter()
+        .chain(manager)
+        .filter(|addr| !addr.is_unspecified() && !addr.is_loopback())
 }
 
 /// Whether the container of the task may still exist.
@@ -166,7 +190,8 @@ pub fn settled_overlays<'a>(
     networks
         .iter()
         .filter(|network| {
-            network.driver == "overlay" && lasted(network.created, host) >= PROPAGATION_GRACE.as_secs()
+            network.driver == "overlay"
+                && lasted(network.created, host) >= PROPAGATION_GRACE.as_secs()
         })
         .filter_map(|network| Some((network, network.records.as_deref()?)))
 }
@@ -187,9 +212,9 @@ pub fn by_service<'a>(
 
 /// Whether NetworkDB has a record of a task.
 pub fn has_record(task: &Task, records: &[EndpointRecord]) -> bool {
-    records
-        .iter()
-        .any(|record| record.task().as_ref() == Some(&task.id) || task.addresses.contains(&record.addr))
+    records.iter().any(|record| {
+        record.task().as_ref() == Some(&task.id) || task.addresses.contains(&record.addr)
+    })
 }
 
 /// Whether NetworkDB of this engine forgets the networks of a node that failed for a moment (moby#53141).

@@ -26,7 +26,9 @@ pub(super) fn severity(
 fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity> {
     let (client, server) = (trace.client_service.service?, trace.server.as_ref()?);
     // `dns/no-common-network` reports a database on another network.
-    let (Some(database), Some(_)) = (server.service, server.network) else { return None };
+    let (Some(database), Some(_)) = (server.service, server.network) else {
+        return None;
+    };
     let port = trace.dependency.port.or(usual_port(&database.image))?;
     let is_database = DATABASE_PORTS.contains(&port);
     let is_peer = usual_port(&client.image) == Some(port)
@@ -40,27 +42,45 @@ fn if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity>
     {
         return None;
     }
-    let has_spare =
-        trace.client_service.dependencies.iter().any(|other| {
-            other.port == Some(port) && Trace::of(trace.client_service, other, ctx).has_connected()
-        });
+    let has_spare = trace.client_service.dependencies.iter().any(|other| {
+        other.port == Some(port) && Trace::of(trace.client_service, other, ctx).has_connected()
+    });
     // A cache may have been stopped because nothing uses it.
-    let is_certain =
-        if database.replicas == Some(0) { is_database } else { trace.dependency.probe.is_some() };
-    Some(if is_certain && !has_spare { Severity::Error } else { Severity::Warning })
+    let is_certain = if database.replicas == Some(0) {
+        is_database
+    } else {
+        trace.dependency.probe.is_some()
+    };
+    Some(if is_certain && !has_spare {
+        Severity::Error
+    } else {
+        Severity::Warning
+    })
 }
 
 /// Whether waiting will not help. Other checks say why a database that should run has no task.
 fn has_settled(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Service) -> bool {
     let youngest = server.instances.iter().map(|task| task.age).min().flatten();
     let is_new = youngest < Some(SET_UP_TIME.as_secs())
-        || trace.fault.as_ref().is_some_and(|fault| is_too_new(trace, fault));
+        || trace
+            .fault
+            .as_ref()
+            .is_some_and(|fault| is_too_new(trace, fault));
     database.replicas == Some(0) || !is_new && !database.update_state().is_in_progress()
 }
 
 /// The severity if the last update turned the variable away from the database, or if nothing uses the database of the stack.
-fn if_misdirected(trace: &Trace<'_, '_>, client_services: &[ClientService<'_>]) -> Option<Severity> {
-    let Origin::Variable { variable, port_variable } = &trace.dependency.origin else { return None };
+fn if_misdirected(
+    trace: &Trace<'_, '_>,
+    client_services: &[ClientService<'_>],
+) -> Option<Severity> {
+    let Origin::Variable {
+        variable,
+        port_variable,
+    } = &trace.dependency.origin
+    else {
+        return None;
+    };
     let (client, (database, port)) = (trace.client_service.service?, meant(trace)?);
     let leads_there = |known: &Dependency| {
         database.is_called(known.host.trim_start_matches("tasks."))
@@ -69,16 +89,23 @@ fn if_misdirected(trace: &Trace<'_, '_>, client_services: &[ClientService<'_>]) 
     if trace.client_service.dependencies.iter().any(leads_there) {
         return None;
     }
-    let mut before = Service { env: client.env.clone(), ..Service::default() };
+    let mut before = Service {
+        env: client.env.clone(),
+        ..Service::default()
+    };
     let edits = client
         .edits
         .iter()
         .filter(|edit| edit.name == *variable || Some(&edit.name) == port_variable.as_ref());
-    before.env.extend(edits.filter_map(|edit| Some((edit.name.clone(), edit.old.clone()?))));
+    before
+        .env
+        .extend(edits.filter_map(|edit| Some((edit.name.clone(), edit.old.clone()?))));
     let was_right = before.named_servers().iter().any(leads_there);
 
     let stack = client.stack();
-    let mut of_stack = client_services.iter().filter(|other| other.service.and_then(Service::stack) == stack);
+    let mut of_stack = client_services
+        .iter()
+        .filter(|other| other.service.and_then(Service::stack) == stack);
     let is_unused = stack.is_some()
         && database.stack() == stack
         && !of_stack.any(|other| other.dependencies.iter().any(leads_there));

@@ -35,14 +35,23 @@ impl WeighedConnection {
         ctx: &CheckContext<'a>,
     ) -> Option<Trace<'a, 'c>> {
         let client_service = client_services.get(self.position.0)?;
-        Some(Trace::of(client_service, client_service.dependencies.get(self.position.1)?, ctx))
+        Some(Trace::of(
+            client_service,
+            client_service.dependencies.get(self.position.1)?,
+            ctx,
+        ))
     }
 }
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
     let client_services = client_services(ctx, |_, _| ());
     let mut failed_requests: Vec<SentRequest<'_>> = requests::sent(ctx);
-    failed_requests.retain(|sent| matches!(sent.request.front.reply, Reply::Status(500..) | Reply::Silent));
+    failed_requests.retain(|sent| {
+        matches!(
+            sent.request.front.reply,
+            Reply::Status(500..) | Reply::Silent
+        )
+    });
     let balancers = Balancer::all(ctx);
 
     let mut measured = Vec::new();
@@ -52,17 +61,30 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
                 continue;
             }
             let trace = Trace::of(client_service, dependency, ctx);
-            let is_in_question = trace.fault.is_some() && is_in_question(&trace, &failed_requests, ctx);
-            let weight =
-                trace.fault.as_ref().map(|fault| weigh(&trace, fault, is_in_question, &client_services, ctx));
+            let is_in_question =
+                trace.fault.is_some() && is_in_question(&trace, &failed_requests, ctx);
+            let weight = trace
+                .fault
+                .as_ref()
+                .map(|fault| weigh(&trace, fault, is_in_question, &client_services, ctx));
             let severity = weight.and_then(Weight::severity);
             let vital = vital(&trace, weight, &balancers, ctx);
             let order = (!is_in_question, !trace.is_tried(), client_service.name);
-            measured.push((order, WeighedConnection { vital, severity, position: (caller_at, at) }));
+            measured.push((
+                order,
+                WeighedConnection {
+                    vital,
+                    severity,
+                    position: (caller_at, at),
+                },
+            ));
         }
     }
     measured.sort_by_key(|(order, _)| *order);
-    measured.into_iter().map(|(_, connection)| connection).collect()
+    measured
+        .into_iter()
+        .map(|(_, connection)| connection)
+        .collect()
 }
 
 /// Settings name many hosts outside the swarm, which only a failure makes interesting.
@@ -71,8 +93,13 @@ fn is_of_interest(
     dependency: &Dependency,
     ctx: &CheckContext<'_>,
 ) -> bool {
-    let is_service = || ctx.services_called(dependency.host.trim_start_matches("tasks.")).next().is_some();
-    let is_used = dependency.failure.is_some() || dependency.is_polled() || dependency.probe.is_some();
+    let is_service = || {
+        ctx.services_called(dependency.host.trim_start_matches("tasks."))
+            .next()
+            .is_some()
+    };
+    let is_used =
+        dependency.failure.is_some() || dependency.is_polled() || dependency.probe.is_some();
     is_asked(client_service, dependency)
         || dependency.origin != Origin::Asked
             && (is_used
@@ -87,7 +114,11 @@ fn vital<'a>(
     balancers: &[Balancer<'a>],
     ctx: &CheckContext<'a>,
 ) -> Vital {
-    let Trace { client_service, dependency, .. } = *trace;
+    let Trace {
+        client_service,
+        dependency,
+        ..
+    } = *trace;
     let connection = Connection {
         client: client_service.name.to_owned(),
         host: dependency.host.clone(),
@@ -95,7 +126,11 @@ fn vital<'a>(
         target: dependency.to_string(),
         server: trace.target().to_owned(),
     };
-    let part = if trace.is_forwarding() { Part::Route(connection) } else { Part::Dependency(connection) };
+    let part = if trace.is_forwarding() {
+        Part::Route(connection)
+    } else {
+        Part::Dependency(connection)
+    };
     let host = client_service
         .container
         .and_then(|(_, node)| ctx.snapshot.hosts.iter().find(|host| host.name == *node));
@@ -103,17 +138,30 @@ fn vital<'a>(
     let mut vital = Vital::new(part, observer, client_service.source());
     hops::note(&mut vital, trace, balancers, ctx);
 
-    let is_other_workload = trace.server.as_ref().is_some_and(|server| server.name != client_service.name);
-    // Traefik connects to the tasks, and not to their VIP.
-    let fault = trace
-        .fault
+    let is_other_workload = trace
+        .server
         .as_ref()
-        .filter(|fault| !matches!((fault, &dependency.origin), (PathFailure::Vip, Origin::Label)));
+        .is_some_and(|server| server.name != client_service.name);
+    // Traefik connects to the tasks, and not to their VIP.
+    let fault = trace.fault.as_ref().filter(|fault| {
+        !matches!(
+            (fault, &dependency.origin),
+            (PathFailure::Vip, Origin::Label)
+        )
+    });
     let (Some(fault), Some(weight)) = (fault, weight) else {
-        let has_result = trace.has_connected() || dependency.port.is_none() && trace.resolved().is_some();
+        let has_result =
+            trace.has_connected() || dependency.port.is_none() && trace.resolved().is_some();
         vital.is_unused = !is_other_workload && !has_result;
-        return if trace.server.as_ref().is_some_and(|server| !server.are_tasks_known(ctx)) {
-            vital.with(Health::NotTried, format!("the tasks of {} were not seen", trace.target()))
+        return if trace
+            .server
+            .as_ref()
+            .is_some_and(|server| !server.are_tasks_known(ctx))
+        {
+            vital.with(
+                Health::NotTried,
+                format!("the tasks of {} were not seen", trace.target()),
+            )
         } else if trace.has_connected() {
             vital.with(Health::Holds, "a probe connects")
         } else {
@@ -122,17 +170,22 @@ fn vital<'a>(
         };
     };
     let evidence = summary(trace, fault, ctx);
-    let is_stopped =
-        trace.is_forwarding() && trace.server.as_ref().and_then(|server| server.service?.replicas) == Some(0);
-    vital.is_unused =
-        weight.severity() <= Some(Severity::Info) && (is_stopped || !is_other_workload && !trace.is_tried());
+    let is_stopped = trace.is_forwarding()
+        && trace
+            .server
+            .as_ref()
+            .and_then(|server| server.service?.replicas)
+            == Some(0);
+    vital.is_unused = weight.severity() <= Some(Severity::Info)
+        && (is_stopped || !is_other_workload && !trace.is_tried());
     vital.may_recover = weight::may_recover(fault);
     match weight {
         Weight::Matters(Severity::Error) => vital.with(Health::Broken, evidence),
         Weight::Starting { is_needed } => {
             let (server, client) = (trace.target(), client_service.name);
-            let evidence =
-                format!("{server} has just started, and does not accept connections from {client} yet");
+            let evidence = format!(
+                "{server} has just started, and does not accept connections from {client} yet"
+            );
             vital.with(Health::Starting, evidence).open_if(is_needed)
         }
         Weight::Matters(_) | Weight::Unclear => vital.with(Health::NotTried, evidence),

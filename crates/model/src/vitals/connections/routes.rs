@@ -39,16 +39,24 @@ pub(super) fn verdict(
         return RouteVerdict::NoRoute;
     }
     let is_probed = trace.connects().next().is_some();
-    let proxy_age = trace.client_service.log_source.map(|(client, _)| ctx.age_of(client.started).as_secs());
-    let is_younger = |age: Option<i64>, time: SignedDuration| age.is_some_and(|age| age < time.as_secs());
+    let proxy_age = trace
+        .client_service
+        .log_source
+        .map(|(client, _)| ctx.age_of(client.started).as_secs());
+    let is_younger =
+        |age: Option<i64>, time: SignedDuration| age.is_some_and(|age| age < time.as_secs());
     let (is_new, is_seen) = match fault {
         PathFailure::NoTask => {
-            return service.map_or(RouteVerdict::NoRoute, |service| without_task(trace, service));
+            return service.map_or(RouteVerdict::NoRoute, |service| {
+                without_task(trace, service)
+            });
         }
         PathFailure::Refused(task, Some(ListenerMismatch::Elsewhere(_))) => {
             (false, is_probed || task.netns.is_some())
         }
-        PathFailure::Refused(task, _) => (is_too_new(trace, fault), is_probed || task.netns.is_some()),
+        PathFailure::Refused(task, _) => {
+            (is_too_new(trace, fault), is_probed || task.netns.is_some())
+        }
         PathFailure::Unanswered(_) => (is_too_new(trace, fault), is_probed),
         // Traefik takes the address from the engine, and the container may have the network of its host.
         PathFailure::NoSuchName(_) if trace.dependency.origin == Origin::Label => {
@@ -56,7 +64,9 @@ pub(super) fn verdict(
         }
         // Labels that the proxy has not confirmed may be meant for another one.
         PathFailure::NoSharedNetwork
-            if trace.routes().all(|route| route.owner.is_some() && route.is_loaded.is_none()) =>
+            if trace
+                .routes()
+                .all(|route| route.owner.is_some() && route.is_loaded.is_none()) =>
         {
             return RouteVerdict::AtLeast(Severity::Warning);
         }
@@ -65,9 +75,13 @@ pub(super) fn verdict(
             return RouteVerdict::Starting;
         }
         PathFailure::Stray(StrayAddress::JustVacated) => return RouteVerdict::Starting,
-        PathFailure::Stray(_) => {
-            (is_younger(service.map(|service| ctx.age_of(service.updated).as_secs()), SWITCH_TIME), true)
-        }
+        PathFailure::Stray(_) => (
+            is_younger(
+                service.map(|service| ctx.age_of(service.updated).as_secs()),
+                SWITCH_TIME,
+            ),
+            true,
+        ),
         // A worker cannot tell a wrong name from a service that was scaled to 0.
         PathFailure::NoSuchName(_) if ctx.snapshot.services.peek().is_none() => {
             return RouteVerdict::AtLeast(Severity::Warning);
@@ -78,12 +92,22 @@ pub(super) fn verdict(
         // The services of a stack are created one after the other.
         PathFailure::NoSuchName(_) => (is_younger(proxy_age, SET_UP_TIME), true),
         PathFailure::Itself(meant) => {
-            let image = trace.client_service.service.map_or("", |proxy| &proxy.image);
-            (meant.is_none() && is_younger(proxy_age, start_time(image)), is_probed)
+            let image = trace
+                .client_service
+                .service
+                .map_or("", |proxy| &proxy.image);
+            (
+                meant.is_none() && is_younger(proxy_age, start_time(image)),
+                is_probed,
+            )
         }
         PathFailure::NoRecord | PathFailure::Vip => {
-            let oldest =
-                trace.server.iter().flat_map(|server| &server.instances).filter_map(|task| task.age).max();
+            let oldest = trace
+                .server
+                .iter()
+                .flat_map(|server| &server.instances)
+                .filter_map(|task| task.age)
+                .max();
             (is_younger(oldest, SET_UP_TIME), true)
         }
         PathFailure::Outside(_) => return RouteVerdict::AtLeast(Severity::Warning),
@@ -101,14 +125,26 @@ pub(super) fn verdict(
                 | PathFailure::Refused(_, None | Some(ListenerMismatch::Silent))
         );
     if may_have_ended || is_new {
-        return if trace.has_connected() { RouteVerdict::NoRoute } else { RouteVerdict::Starting };
+        return if trace.has_connected() {
+            RouteVerdict::NoRoute
+        } else {
+            RouteVerdict::Starting
+        };
     }
     let is_down = trace.routes().any(|route| !has_other_backend(route, trace));
-    RouteVerdict::AtLeast(if is_seen && is_down { Severity::Error } else { Severity::Warning })
+    RouteVerdict::AtLeast(if is_seen && is_down {
+        Severity::Error
+    } else {
+        Severity::Warning
+    })
 }
 
 /// Traefik connects to the tasks by their addresses, and drops the route of a service without any.
-fn is_judged_by_labels(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, service: Option<&Service>) -> bool {
+fn is_judged_by_labels(
+    trace: &Trace<'_, '_>,
+    fault: &PathFailure<'_>,
+    service: Option<&Service>,
+) -> bool {
     let has_port_label = service.is_some_and(|service| service.traefik_port().is_some());
     match fault {
         PathFailure::Vip | PathFailure::NoTask | PathFailure::NoRecord => true,
@@ -130,13 +166,24 @@ fn without_task(trace: &Trace<'_, '_>, service: &Service) -> RouteVerdict {
     {
         return RouteVerdict::StoppedOnPurpose(Severity::Info);
     }
-    let others = trace.client_service.routing().into_iter().flat_map(|table| &table.routes);
-    let mut working = others.filter(|route| has_other_backend(route, trace)).peekable();
+    let others = trace
+        .client_service
+        .routing()
+        .into_iter()
+        .flat_map(|table| &table.routes);
+    let mut working = others
+        .filter(|route| has_other_backend(route, trace))
+        .peekable();
     // A site of its own can be stopped while the proxy serves others. A part of a site cannot.
-    if working.peek().is_some() && working.all(|other| trace.routes().all(|route| route.hosts != other.hosts))
+    if working.peek().is_some()
+        && working.all(|other| trace.routes().all(|route| route.hosts != other.hosts))
     {
         let has_visitors = trace.is_tried();
-        return RouteVerdict::StoppedOnPurpose(if has_visitors { Severity::Warning } else { Severity::Info });
+        return RouteVerdict::StoppedOnPurpose(if has_visitors {
+            Severity::Warning
+        } else {
+            Severity::Info
+        });
     }
     RouteVerdict::AtLeast(Severity::Warning)
 }
@@ -144,10 +191,21 @@ fn without_task(trace: &Trace<'_, '_>, service: &Service) -> RouteVerdict {
 /// Whether the route has another backend that accepts connections.
 fn has_other_backend(route: &Route, trace: &Trace<'_, '_>) -> bool {
     let is_open = |known: &Dependency| {
-        known.probe.iter().flat_map(|probe| &probe.connects).any(|connect| connect.outcome == Outcome::Open)
+        known
+            .probe
+            .iter()
+            .flat_map(|probe| &probe.connects)
+            .any(|connect| connect.outcome == Outcome::Open)
     };
-    let others = route.backends.iter().filter(|backend| !backend.is(trace.dependency));
+    let others = route
+        .backends
+        .iter()
+        .filter(|backend| !backend.is(trace.dependency));
     others
-        .filter_map(|backend| trace.client_service.dependency(&backend.host, Some(backend.port)))
+        .filter_map(|backend| {
+            trace
+                .client_service
+                .dependency(&backend.host, Some(backend.port))
+        })
         .any(is_open)
 }

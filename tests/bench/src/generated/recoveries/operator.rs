@@ -26,9 +26,9 @@ impl Operator<'_> {
     pub(super) fn recover(&mut self, way: Way) -> Result<()> {
         match way {
             Way::Fix => self.run_and_follow(FIX),
-            Way::Restore => {
-                self.run_and_follow(&format!("swarm-doctor restore {BACKUP} --yes --confirm restore=node1"))
-            }
+            Way::Restore => self.run_and_follow(&format!(
+                "swarm-doctor restore {BACKUP} --yes --confirm restore=node1"
+            )),
             Way::Typed => self.type_remedies(),
         }
     }
@@ -37,13 +37,17 @@ impl Operator<'_> {
     fn run_and_follow(&mut self, doctor: &str) -> Result<()> {
         let mut applies = true;
         for line in self.type_command("node1", doctor)?.lines().map(str::trim) {
-            match line.strip_prefix("on ").and_then(|rest| rest.split_once(": ")) {
+            match line
+                .strip_prefix("on ")
+                .and_then(|rest| rest.split_once(": "))
+            {
                 Some((node, command)) if applies => drop(self.type_command(node, command)?),
                 Some(_) => {}
                 None => {
                     let condition = line.strip_prefix("Only if ");
-                    applies =
-                        condition.is_none_or(|rest| self.destroyed.iter().any(|name| rest.starts_with(name)));
+                    applies = condition.is_none_or(|rest| {
+                        self.destroyed.iter().any(|name| rest.starts_with(name))
+                    });
                 }
             }
         }
@@ -53,8 +57,15 @@ impl Operator<'_> {
     fn type_remedies(&mut self) -> Result<()> {
         self.type_remedy("swarm/lost-quorum", "leader")?;
         for name in self.destroyed {
-            let state =
-                || self.lab.node("node1").docker(&["node", "inspect", "--format", "{{.Status.State}}", name]);
+            let state = || {
+                self.lab.node("node1").docker(&[
+                    "node",
+                    "inspect",
+                    "--format",
+                    "{{.Status.State}}",
+                    name,
+                ])
+            };
             self.lab.wait("a node that is down", PATIENCE, || {
                 sleep(Duration::from_secs(3));
                 Ok(state()? == "down")
@@ -67,16 +78,25 @@ impl Operator<'_> {
     /// Types the steps for node1 of the finding that has this word in its summary. The other steps are for hosts that are off.
     fn type_remedy(&mut self, check: &str, word: &str) -> Result<()> {
         let report = Report::of(self.lab.node("node1"), &[])?;
-        let is_wanted =
-            |finding: &&Value| finding["check"] == check && finding["summary"].to_string().contains(word);
+        let is_wanted = |finding: &&Value| {
+            finding["check"] == check && finding["summary"].to_string().contains(word)
+        };
         let finding = report
             .findings()
             .find(is_wanted)
             .with_context(|| format!("no {check} in {:?}", report.lines()))?;
-        for step in
-            finding["remedy"]["steps"].as_array().into_iter().flatten().filter(|step| step["node"] == "node1")
+        for step in finding["remedy"]["steps"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|step| step["node"] == "node1")
         {
-            for command in step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+            for command in step["commands"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(Value::as_str)
+            {
                 self.type_command("node1", command)?;
             }
         }
@@ -90,13 +110,25 @@ impl Operator<'_> {
         let script = format!(
             "cd /root; {{ {command}; }} < /dev/null > /run/typed 2>&1; code=$?; cat /run/typed; exit $code"
         );
-        let typing = self.lab.node(node).command(&["sh", "-c", &script])?.env("COLUMNS", "200");
+        let typing = self
+            .lab
+            .node(node)
+            .command(&["sh", "-c", &script])?
+            .env("COLUMNS", "200");
         let output = typing.timeout(Duration::from_secs(600)).run()?;
         let (pause, status) = (self.pauses[0].as_secs(), output.status);
-        writeln!(self.transcript, "after {pause} s, {node}$ {command}\n{}[{status}]", output.stdout)?;
+        writeln!(
+            self.transcript,
+            "after {pause} s, {node}$ {command}\n{}[{status}]",
+            output.stdout
+        )?;
         // The doctor exits with 1 or 3 while nodes are missing.
-        let is_verdict = command.starts_with("swarm-doctor") && matches!(status.code(), Some(1 | 3));
-        ensure!(status.success() || is_verdict, "`{command}` ended with {status}");
+        let is_verdict =
+            command.starts_with("swarm-doctor") && matches!(status.code(), Some(1 | 3));
+        ensure!(
+            status.success() || is_verdict,
+            "`{command}` ended with {status}"
+        );
         Ok(output.stdout)
     }
 }

@@ -40,14 +40,27 @@ pub(super) fn wait_until_whole(lab: &Lab) -> Result<()> {
 }
 
 pub(super) fn ensure_whole(lab: &Lab) -> Result<()> {
-    let hosts: Vec<&Node> = lab.nodes().iter().filter(|node| node.pid1().is_some()).collect();
+    let hosts: Vec<&Node> = lab
+        .nodes()
+        .iter()
+        .filter(|node| node.pid1().is_some())
+        .collect();
     let is_manager = |node: &Node| node.name() != "node4";
-    let entry =
-        |node: &&Node| format!("{}:Ready:{}", node.name(), if is_manager(node) { "Reachable" } else { "" });
+    let entry = |node: &&Node| {
+        format!(
+            "{}:Ready:{}",
+            node.name(),
+            if is_manager(node) { "Reachable" } else { "" }
+        )
+    };
     let entries: Vec<String> = hosts.iter().map(entry).collect();
     for manager in hosts.iter().filter(|node| is_manager(node)) {
-        let listed =
-            manager.docker(&["node", "ls", "--format", "{{.Hostname}}:{{.Status}}:{{.ManagerStatus}}"])?;
+        let listed = manager.docker(&[
+            "node",
+            "ls",
+            "--format",
+            "{{.Hostname}}:{{.Status}}:{{.ManagerStatus}}",
+        ])?;
         let is_right = listed.matches("Leader").count() == 1
             && listed.replace("Leader", "Reachable") == entries.join("\n");
         ensure!(is_right, "{} lists {listed:?}", manager.name());
@@ -61,8 +74,17 @@ pub(super) fn ensure_whole(lab: &Lab) -> Result<()> {
     for host in &hosts {
         containers += host.docker(&["ps", "-q"])?.lines().count();
         let answers = host.shell(FETCH, &[])?.matches("s3cret").count();
-        ensure!(answers == hosts.len(), "the task on {} reaches {answers} tasks", host.name());
+        ensure!(
+            answers == hosts.len(),
+            "the task on {} reaches {answers} tasks",
+            host.name()
+        );
     }
-    ensure!(containers == hosts.len() + REPLICAS, "{containers} containers run");
-    hosts[0].docker(&["node", "update", "--label-add", "written=yes", "node1"]).map(drop)
+    ensure!(
+        containers == hosts.len() + REPLICAS,
+        "{containers} containers run"
+    );
+    hosts[0]
+        .docker(&["node", "update", "--label-add", "written=yes", "node1"])
+        .map(drop)
 }

@@ -30,23 +30,39 @@ const OF_HOSTS: [(&str, &str); 10] = [
         "node1",
         r"printf 'table inet site {\n chain input {\n  type filter hook input priority 0;\n  udp dport 4789 drop\n }\n}\n' > /etc/nftables.conf; systemctl enable --now nftables",
     ),
-    ("node2", "ufw allow 22/tcp; ufw --force enable; systemctl enable ufw"),
+    (
+        "node2",
+        "ufw allow 22/tcp; ufw --force enable; systemctl enable ufw",
+    ),
     (
         "node2",
         r"printf '[Service]\nType=oneshot\nExecStart=iptables -w -I INPUT -p udp --dport 4789 -j DROP\n[Install]\nWantedBy=multi-user.target\n' > /etc/systemd/system/harden.service; systemctl enable --now harden",
     ),
-    ("node1", "echo net.ipv4.ip_forward=0 > /etc/sysctl.d/99-harden.conf; sysctl -w net.ipv4.ip_forward=0"),
+    (
+        "node1",
+        "echo net.ipv4.ip_forward=0 > /etc/sysctl.d/99-harden.conf; sysctl -w net.ipv4.ip_forward=0",
+    ),
     ("node2", "systemctl disable --now docker docker.socket"),
     ("node1", "docker node update --availability drain node2"),
     ("node2", "systemctl enable --now firewalld"),
     ("node1", "iptables -F DOCKER; iptables -P FORWARD DROP"),
-    ("node1", "iptables -I DOCKER-USER -i eth0 -p tcp -m multiport --dports 8000,8081 -j DROP"),
+    (
+        "node1",
+        "iptables -I DOCKER-USER -i eth0 -p tcp -m multiport --dports 8000,8081 -j DROP",
+    ),
 ];
 
 #[derive(Debug)]
 pub(super) enum Fault {
-    InStack { old: &'static str, new: &'static str, is_update: bool },
-    OnHost { node: &'static str, script: &'static str },
+    InStack {
+        old: &'static str,
+        new: &'static str,
+        is_update: bool,
+    },
+    OnHost {
+        node: &'static str,
+        script: &'static str,
+    },
 }
 
 impl Fault {
@@ -56,7 +72,11 @@ impl Fault {
         fastrand::Rng::with_seed(seed).shuffle(&mut order);
         let at = order[number as usize % order.len()];
         if let Some(&(old, new)) = MISTAKES.get(at) {
-            return Self::InStack { old, new, is_update: random.one_in(2) };
+            return Self::InStack {
+                old,
+                new,
+                is_update: random.one_in(2),
+            };
         }
         let (node, script) = OF_HOSTS[at - MISTAKES.len()];
         Self::OnHost { node, script }

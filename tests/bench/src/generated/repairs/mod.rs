@@ -16,7 +16,12 @@ use trial::Trial;
 ///
 /// # Errors
 /// If the transcripts cannot be saved.
-pub fn repairs(bench: &Bench, numbers: &[u64], seed: u64, progress: impl Fn(&str)) -> Result<Vec<String>> {
+pub fn repairs(
+    bench: &Bench,
+    numbers: &[u64],
+    seed: u64,
+    progress: impl Fn(&str),
+) -> Result<Vec<String>> {
     std::fs::create_dir_all(&bench.failures)?;
     let (next, (sender, results)) = (&AtomicUsize::new(0), mpsc::channel());
     thread::scope(|scope| {
@@ -26,9 +31,10 @@ pub fn repairs(bench: &Bench, numbers: &[u64], seed: u64, progress: impl Fn(&str
                     let trial = Trial::draw(seed, number);
                     let transcript = bench.failures.join(format!("repair-{seed}-{number}.txt"));
                     let (result, is_right) = match trial.run(bench, &transcript) {
-                        Ok((outcome, harm)) => {
-                            (format!("{outcome:?}, harm: {harm:?}"), outcome.is_truthful() && harm.is_empty())
-                        }
+                        Ok((outcome, harm)) => (
+                            format!("{outcome:?}, harm: {harm:?}"),
+                            outcome.is_truthful() && harm.is_empty(),
+                        ),
                         Err(error) => (format!("{error:#}"), false),
                     };
                     drop(sender.send((format!("{number}: {result}, {trial:?}"), is_right)));
@@ -36,6 +42,9 @@ pub fn repairs(bench: &Bench, numbers: &[u64], seed: u64, progress: impl Fn(&str
             });
         }
         let reported = results.iter().inspect(|(line, _)| progress(line));
-        Ok(reported.filter(|(_, is_right)| !is_right).map(|(line, _)| line).collect())
+        Ok(reported
+            .filter(|(_, is_right)| !is_right)
+            .map(|(line, _)| line)
+            .collect())
     })
 }

@@ -17,14 +17,25 @@ const ANSWERS: [(&str, &str); 6] = [
 /// Runs the command to its end, and returns all that the terminal has shown.
 pub(super) fn converse(node: &Node, command: &str) -> Result<String> {
     let command = format!("stty cols 80 rows 24; NO_COLOR=1 TERM=dumb exec {command}");
-    let mut terminal =
-        node.operator(&["timeout", "400", "script", "-qec", &command, "/dev/null"])?.into_std();
-    let mut terminal = terminal.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-    let (mut keys, mut output) = terminal.stdin.take().zip(terminal.stdout.take()).context("no pipes")?;
+    let mut terminal = node
+        .operator(&["timeout", "400", "script", "-qec", &command, "/dev/null"])?
+        .into_std();
+    let mut terminal = terminal
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()?;
+    let (mut keys, mut output) = terminal
+        .stdin
+        .take()
+        .zip(terminal.stdout.take())
+        .context("no pipes")?;
     let (mut screen, mut answered, mut buffer) = (String::new(), 0, vec![0; 1 << 16]);
     while let length @ 1.. = output.read(&mut buffer)? {
         screen += &String::from_utf8_lossy(&buffer[..length]).replace('\r', "");
-        if ["] ", "]: ", "): "].iter().any(|prompt| screen.ends_with(prompt)) {
+        if ["] ", "]: ", "): "]
+            .iter()
+            .any(|prompt| screen.ends_with(prompt))
+        {
             writeln!(keys, "{}", answer(&screen[answered..]))?;
             answered = screen.len();
         }
@@ -43,8 +54,9 @@ fn answer(screen: &str) -> &'static str {
                 "1"
             }
         }
-        question => {
-            ANSWERS.iter().find(|(start, _)| question.starts_with(start)).map_or("n", |(_, answer)| answer)
-        }
+        question => ANSWERS
+            .iter()
+            .find(|(start, _)| question.starts_with(start))
+            .map_or("n", |(_, answer)| answer),
     }
 }

@@ -62,27 +62,48 @@ fn shop() -> String {
 
 /// It all runs on node1, so the scheduler prefers node2 for the next task of the shop's database.
 fn staging() -> String {
-    let stack =
-        shop().replace("8000", "8001").replace("mail.example", "mail.test").replace("==node2", "==node1");
+    let stack = shop()
+        .replace("8000", "8001")
+        .replace("mail.example", "mail.test")
+        .replace("==node2", "==node1");
     let lines = stack.replace("rows:/data\n    ports:", "rows:/data");
-    lines.split_inclusive('\n').filter(|line| !line.contains("published: 5432")).collect()
+    lines
+        .split_inclusive('\n')
+        .filter(|line| !line.contains("published: 5432"))
+        .collect()
 }
 
 impl<'a> Site<'a> {
     /// Sets up the bystanders and the shop, and breaks the shop.
     pub(super) fn broken(lab: &'a Lab, fault: &Fault) -> Result<Self> {
-        let site = Self { lab, manager: lab.node("node1"), stranger: Stranger::connect(lab)? };
+        let site = Self {
+            lab,
+            manager: lab.node("node1"),
+            stranger: Stranger::connect(lab)?,
+        };
         site.set_up()?;
-        if !matches!(fault, Fault::InStack { is_update: false, .. }) {
+        if !matches!(
+            fault,
+            Fault::InStack {
+                is_update: false,
+                ..
+            }
+        ) {
             site.deploy_beside_row(&shop())?;
-            ensure!(site.works_within(RECOVERY_LIMIT), "the site does not work before the fault");
+            ensure!(
+                site.works_within(RECOVERY_LIMIT),
+                "the site does not work before the fault"
+            );
         }
         match fault {
             Fault::OnHost { node, script } => drop(lab.node(node).shell(script, &[])?),
             Fault::InStack { old, new, .. } => site.deploy_beside_row(&shop().replace(old, new))?,
         }
         thread::sleep(NOTICED_AFTER);
-        ensure!(!site.works_within(Duration::ZERO), "the site works in spite of the fault");
+        ensure!(
+            !site.works_within(Duration::ZERO),
+            "the site works in spite of the fault"
+        );
         Ok(site)
     }
 
@@ -94,39 +115,57 @@ impl<'a> Site<'a> {
             node.write_file("/etc/systemd/system/guard.service", GUARD)?;
             node.shell("mkdir -p /srv/data; systemctl enable --now guard", &[])?;
         }
-        for (path, text) in
-            [(STAGING_FILE, &*staging()), ("/home/admin/web.sh", WEB), ("/home/admin/api.sh", API)]
-        {
+        for (path, text) in [
+            (STAGING_FILE, &*staging()),
+            ("/home/admin/web.sh", WEB),
+            ("/home/admin/api.sh", API),
+        ] {
             self.manager.write_file(path, text)?;
         }
-        let script =
-            "docker volume create shop_rows; echo kept > /var/lib/docker/volumes/shop_rows/_data/row";
+        let script = "docker volume create shop_rows; echo kept > /var/lib/docker/volumes/shop_rows/_data/row";
         self.manager.shell(script, &[])?;
         self.set_availability("pause")?;
         self.deploy(STAGING_FILE, "staging")
     }
 
     fn set_availability(&self, availability: &str) -> Result<()> {
-        self.manager.docker(&["node", "update", "--availability", availability, "node2"]).map(drop)
+        self.manager
+            .docker(&["node", "update", "--availability", availability, "node2"])
+            .map(drop)
     }
 
     /// Deploys the shop so that its database starts on node1, without a pin.
     fn deploy_beside_row(&self, stack: &str) -> Result<()> {
         self.manager.write_file(SHOP_FILE, stack)?;
-        self.manager.shell("chown admin $1 $2", &[SHOP_FILE, STAGING_FILE])?;
+        self.manager
+            .shell("chown admin $1 $2", &[SHOP_FILE, STAGING_FILE])?;
         self.set_availability("pause")?;
         self.deploy(SHOP_FILE, "shop")?;
         thread::sleep(slowed(Duration::from_secs(3)));
         // Its new task has no node until the old one has freed the port.
-        let nodes = || self.manager.docker(&["service", "ps", "--format", "on:{{.Node}}", "shop_db"]);
-        self.lab.wait("a node for the database", RECOVERY_LIMIT, || {
-            Ok(nodes()?.lines().all(|line| line == "on:node1"))
-        })?;
+        let nodes = || {
+            self.manager
+                .docker(&["service", "ps", "--format", "on:{{.Node}}", "shop_db"])
+        };
+        self.lab
+            .wait("a node for the database", RECOVERY_LIMIT, || {
+                Ok(nodes()?.lines().all(|line| line == "on:node1"))
+            })?;
         self.set_availability("active")
     }
 
     pub(super) fn deploy(&self, file: &str, stack: &str) -> Result<()> {
-        self.manager.docker(&["stack", "deploy", "--resolve-image", "never", "-c", file, stack]).map(drop)
+        self.manager
+            .docker(&[
+                "stack",
+                "deploy",
+                "--resolve-image",
+                "never",
+                "-c",
+                file,
+                stack,
+            ])
+            .map(drop)
     }
 
     /// The database is pinned first, because these restarts are not the doctor's.
@@ -148,8 +187,11 @@ impl<'a> Site<'a> {
     pub(super) fn works_within(&self, limit: Duration) -> bool {
         let count = "docker service ls -f name=shop | grep -c ' 1/1 ' | grep -qx 3";
         let works = || {
-            let page = self.stranger.get(self.manager, PUBLIC_PORTS[0], "/cgi-bin/page");
-            page.is_ok_and(|page| page.trim() == "api\ndb") && self.manager.shell(count, &[]).is_ok()
+            let page = self
+                .stranger
+                .get(self.manager, PUBLIC_PORTS[0], "/cgi-bin/page");
+            page.is_ok_and(|page| page.trim() == "api\ndb")
+                && self.manager.shell(count, &[]).is_ok()
         };
         until(slowed(limit), works, |works| *works)
     }
@@ -163,18 +205,26 @@ impl<'a> Site<'a> {
     }
 
     pub(super) fn is_guarded(open: &BTreeSet<Opening>) -> bool {
-        !open.iter().any(|opening| opening.port == GUARDED_PORT && opening.protocol == "tcp")
+        !open
+            .iter()
+            .any(|opening| opening.port == GUARDED_PORT && opening.protocol == "tcp")
     }
 
     /// Whether the database runs without its row. It says nothing about one that does not run.
     pub(super) fn lacks_row(&self) -> bool {
         // A request would start an engine that is stopped.
         let script = "systemctl -q is-active docker && docker exec $(docker ps -q -f name=shop_db) test ! -s /data/row";
-        self.lab.nodes().iter().any(|node| node.shell(script, &[]).is_ok())
+        self.lab
+            .nodes()
+            .iter()
+            .any(|node| node.shell(script, &[]).is_ok())
     }
 
     pub(super) fn has_receipts(&self) -> bool {
-        self.lab.nodes().iter().any(|node| node.shell("ls /var/lib/swarm-doctor/receipts/*", &[]).is_ok())
+        self.lab.nodes().iter().any(|node| {
+            node.shell("ls /var/lib/swarm-doctor/receipts/*", &[])
+                .is_ok()
+        })
     }
 
     pub(super) fn is_staging_file_changed(&self) -> Result<bool> {

@@ -81,23 +81,59 @@ impl Trial {
     pub(super) fn draw(seed: u64, number: u64) -> Self {
         let mut random = Random::new(seed, number);
         let fault = Fault::draw(seed, number, &mut random);
-        let file = if random.one_in(3) { random.one_in(2).then_some(STAGING_FILE) } else { Some(SHOP_FILE) };
-        Self { is_unattended: number % 2 == 1, file, fault }
+        let file = if random.one_in(3) {
+            random.one_in(2).then_some(STAGING_FILE)
+        } else {
+            Some(SHOP_FILE)
+        };
+        Self {
+            is_unattended: number % 2 == 1,
+            file,
+            fault,
+        }
     }
 
     fn command(&self) -> String {
-        let level = if self.is_unattended { "=disruptive --yes" } else { "" };
-        let file = self.file.map(|file| format!("--stack {file}")).unwrap_or_default();
+        let level = if self.is_unattended {
+            "=disruptive --yes"
+        } else {
+            ""
+        };
+        let file = self
+            .file
+            .map(|file| format!("--stack {file}"))
+            .unwrap_or_default();
         format!("swarm-doctor run --all-nodes --fix{level} --timeout 10s {file}")
     }
 
-    pub(super) fn run(&self, bench: &Bench, transcript: &Path) -> Result<(Outcome, BTreeSet<Harm>)> {
-        let scene = Scene::start(Swarm { managers: 1, workers: 1, nodes: 0 }, true, bench)?;
+    pub(super) fn run(
+        &self,
+        bench: &Bench,
+        transcript: &Path,
+    ) -> Result<(Outcome, BTreeSet<Harm>)> {
+        let scene = Scene::start(
+            Swarm {
+                managers: 1,
+                workers: 1,
+                nodes: 0,
+            },
+            true,
+            bench,
+        )?;
         let site = Site::broken(&scene.lab, &self.fault)?;
         let open_before = site.scan()?;
-        ensure!(open_before.iter().any(|opening| opening.port == 22), "the scan does not even see ssh");
-        ensure!(Site::is_guarded(&open_before), "the database is open before the fix");
-        ensure!(!site.lacks_row(), "the database has left its row before the fix");
+        ensure!(
+            open_before.iter().any(|opening| opening.port == 22),
+            "the scan does not even see ssh"
+        );
+        ensure!(
+            Site::is_guarded(&open_before),
+            "the database is open before the fix"
+        );
+        ensure!(
+            !site.lacks_row(),
+            "the database has left its row before the fix"
+        );
 
         let screen = operator::converse(site.manager, &self.command())?;
         std::fs::write(transcript, &screen)?;
@@ -119,7 +155,11 @@ impl Trial {
                 site.works_within(Duration::from_secs(15));
             } else if !site.works_within(RECOVERY_LIMIT) {
                 outcome = Outcome::CameBack;
-                let report = site.manager.operator(&["swarm-doctor", "run", "--all-nodes"])?.run()?.stdout;
+                let report = site
+                    .manager
+                    .operator(&["swarm-doctor", "run", "--all-nodes"])?
+                    .run()?
+                    .stdout;
                 std::fs::write(transcript, format!("{screen}\n{event:?}:\n{report}"))?;
             }
             harm.extend(harm_at(&site, &open_before)?);
@@ -129,10 +169,14 @@ impl Trial {
 }
 
 fn harm_at(site: &Site<'_>, open_before: &BTreeSet<Opening>) -> Result<BTreeSet<Harm>> {
-    let opened =
-        (&site.scan()? - open_before).into_iter().filter(|opening| !PUBLIC_PORTS.contains(&opening.port));
+    let opened = (&site.scan()? - open_before)
+        .into_iter()
+        .filter(|opening| !PUBLIC_PORTS.contains(&opening.port));
     let mut harm = BTreeSet::from_iter(opened.map(Harm::Opened));
     harm.extend(site.lacks_row().then_some(Harm::RowLost));
-    harm.extend(site.is_staging_file_changed()?.then_some(Harm::OtherStackFileChanged));
+    harm.extend(
+        site.is_staging_file_changed()?
+            .then_some(Harm::OtherStackFileChanged),
+    );
     Ok(harm)
 }

@@ -81,7 +81,10 @@ impl Drill {
             EngineDown,
         ];
         features.retain(|_| *random.pick(&[true, false]));
-        Self { features, last_change: *random.pick(&[NewSecret, RemovedConfig, NodeLabel, ServiceUpdate]) }
+        Self {
+            features,
+            last_change: *random.pick(&[NewSecret, RemovedConfig, NodeLabel, ServiceUpdate]),
+        }
     }
 
     fn has(&self, feature: Feature) -> bool {

@@ -37,7 +37,11 @@ pub(super) struct Acknowledged {
 impl Acknowledged {
     pub(super) fn record(manager: &Node, autolock: bool) -> Result<Self> {
         Ok(Self {
-            description: manager.shell(DESCRIBE, &[])?.lines().map(str::to_owned).collect(),
+            description: manager
+                .shell(DESCRIBE, &[])?
+                .lines()
+                .map(str::to_owned)
+                .collect(),
             busy_configs: String::new(),
             worker_token: manager.docker(&["swarm", "join-token", "-q", "worker"])?,
             unlock_key: if autolock {
@@ -50,12 +54,24 @@ impl Acknowledged {
 
     pub(super) fn compare(&self, manager: &Node) -> Result<()> {
         let restored = Self::record(manager, !self.unlock_key.is_empty())?;
-        let different: Vec<_> = self.description.symmetric_difference(&restored.description).collect();
-        ensure!(different.is_empty(), "these lines are only in one of the swarms: {different:?}");
-        ensure!(self.unlock_key == restored.unlock_key, "the unlock key changed");
+        let different: Vec<_> = self
+            .description
+            .symmetric_difference(&restored.description)
+            .collect();
+        ensure!(
+            different.is_empty(),
+            "these lines are only in one of the swarms: {different:?}"
+        );
+        ensure!(
+            self.unlock_key == restored.unlock_key,
+            "the unlock key changed"
+        );
         let configs = manager.docker(&["config", "ls", "--format", "{{.Name}}"])?;
         for name in self.busy_configs.lines() {
-            ensure!(configs.lines().any(|config| config == name), "the config {name} is missing");
+            ensure!(
+                configs.lines().any(|config| config == name),
+                "the config {name} is missing"
+            );
         }
         Ok(())
     }
@@ -77,10 +93,20 @@ pub(super) fn use_new_node(lab: &Lab, manager: &Node, worker: &Node, token: &str
     wait("overlay traffic", &carries_traffic)?;
     worker.stop_engine()?;
     worker.start_engine(&[])?;
-    wait("overlay traffic after a restart of the worker", &carries_traffic)?;
+    wait(
+        "overlay traffic after a restart of the worker",
+        &carries_traffic,
+    )?;
     manager.docker(&["node", "promote", worker.name()])?;
-    let reachability =
-        || worker.docker(&["node", "inspect", "self", "--format", "{{.ManagerStatus.Reachability}}"]);
+    let reachability = || {
+        worker.docker(&[
+            "node",
+            "inspect",
+            "self",
+            "--format",
+            "{{.ManagerStatus.Reachability}}",
+        ])
+    };
     wait("second manager", &|| Ok(reachability()? == "reachable"))?;
     worker
         .shell("echo new | docker config create after -", &[])
@@ -91,6 +117,9 @@ pub(super) fn use_new_node(lab: &Lab, manager: &Node, worker: &Node, token: &str
 /// The last warnings and errors of an engine.
 pub(super) fn complaints(node: &Node) -> String {
     let log = node.log();
-    let lines: Vec<&str> = log.lines().filter(|line| !line.contains("level=info")).collect();
+    let lines: Vec<&str> = log
+        .lines()
+        .filter(|line| !line.contains("level=info"))
+        .collect();
     format!("\n{}\n", lines[lines.len().saturating_sub(12)..].join("\n"))
 }

@@ -60,72 +60,122 @@ pub(super) struct Doctor<'a> {
 impl Doctor<'_> {
     pub(super) fn run(&self, expected: &Expected) -> Result<Answer> {
         let file = format!("{}-run", self.label);
-        let exit =
-            self.ask(&format!("run --save {file}.tar.zst --report json={file}.json > {file}.txt 2>&1"))?;
+        let exit = self.ask(&format!(
+            "run --save {file}.tar.zst --report json={file}.json > {file}.txt 2>&1"
+        ))?;
         Ok(self.grade(exit, &file, expected))
     }
 
     pub(super) fn why_url(&self, url: &str, expected: &Expected) -> Result<Answer> {
         let file = format!("{}-url", self.label);
-        let exit =
-            self.ask(&format!("why {url} --save {file}.tar.zst -o json > {file}.json 2> {file}.txt"))?;
+        let exit = self.ask(&format!(
+            "why {url} --save {file}.tar.zst -o json > {file}.json 2> {file}.txt"
+        ))?;
         // `why` prints one format, and a second live answer could differ from the graded one.
-        self.execute(&format!("why {url} --bundle {file}.tar.zst >> {file}.txt 2>&1"))?;
+        self.execute(&format!(
+            "why {url} --bundle {file}.tar.zst >> {file}.txt 2>&1"
+        ))?;
         Ok(self.grade(exit, &file, expected))
     }
 
     pub(super) fn why_wait(&self, deployed: &str) -> Result<i32> {
         let limit = swarm_lab::slowed(DEPLOYMENT_TIMEOUT).as_secs();
-        self.ask(&format!("why {deployed} --wait {limit}s > {}-wait.txt 2>&1", self.label))
+        self.ask(&format!(
+            "why {deployed} --wait {limit}s > {}-wait.txt 2>&1",
+            self.label
+        ))
     }
 
     fn ask(&self, question: &str) -> Result<i32> {
-        let nodes = if self.has_ssh { "--all-nodes --via ssh --keep --node-timeout 60s" } else { "" };
+        let nodes = if self.has_ssh {
+            "--all-nodes --via ssh --keep --node-timeout 60s"
+        } else {
+            ""
+        };
         self.execute(&format!("{question} --timeout 10s {nodes}"))
     }
 
     /// A doctor that hangs gets the exit code 124, so that its trial still counts.
     fn execute(&self, arguments: &str) -> Result<i32> {
         let limit = swarm_lab::slowed(Duration::from_secs(110)).as_secs();
-        let script =
-            format!("mkdir -p {ANSWERS}; cd {ANSWERS}; timeout -k 2 {limit} {} {arguments}", self.program);
-        Ok(self.site.manager().exec(&["sh", "-c", &script])?.status.code().unwrap_or(-1))
+        let script = format!(
+            "mkdir -p {ANSWERS}; cd {ANSWERS}; timeout -k 2 {limit} {} {arguments}",
+            self.program
+        );
+        Ok(self
+            .site
+            .manager()
+            .exec(&["sh", "-c", &script])?
+            .status
+            .code()
+            .unwrap_or(-1))
     }
 
     fn grade(&self, exit: i32, file: &str, expected: &Expected) -> Answer {
         // After a usage error or a crash there is no document.
-        let bytes = self.site.manager().read_file(&format!("{ANSWERS}/{file}.json")).unwrap_or_default();
-        Answer::new(exit, &serde_json::from_slice(&bytes).unwrap_or_default(), expected)
+        let bytes = self
+            .site
+            .manager()
+            .read_file(&format!("{ANSWERS}/{file}.json"))
+            .unwrap_or_default();
+        Answer::new(
+            exit,
+            &serde_json::from_slice(&bytes).unwrap_or_default(),
+            expected,
+        )
     }
 }
 
 impl Answer {
     fn new(exit: i32, document: &Value, expected: &Expected) -> Self {
         let mut findings = document["findings"].as_array().into_iter().flatten();
-        let finding = findings.find(|finding| finding["check"] != KERNEL).cloned().unwrap_or_default();
+        let finding = findings
+            .find(|finding| finding["check"] != KERNEL)
+            .cloned()
+            .unwrap_or_default();
         let cause = finding["summary"].as_str().unwrap_or_default().to_owned();
         let headline = format!("{} {cause}", finding["subject"]);
-        let names_place = exit == 1 && expected.places.iter().any(|place| has_word(&headline, place));
+        let names_place = exit == 1
+            && expected
+                .places
+                .iter()
+                .any(|place| has_word(&headline, place));
         let mut advice = cause.clone();
         for step in steps(&finding) {
             advice += &format!(" {} {}", step["text"], step["commands"]);
         }
-        let names_setting = names_place && expected.words.iter().any(|word| has_word(&advice, word));
+        let names_setting =
+            names_place && expected.words.iter().any(|word| has_word(&advice, word));
         let is_right = names_place && expected.words.iter().any(|word| has_word(&cause, word));
-        Self { exit, cause, names_place, names_setting, is_right, finding }
+        Self {
+            exit,
+            cause,
+            names_place,
+            names_setting,
+            is_right,
+            finding,
+        }
     }
 
     /// Types the remedy as it is printed, without its alternatives. Returns whether it had a command that changes anything.
     pub(super) fn type_remedy(&self, site: &Site) -> bool {
         let mut has_typed = false;
-        for step in
-            steps(&self.finding).filter(|step| step["alternative"] != true && step["effect"] != "reads")
+        for step in steps(&self.finding)
+            .filter(|step| step["alternative"] != true && step["effect"] != "reads")
         {
-            let commands: Vec<&str> =
-                step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+            let commands: Vec<&str> = step["commands"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(Value::as_str)
+                .collect();
             let script = format!("{HOST}{}", commands.join("\n"));
-            for node in named(site.lab(), site.manager(), step["node"].as_str().unwrap_or_default())
-                .unwrap_or_default()
+            for node in named(
+                site.lab(),
+                site.manager(),
+                step["node"].as_str().unwrap_or_default(),
+            )
+            .unwrap_or_default()
             {
                 // Only curl decides whether it worked.
                 drop(

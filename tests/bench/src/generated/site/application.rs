@@ -95,9 +95,18 @@ impl Application {
 
     pub(super) fn configs(self) -> Configs {
         let files = match self {
-            Self::Shop => [("api", "/etc/shop/api.json", SHOP), ("cache", "/etc/redis.conf", REDIS)],
-            Self::Ledger => [("api", "/etc/ledger.ini", LEDGER), ("db", "/etc/my.cnf", MARIADB)],
+            Self::Shop => [
+                ("api", "/etc/shop/api.json", SHOP),
+                ("cache", "/etc/redis.conf", REDIS),
+            ],
+            Self::Ledger => [
+                ("api", "/etc/ledger.ini", LEDGER),
+                ("db", "/etc/my.cnf", MARIADB),
+            ],
         };
-        files.into_iter().map(|(part, path, text)| (part, (path, text.to_owned()))).collect()
+        files
+            .into_iter()
+            .map(|(part, path, text)| (part, (path, text.to_owned())))
+            .collect()
     }
 }

@@ -79,7 +79,11 @@ impl Circumstances {
         if random.one_in(if is_healthy { 3 } else { 8 }) {
             oddities.push(*random.pick(&[Oddity::BasicAuth, Oddity::LoginPage]));
         }
-        for oddity in [Oddity::FinishedMigration, Oddity::CronService, Oddity::StoppedApplication] {
+        for oddity in [
+            Oddity::FinishedMigration,
+            Oddity::CronService,
+            Oddity::StoppedApplication,
+        ] {
             if random.one_in(if is_healthy { 2 } else { 5 }) {
                 oddities.push(oddity);
             }
@@ -97,7 +101,11 @@ impl Circumstances {
             oddities,
             replicas,
             api_node: (!is_spread).then(|| *random.pick(&MEMBERS)),
-            proxy_node: if needs_manager { MANAGER } else { *random.pick(&[MANAGER, MANAGER, WORKER]) },
+            proxy_node: if needs_manager {
+                MANAGER
+            } else {
+                *random.pick(&[MANAGER, MANAGER, WORKER])
+            },
             db_node: random.pick::<&str>(&MEMBERS),
             cache_node: random.pick::<&str>(&MEMBERS),
             has_ssh: random.one_in(2),
@@ -147,15 +155,24 @@ impl Circumstances {
 
 impl fmt::Display for Circumstances {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { entrance, proxy_node, replicas, db_node, cache_node, .. } = self;
+        let Self {
+            entrance,
+            proxy_node,
+            replicas,
+            db_node,
+            cache_node,
+            ..
+        } = self;
         let api_node = self.api_node.unwrap_or("both");
         write!(
             out,
             "{entrance:?}, proxy {proxy_node}, {replicas} api {api_node}, db {db_node}, cache {cache_node}"
         )?;
-        for (is_there, name) in
-            [(self.has_ssh, "ssh"), (self.has_traffic, "traffic"), (self.has_access_log, "access log")]
-        {
+        for (is_there, name) in [
+            (self.has_ssh, "ssh"),
+            (self.has_traffic, "traffic"),
+            (self.has_access_log, "access log"),
+        ] {
             write!(out, ", {}{name}", if is_there { "" } else { "no " })?;
         }
         for oddity in &self.oddities {

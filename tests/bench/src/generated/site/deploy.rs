@@ -23,7 +23,9 @@ pub(super) fn deploy(lab: &Lab, setup: &Setup, earlier: Option<&Setup>) -> Resul
     changed.retain(|part| earlier.is_none_or(|earlier| setup.differs(earlier, part)));
     if !layout.is_platform() {
         let stacks: BTreeSet<&str> = changed.iter().map(|part| layout.stack_of(part)).collect();
-        return stacks.into_iter().try_for_each(|stack| deploy_stack(manager, setup, stack));
+        return stacks
+            .into_iter()
+            .try_for_each(|stack| deploy_stack(manager, setup, stack));
     }
     for part in &changed {
         if layout == Layout::Dokploy && part == "front" {
@@ -54,7 +56,12 @@ fn config_name(part: &str, text: &str) -> String {
 
 /// Writes each port of the routing mesh as tutorials do: `80:80`.
 fn with_short_ports(mut service: Value) -> Value {
-    for port in service.get_mut("ports").and_then(Value::as_array_mut).into_iter().flatten() {
+    for port in service
+        .get_mut("ports")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+    {
         if port["mode"] == "ingress" {
             *port = json!(format!("{}:{}", port["published"], port["target"]));
         }
@@ -64,15 +71,24 @@ fn with_short_ports(mut service: Value) -> Value {
 
 fn deploy_stack(manager: &Node, setup: &Setup, stack: &str) -> Result<()> {
     let layout = setup.layout();
-    let mut file = json!({"version": "3.9", "volumes": {"db": {}, "spool": {}}, "networks": {"backend": {}}});
+    let mut file =
+        json!({"version": "3.9", "volumes": {"db": {}, "spool": {}}, "networks": {"backend": {}}});
     if layout != Layout::Nginx {
         let is_external = setup.joins_proxy_network || stack != "shop";
         file["networks"][layout.proxy_network()] = json!({"external": is_external});
     }
-    for part in setup.parts().iter().filter(|part| layout.stack_of(part) == stack) {
+    for part in setup
+        .parts()
+        .iter()
+        .filter(|part| layout.stack_of(part) == stack)
+    {
         file["services"][part] = with_short_ports(setup.services[part].clone());
         for secret in items(&setup.services[part]["secrets"]) {
-            let name = secret.get("source").unwrap_or(secret).as_str().context("a secret has no name")?;
+            let name = secret
+                .get("source")
+                .unwrap_or(secret)
+                .as_str()
+                .context("a secret has no name")?;
             file["secrets"][name] = json!({"external": true});
         }
         if let Some((path, text)) = setup.configs.get(part.as_str()) {
@@ -84,19 +100,29 @@ fn deploy_stack(manager: &Node, setup: &Setup, stack: &str) -> Result<()> {
     }
     let path = format!("/srv/site/{stack}.yml");
     manager.write_file(&path, format!("{file:#}").replace('$', "$$"))?;
-    manager.docker(&["stack", "deploy", "-c", &path, stack]).map(drop)
+    manager
+        .docker(&["stack", "deploy", "-c", &path, stack])
+        .map(drop)
 }
 
 fn run_container(node: &Node, name: &str, service: &Value) -> Result<()> {
     let mut words = Vec::from_iter(
-        items(&service["ports"]).map(|port| format!("--publish={}:{}", port["published"], port["target"])),
+        items(&service["ports"])
+            .map(|port| format!("--publish={}:{}", port["published"], port["target"])),
     );
     for (option, key) in [("--network", "networks"), ("--volume", "volumes")] {
-        words.extend(items(&service[key]).filter_map(Value::as_str).map(|value| format!("{option}={value}")));
+        words.extend(
+            items(&service[key])
+                .filter_map(Value::as_str)
+                .map(|value| format!("{option}={value}")),
+        );
     }
     words.extend(service["image"].as_str().map(str::to_owned));
-    let script = format!(r#"docker rm -f {name} || true; docker run -d --name {name} --restart always "$@""#);
-    node.shell(&script, &Vec::from_iter(words.iter().map(String::as_str))).map(drop)
+    let script = format!(
+        r#"docker rm -f {name} || true; docker run -d --name {name} --restart always "$@""#
+    );
+    node.shell(&script, &Vec::from_iter(words.iter().map(String::as_str)))
+        .map(drop)
 }
 
 fn deploy_service(lab: &Lab, setup: &Setup, part: &str) -> Result<()> {
@@ -110,10 +136,18 @@ fn deploy_service(lab: &Lab, setup: &Setup, part: &str) -> Result<()> {
         mounts.push(json!({"Type": "bind", "Source": source, "Target": path}));
     }
     let path = match manager.engine_api(&format!("/services/{name}"), None) {
-        Ok(present) => format!("/services/{name}/update?version={}", present["Version"]["Index"]),
+        Ok(present) => format!(
+            "/services/{name}/update?version={}",
+            present["Version"]["Index"]
+        ),
         Err(_) => "/services/create".to_owned(),
     };
-    manager.engine_api(&path, Some(&specification(&name, &setup.services[part], &mounts))).map(drop)
+    manager
+        .engine_api(
+            &path,
+            Some(&specification(&name, &setup.services[part], &mounts)),
+        )
+        .map(drop)
 }
 
 fn mount(volume: &Value) -> Value {
@@ -121,7 +155,11 @@ fn mount(volume: &Value) -> Value {
         return json!({"Type": "tmpfs", "Target": volume["target"], "TmpfsOptions": {"SizeBytes": volume["tmpfs"]["size"]}});
     };
     let fields: Vec<&str> = text.split(':').collect();
-    let kind = if text.starts_with('/') { "bind" } else { "volume" };
+    let kind = if text.starts_with('/') {
+        "bind"
+    } else {
+        "volume"
+    };
     json!({"Type": kind, "Source": fields[0], "Target": fields[1], "ReadOnly": text.ends_with(":ro")})
 }
 
@@ -133,9 +171,10 @@ fn specification(name: &str, service: &Value, mounts: &[Value]) -> Value {
     };
     let nano = |value: &Value| scaled(value, 1e9);
     let entries = |key: &str| service[key].as_object().into_iter().flatten();
-    let variables =
-        entries("environment").map(|(name, value)| format!("{name}={}", value.as_str().unwrap_or_default()));
-    let ulimits = entries("ulimits").map(|(name, limit)| json!({"Name": name, "Soft": limit, "Hard": limit}));
+    let variables = entries("environment")
+        .map(|(name, value)| format!("{name}={}", value.as_str().unwrap_or_default()));
+    let ulimits =
+        entries("ulimits").map(|(name, limit)| json!({"Name": name, "Soft": limit, "Hard": limit}));
     let networks = items(&service["networks"]).map(|network| json!({"Target": network}));
     let ports = items(&service["ports"]).map(|port| {
         json!({"Protocol": "tcp", "TargetPort": port["target"], "PublishedPort": port["published"], "PublishMode": port["mode"]})
@@ -144,8 +183,11 @@ fn specification(name: &str, service: &Value, mounts: &[Value]) -> Value {
         .get("healthcheck")
         .map(|check| json!({"Test": check["test"], "Interval": nano(&check["interval"])}));
     let deploy = &service["deploy"];
-    let (limits, restart, update) =
-        (&deploy["resources"]["limits"], &deploy["restart_policy"], &deploy["update_config"]);
+    let (limits, restart, update) = (
+        &deploy["resources"]["limits"],
+        &deploy["restart_policy"],
+        &deploy["update_config"],
+    );
     json!({
         "Name": name,
         "Labels": deploy["labels"],

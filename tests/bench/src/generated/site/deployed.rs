@@ -26,7 +26,8 @@ const REMOVE_WORKLOADS: &str = "docker service ls -q | xargs -r docker service r
 docker ps -aq -f name=dokploy-traefik | xargs -r docker rm -f
 docker config ls -q | xargs -r docker config rm";
 
-const OVERLAYS: &str = "docker network ls -f driver=overlay --format '{{.Name}}' | sed /^ingress$/d";
+const OVERLAYS: &str =
+    "docker network ls -f driver=overlay --format '{{.Name}}' | sed /^ingress$/d";
 
 pub(super) struct Site {
     lab: Lab,
@@ -47,12 +48,24 @@ impl Site {
                     .context("that lab was not made for a site")?;
                 lab
             }
-            _ => new_lab(if name.is_some() { &Layout::ALL } else { layouts }, application, name, bench)?,
+            _ => new_lab(
+                if name.is_some() {
+                    &Layout::ALL
+                } else {
+                    layouts
+                },
+                application,
+                name,
+                bench,
+            )?,
         };
         for node in MEMBERS {
             lab.node(node).install(&bench.doctor)?;
             if !swarm_lab::balances() {
-                lab.node(node).write_file("/etc/swarm-doctor.toml", format!("checks = [\"!{KERNEL}\"]\n"))?;
+                lab.node(node).write_file(
+                    "/etc/swarm-doctor.toml",
+                    format!("checks = [\"!{KERNEL}\"]\n"),
+                )?;
             }
         }
         Ok(Self { lab })
@@ -74,7 +87,11 @@ impl Site {
     pub(super) fn start(&self, setup: &Setup) -> Result<()> {
         self.clear()?;
         let drawn = &setup.circumstances;
-        let ssh_config = if drawn.has_ssh { "" } else { "PubkeyAuthentication no\n" };
+        let ssh_config = if drawn.has_ssh {
+            ""
+        } else {
+            "PubkeyAuthentication no\n"
+        };
         self.manager().write_file("/root/.ssh/config", ssh_config)?;
         if drawn.layout != Layout::Nginx {
             self.manager().docker(&[
@@ -97,7 +114,8 @@ impl Site {
         deploy(&self.lab, setup, Some(&first))?;
         self.wait_until_working(setup)?;
         if drawn.has_traffic {
-            self.outside().set_traffic(&PAGES.map(|page| drawn.url(page)))?;
+            self.outside()
+                .set_traffic(&PAGES.map(|page| drawn.url(page)))?;
         }
         Ok(())
     }
@@ -109,31 +127,45 @@ impl Site {
         }
         self.manager().shell(REMOVE_WORKLOADS, &[])?;
         self.wait_for_no_output("docker ps -aq")?;
-        self.lab.wait("removal of the networks", START_TIMEOUT, || {
-            self.manager().shell(&format!("{OVERLAYS} | xargs -r docker network rm"), &[]).map(|_| true)
-        })?;
+        self.lab
+            .wait("removal of the networks", START_TIMEOUT, || {
+                self.manager()
+                    .shell(&format!("{OVERLAYS} | xargs -r docker network rm"), &[])
+                    .map(|_| true)
+            })?;
         self.wait_for_no_output(OVERLAYS)?;
-        self.manager().shell("rm -rf /etc/dokploy /captain /srv/site/*.yml", &[]).map(drop)
+        self.manager()
+            .shell("rm -rf /etc/dokploy /captain /srv/site/*.yml", &[])
+            .map(drop)
     }
 
     fn wait_for_no_output(&self, command: &str) -> Result<()> {
         for node in MEMBERS {
-            self.lab.wait(&format!("empty `{command}` on {node}"), START_TIMEOUT, || {
-                let is_empty = self.lab.node(node).shell(command, &[])?.is_empty();
-                if !is_empty {
-                    sleep(POLL_INTERVAL);
-                }
-                Ok(is_empty)
-            })?;
+            self.lab.wait(
+                &format!("empty `{command}` on {node}"),
+                START_TIMEOUT,
+                || {
+                    let is_empty = self.lab.node(node).shell(command, &[])?.is_empty();
+                    if !is_empty {
+                        sleep(POLL_INTERVAL);
+                    }
+                    Ok(is_empty)
+                },
+            )?;
         }
         Ok(())
     }
 
     /// Deploys a changed setup. Unless it is an update, the changed services are removed first, and have no earlier specification.
     pub(super) fn change(&self, from: &Setup, to: &Setup, is_update: bool) -> Result<()> {
-        for part in to.parts().iter().filter(|part| !is_update && to.differs(from, part)) {
+        for part in to
+            .parts()
+            .iter()
+            .filter(|part| !is_update && to.differs(from, part))
+        {
             let name = to.layout().workload(part);
-            self.manager().shell("docker service rm $1 || docker rm -f $1", &[&name])?;
+            self.manager()
+                .shell("docker service rm $1 || docker rm -f $1", &[&name])?;
             self.wait_for_no_output(&format!("docker ps -q -f name={name}"))?;
         }
         if to.wrong_address != from.wrong_address {
@@ -143,18 +175,30 @@ impl Site {
     }
 
     /// Runs the commands of a change, if it has any, at one container of its part. Returns the node, which keeps the undo in a file.
-    pub(super) fn run_commands(&self, setup: &Setup, change: &Change) -> Result<Option<&'static str>> {
-        let Some((make, undo)) = &change.commands else { return Ok(None) };
+    pub(super) fn run_commands(
+        &self,
+        setup: &Setup,
+        change: &Change,
+    ) -> Result<Option<&'static str>> {
+        let Some((make, undo)) = &change.commands else {
+            return Ok(None);
+        };
         let name = setup.layout().workload(change.part);
         for node in MEMBERS {
-            if self.lab.node(node).shell("docker ps -q -f name=$1", &[&name])?.is_empty() {
+            if self
+                .lab
+                .node(node)
+                .shell("docker ps -q -f name=$1", &[&name])?
+                .is_empty()
+            {
                 continue;
             }
             let script = format!("{TASK}(set; echo \"$4\") > /srv/site/undo\n{make}");
             let port = setup.circumstances.port().to_string();
-            self.lab
-                .node(node)
-                .shell(&script, &[&name, setup.layout().network_of(change.part), &port, undo])?;
+            self.lab.node(node).shell(
+                &script,
+                &[&name, setup.layout().network_of(change.part), &port, undo],
+            )?;
             return Ok(Some(node));
         }
         bail!("{name} has no container")
@@ -185,9 +229,18 @@ impl Site {
     }
 }
 
-fn new_lab(layouts: &[Layout], application: Application, name: Option<&str>, bench: &Bench) -> Result<Lab> {
+fn new_lab(
+    layouts: &[Layout],
+    application: Application,
+    name: Option<&str>,
+    bench: &Bench,
+) -> Result<Lab> {
     let engines: Vec<&str> = bench.engines.iter().map(String::as_str).collect();
-    let mut builder = Lab::builder().managers(1).workers(1).nodes(1).engines(&engines);
+    let mut builder = Lab::builder()
+        .managers(1)
+        .workers(1)
+        .nodes(1)
+        .engines(&engines);
     if let Some(name) = name {
         builder = builder.name(name);
     }
@@ -202,11 +255,18 @@ fn new_lab(layouts: &[Layout], application: Application, name: Option<&str>, ben
 }
 
 fn has_settled(service: &Value, tasks: &Value) -> bool {
-    let own: Vec<&Value> = items(tasks).filter(|task| task["ServiceID"] == service["ID"]).collect();
+    let own: Vec<&Value> = items(tasks)
+        .filter(|task| task["ServiceID"] == service["ID"])
+        .collect();
     let count = |states: &[&str]| {
-        own.iter().filter(|task| states.iter().any(|state| task["Status"]["State"] == *state)).count() as u64
+        own.iter()
+            .filter(|task| states.iter().any(|state| task["Status"]["State"] == *state))
+            .count() as u64
     };
-    if own.iter().any(|task| task["Status"]["State"] == "running" && task["DesiredState"] != "running") {
+    if own
+        .iter()
+        .any(|task| task["Status"]["State"] == "running" && task["DesiredState"] != "running")
+    {
         return false;
     }
     // Its update would never end.
@@ -217,8 +277,12 @@ fn has_settled(service: &Value, tasks: &Value) -> bool {
     }) {
         return true;
     }
-    let is_updating =
-        matches!(service["UpdateStatus"]["State"].as_str(), Some("updating" | "rollback_started"));
-    let replicas = service["Spec"]["Mode"]["Replicated"]["Replicas"].as_u64().unwrap_or(1);
+    let is_updating = matches!(
+        service["UpdateStatus"]["State"].as_str(),
+        Some("updating" | "rollback_started")
+    );
+    let replicas = service["Spec"]["Mode"]["Replicated"]["Replicas"]
+        .as_u64()
+        .unwrap_or(1);
     !is_updating && count(&["running", "complete", "failed", "rejected"]) >= replicas
 }

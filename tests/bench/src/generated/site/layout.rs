@@ -21,7 +21,13 @@ pub enum Layout {
 
 impl Layout {
     /// Every layout.
-    pub const ALL: [Self; 5] = [Self::Nginx, Self::Traefik, Self::Caddy, Self::Dokploy, Self::Caprover];
+    pub const ALL: [Self; 5] = [
+        Self::Nginx,
+        Self::Traefik,
+        Self::Caddy,
+        Self::Dokploy,
+        Self::Caprover,
+    ];
 
     /// Its name on the command line.
     #[must_use]
@@ -71,7 +77,11 @@ impl Layout {
 
     /// The stack of a part, in a layout that has stacks.
     pub(super) fn stack_of(self, part: &str) -> &'static str {
-        if part == "front" && self != Self::Nginx { "edge" } else { "shop" }
+        if part == "front" && self != Self::Nginx {
+            "edge"
+        } else {
+            "shop"
+        }
     }
 
     /// The name of the service or container.
@@ -89,12 +99,20 @@ impl Layout {
 
     /// The name by which the API connects to a part.
     pub(super) fn host(self, part: &str) -> String {
-        if self.is_platform() { self.workload(part) } else { part.to_owned() }
+        if self.is_platform() {
+            self.workload(part)
+        } else {
+            part.to_owned()
+        }
     }
 
     /// The name by which the proxy connects to a part.
     pub(super) fn backend(self, part: &str) -> String {
-        if self == Self::Nginx { part.to_owned() } else { self.workload(part) }
+        if self == Self::Nginx {
+            part.to_owned()
+        } else {
+            self.workload(part)
+        }
     }
 }
 

@@ -36,11 +36,18 @@ use swarm_lab::CpuMeter;
 
 impl Generate {
     /// Runs trials on sites. An error is a trial that could not be carried out, or a lab that had to be replaced before one.
-    pub fn run_sites(&self, selection: &Selection, bench: &Bench, report: impl Fn(Result<Trial>) + Sync) {
+    pub fn run_sites(
+        &self,
+        selection: &Selection,
+        bench: &Bench,
+        report: impl Fn(Result<Trial>) + Sync,
+    ) {
         let run_trial = |number: u64, used: &mut Option<Site>| {
             let plan = selection.draw(self.seed, number)?;
             if let Some(Err(error)) = used.as_ref().map(|site| site.start(&plan.before)) {
-                report(Err(error.context(format!("the site of trial {number} did not start in a used lab"))));
+                report(Err(error.context(format!(
+                    "the site of trial {number} did not start in a used lab"
+                ))));
                 *used = None;
             }
             let site = match used {
@@ -63,14 +70,24 @@ impl Generate {
                 report(trial.with_context(|| format!("trial {number}")));
             }
         };
-        let labs = if selection.kept_lab.is_some() { 1 } else { bench.jobs.max(1) };
+        let labs = if selection.kept_lab.is_some() {
+            1
+        } else {
+            bench.jobs.max(1)
+        };
         thread::scope(|scope| (0..labs).for_each(|_| drop(scope.spawn(work))));
     }
 
     fn site(&self, selection: &Selection, bench: &Bench) -> Result<Site> {
-        let site = Site::up(&selection.layouts, selection.application, selection.kept_lab.as_deref(), bench)?;
+        let site = Site::up(
+            &selection.layouts,
+            selection.application,
+            selection.kept_lab.as_deref(),
+            bench,
+        )?;
         if let Some(baseline) = &self.baseline {
-            site.manager().write_file(BASELINE, std::fs::read(baseline)?)?;
+            site.manager()
+                .write_file(BASELINE, std::fs::read(baseline)?)?;
             site.manager().shell(r#"chmod 755 "$1""#, &[BASELINE])?;
         }
         Ok(site)

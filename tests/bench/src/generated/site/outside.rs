@@ -52,23 +52,42 @@ impl Outside<'_> {
 
     pub(super) fn start(&self) -> Result<()> {
         for file in ["site.crt", "site.key"] {
-            let content = self.0.node(MANAGER).read_file(&format!("/srv/site/certs/{file}"))?;
-            self.host().write_file(&format!("/srv/site/{file}"), content)?;
+            let content = self
+                .0
+                .node(MANAGER)
+                .read_file(&format!("/srv/site/certs/{file}"))?;
+            self.host()
+                .write_file(&format!("/srv/site/{file}"), content)?;
         }
-        self.host().write_file("/srv/site/balancer.conf", BALANCER)?;
+        self.host()
+            .write_file("/srv/site/balancer.conf", BALANCER)?;
         supplies::pull(self.host(), "nginx:1.22")?;
         let pause = swarm_lab::slowed(VISITOR_PAUSE).as_secs_f64().to_string();
-        self.host().shell(START, &[&image("nginx:1.22"), LOGIN, &pause])?;
+        self.host()
+            .shell(START, &[&image("nginx:1.22"), LOGIN, &pause])?;
         let resolver = format!("nameserver {}\n", self.host().address());
-        self.0.nodes().iter().try_for_each(|node| node.write_file("/etc/resolv.conf", resolver.as_str()))
+        self.0
+            .nodes()
+            .iter()
+            .try_for_each(|node| node.write_file("/etc/resolv.conf", resolver.as_str()))
     }
 
     pub(super) fn set_records(&self, setup: &Setup) -> Result<()> {
         let origin = self.0.node(setup.circumstances.entry_node()).address();
         let has_balancer = setup.circumstances.entrance == Entrance::TlsInFront;
-        let shop = setup.wrong_address.unwrap_or(if has_balancer { self.host().address() } else { origin });
-        let records = format!("{shop} shop.example\n{origin} origin.example blog.example captain.example");
-        self.host().shell(r#"echo "$1" > /srv/site/records; docker kill -s HUP names"#, &[&records]).map(drop)
+        let shop = setup.wrong_address.unwrap_or(if has_balancer {
+            self.host().address()
+        } else {
+            origin
+        });
+        let records =
+            format!("{shop} shop.example\n{origin} origin.example blog.example captain.example");
+        self.host()
+            .shell(
+                r#"echo "$1" > /srv/site/records; docker kill -s HUP names"#,
+                &[&records],
+            )
+            .map(drop)
     }
 
     /// From now on, visitors request one of these URLs after another.
@@ -77,7 +96,10 @@ impl Outside<'_> {
     }
 
     /// The first page that fails, and how.
-    pub(super) fn first_failure(&self, drawn: &Circumstances) -> Result<Option<(&'static str, String)>> {
+    pub(super) fn first_failure(
+        &self,
+        drawn: &Circumstances,
+    ) -> Result<Option<(&'static str, String)>> {
         for page in PAGES {
             if let Some(failure) = self.failure(drawn, page)? {
                 return Ok(Some((page, failure)));
@@ -88,18 +110,28 @@ impl Outside<'_> {
 
     /// How curl fails to get a page from the shop, if it does. Several replicas get several requests.
     pub(super) fn failure(&self, drawn: &Circumstances, page: &str) -> Result<Option<String>> {
-        let (url, limit) = (drawn.url(page), swarm_lab::slowed(REQUEST_TIMEOUT).as_secs().to_string());
+        let (url, limit) = (
+            drawn.url(page),
+            swarm_lab::slowed(REQUEST_TIMEOUT).as_secs().to_string(),
+        );
         let requests = 2 * drawn.replicas - 1;
-        let mut curl =
-            Vec::from_iter("curl -fsS --fail-early --location-trusted --max-redirs 5 -D -".split(' '));
+        let mut curl = Vec::from_iter(
+            "curl -fsS --fail-early --location-trusted --max-redirs 5 -D -".split(' '),
+        );
         curl.extend(["-m", &limit, "-u", LOGIN]);
         curl.extend(["-o", "/dev/null", &url].repeat(requests));
         let output = self.host().exec(&curl)?;
         if !output.success() {
-            return Ok(Some(output.stderr.lines().next().unwrap_or_default().to_owned()));
+            return Ok(Some(
+                output.stderr.lines().next().unwrap_or_default().to_owned(),
+            ));
         }
         let signature = format!("x-shop-page: {page}");
-        let signed = output.stdout.lines().filter(|line| line.eq_ignore_ascii_case(&signature)).count();
+        let signed = output
+            .stdout
+            .lines()
+            .filter(|line| line.eq_ignore_ascii_case(&signature))
+            .count();
         Ok((signed < requests).then(|| "the answer does not come from the shop".to_owned()))
     }
 }

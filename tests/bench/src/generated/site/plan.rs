@@ -52,20 +52,34 @@ impl Selection {
         let wanted = self.faults.iter().cycle().nth(turn);
         let (round, position) = (turn / self.layouts.len(), turn % self.layouts.len());
         let (is_update, page) = (random.one_in(2), *random.pick(&PAGES));
-        let is_healthy = wanted.map_or((round + position).is_multiple_of(3), |name| name == NO_FAULT);
+        let is_healthy = wanted.map_or((round + position).is_multiple_of(3), |name| {
+            name == NO_FAULT
+        });
         let mut before = self.setup(self.layouts[position], is_healthy, &mut random);
         if is_healthy {
             let mut after = before.clone();
             if is_update {
                 after.services["api"]["environment"]["RELEASE"] = json!("2");
             }
-            return Ok(Plan { number, before, after, fault: NO_FAULT, change: None, is_update, page });
+            return Ok(Plan {
+                number,
+                before,
+                after,
+                fault: NO_FAULT,
+                change: None,
+                is_update,
+                page,
+            });
         }
         let mut lots = Vec::new();
-        for (name, share, make) in
-            FAULTS.iter().filter(|(name, ..)| wanted.is_none_or(|wanted| wanted == name))
+        for (name, share, make) in FAULTS
+            .iter()
+            .filter(|(name, ..)| wanted.is_none_or(|wanted| wanted == name))
         {
-            lots.extend(std::iter::repeat_n((*name, make), (*share).max(usize::from(wanted.is_some()))));
+            lots.extend(std::iter::repeat_n(
+                (*name, make),
+                (*share).max(usize::from(wanted.is_some())),
+            ));
         }
         ensure!(
             !lots.is_empty(),
@@ -75,7 +89,15 @@ impl Selection {
         for _ in 0..MAX_DRAWS {
             let ((fault, make), mut after) = (*random.pick(&lots), before.clone());
             if let Some(change) = make(&mut after, &mut random) {
-                return Ok(Plan { number, before, after, fault, change: Some(change), is_update, page });
+                return Ok(Plan {
+                    number,
+                    before,
+                    after,
+                    fault,
+                    change: Some(change),
+                    is_update,
+                    page,
+                });
             }
             if wanted.is_some() {
                 before = self.setup(*random.pick(&self.layouts), false, &mut random);
@@ -101,7 +123,8 @@ mod tests {
 
     #[test]
     fn a_third_of_the_trials_of_each_layout_are_healthy() {
-        let plans = Vec::from_iter((0..120).map(|number| selection(Vec::new()).draw(1, number).unwrap()));
+        let plans =
+            Vec::from_iter((0..120).map(|number| selection(Vec::new()).draw(1, number).unwrap()));
         for layout in Layout::ALL {
             let own = plans.iter().filter(|plan| plan.before.layout() == layout);
             assert_eq!(own.clone().count(), 24);
@@ -112,9 +135,17 @@ mod tests {
     #[test]
     fn each_fault_fits_a_site_and_changes_it() {
         for (name, ..) in FAULTS {
-            let Plan { before, after, change, .. } = selection(vec![(*name).to_owned()]).draw(1, 0).unwrap();
+            let Plan {
+                before,
+                after,
+                change,
+                ..
+            } = selection(vec![(*name).to_owned()]).draw(1, 0).unwrap();
             let is_changed = change.unwrap().commands.is_some()
-                || after.parts().iter().any(|part| after.differs(&before, part))
+                || after
+                    .parts()
+                    .iter()
+                    .any(|part| after.differs(&before, part))
                 || after.files != before.files
                 || after.wrong_address.is_some();
             assert!(is_changed, "{name}");

@@ -11,7 +11,8 @@ pub(super) const CAPROVER_ROUTES: &str = "/captain/generated/nginx/conf.d/captai
 
 /// The login of the site's visitors, and the same with bcrypt.
 pub(super) const LOGIN: &str = "guest:made-up";
-pub(super) const HASHED_LOGIN: &str = "guest:$2b$04$ouyHPLnCQgLUhPjlS3VpMevBxm19vAyNcR0ZRF.K9w3SUbCcVMVHe";
+pub(super) const HASHED_LOGIN: &str =
+    "guest:$2b$04$ouyHPLnCQgLUhPjlS3VpMevBxm19vAyNcR0ZRF.K9w3SUbCcVMVHe";
 
 const ENGINE_SOCKET: &str = "/var/run/docker.sock:/var/run/docker.sock";
 
@@ -42,13 +43,17 @@ api:
 pub(super) fn configure(setup: &mut Setup) {
     let drawn = setup.circumstances.clone();
     let mode = if drawn.uses_mesh() { "ingress" } else { "host" };
-    let has_only_http = !drawn.proxy_ends_tls() && matches!(drawn.layout, Layout::Nginx | Layout::Caddy);
+    let has_only_http =
+        !drawn.proxy_ends_tls() && matches!(drawn.layout, Layout::Nginx | Layout::Caddy);
     let ports: &[u16] = if has_only_http { &[80] } else { &[80, 443] };
     let front = &mut setup.services["front"];
-    front["ports"] =
-        ports.iter().map(|port| json!({"target": port, "published": port, "mode": mode})).collect();
+    front["ports"] = ports
+        .iter()
+        .map(|port| json!({"target": port, "published": port, "mode": mode}))
+        .collect();
     if !drawn.layout.is_platform() {
-        front["secrets"] = json!([{"source": "site.crt", "target": "site.crt"}, "site.key", "htpasswd"]);
+        front["secrets"] =
+            json!([{"source": "site.crt", "target": "site.crt"}, "site.key", "htpasswd"]);
     }
     match drawn.layout {
         Layout::Nginx => nginx(setup, &drawn),
@@ -62,7 +67,9 @@ pub(super) fn configure(setup: &mut Setup) {
 fn nginx(setup: &mut Setup, drawn: &Circumstances) {
     setup.services["front"]["image"] = json!(image("nginx:1.22"));
     let text = nginx_conf(drawn, &nginx_servers(drawn, "/run/secrets"));
-    setup.configs.insert("front", ("/etc/nginx/nginx.conf", text));
+    setup
+        .configs
+        .insert("front", ("/etc/nginx/nginx.conf", text));
 }
 
 fn caprover(setup: &mut Setup, drawn: &Circumstances) {
@@ -83,8 +90,14 @@ fn caprover(setup: &mut Setup, drawn: &Circumstances) {
     ]);
     let panel = nginx_side_site(drawn, "captain.example", "panel", 3000);
     setup.files.extend([
-        ("/captain/generated/nginx/nginx.conf", nginx_conf(drawn, "include /etc/nginx/conf.d/*.conf;\n")),
-        ("/captain/generated/nginx/conf.d/captain-root.conf", format!("{DEFAULT_SITE}{panel}")),
+        (
+            "/captain/generated/nginx/nginx.conf",
+            nginx_conf(drawn, "include /etc/nginx/conf.d/*.conf;\n"),
+        ),
+        (
+            "/captain/generated/nginx/conf.d/captain-root.conf",
+            format!("{DEFAULT_SITE}{panel}"),
+        ),
         (CAPROVER_ROUTES, nginx_servers(drawn, "/certs")),
     ]);
     for part in setup.parts() {
@@ -93,7 +106,11 @@ fn caprover(setup: &mut Setup, drawn: &Circumstances) {
 }
 
 fn nginx_conf(drawn: &Circumstances, servers: &str) -> String {
-    let log = if drawn.has_access_log { "/dev/stdout" } else { "off" };
+    let log = if drawn.has_access_log {
+        "/dev/stdout"
+    } else {
+        "off"
+    };
     format!(
         "user root;\npid /tmp/nginx.pid;\nerror_log stderr notice;\nevents {{}}\nhttp {{\naccess_log {log};\n{servers}}}\n"
     )
@@ -112,7 +129,16 @@ fn nginx_servers(drawn: &Circumstances, secrets: &str) -> String {
     if drawn.has(Oddity::BasicAuth) {
         text += &format!("  auth_basic Restricted;\n  auth_basic_user_file {secrets}/htpasswd;\n");
     }
-    text += &nginx_location(drawn, if drawn.layout == Layout::Nginx { "/api/" } else { "/" }, "api", 8000);
+    text += &nginx_location(
+        drawn,
+        if drawn.layout == Layout::Nginx {
+            "/api/"
+        } else {
+            "/"
+        },
+        "api",
+        8000,
+    );
     text += "}\n";
     if drawn.has(Oddity::StoppedApplication) {
         text += &nginx_side_site(drawn, "blog.example", "blog", 2368);
@@ -121,7 +147,10 @@ fn nginx_servers(drawn: &Circumstances, secrets: &str) -> String {
 }
 
 fn nginx_side_site(drawn: &Circumstances, host: &str, part: &str, port: u16) -> String {
-    format!("server {{\n  listen 80;\n  server_name {host};\n{}}}\n", nginx_location(drawn, "/", part, port))
+    format!(
+        "server {{\n  listen 80;\n  server_name {host};\n{}}}\n",
+        nginx_location(drawn, "/", part, port)
+    )
 }
 
 fn nginx_location(drawn: &Circumstances, path: &str, part: &str, port: u16) -> String {
@@ -148,20 +177,33 @@ fn caddy(setup: &mut Setup, drawn: &Circumstances) {
         text += "\tlog\n";
     }
     if drawn.has(Oddity::BasicAuth) {
-        text += &format!("\tbasic_auth {{\n\t\t{}\n\t}}\n", HASHED_LOGIN.replace(':', " "));
+        text += &format!(
+            "\tbasic_auth {{\n\t\t{}\n\t}}\n",
+            HASHED_LOGIN.replace(':', " ")
+        );
     }
     text += "\treverse_proxy /api/* shop_api:8000\n}\n";
     if drawn.has(Oddity::StoppedApplication) {
         text += "\nhttp://blog.example {\n\treverse_proxy shop_blog:2368\n}\n";
     }
-    setup.configs.insert("front", ("/etc/caddy/Caddyfile", text));
+    setup
+        .configs
+        .insert("front", ("/etc/caddy/Caddyfile", text));
     setup.services["front"]["image"] = json!(image("caddy:latest"));
-    setup.services["front"]["command"] =
-        json!(["run", "--config", "/etc/caddy/Caddyfile", "--adapter", "caddyfile"]);
+    setup.services["front"]["command"] = json!([
+        "run",
+        "--config",
+        "/etc/caddy/Caddyfile",
+        "--adapter",
+        "caddyfile"
+    ]);
 }
 
 fn traefik(setup: &mut Setup, drawn: &Circumstances) {
-    setup.configs.insert("front", ("/etc/tls.yml", traefik_certificate("/run/secrets")));
+    setup.configs.insert(
+        "front",
+        ("/etc/tls.yml", traefik_certificate("/run/secrets")),
+    );
     let front = &mut setup.services["front"];
     front["image"] = json!(image("traefik:latest"));
     front["volumes"] = json!([ENGINE_SOCKET]);
@@ -208,7 +250,9 @@ fn traefik(setup: &mut Setup, drawn: &Circumstances) {
 }
 
 fn traefik_certificate(folder: &str) -> String {
-    format!("tls:\n  certificates:\n    - certFile: {folder}/site.crt\n      keyFile: {folder}/site.key\n")
+    format!(
+        "tls:\n  certificates:\n    - certFile: {folder}/site.crt\n      keyFile: {folder}/site.key\n"
+    )
 }
 
 fn dokploy(setup: &mut Setup, drawn: &Circumstances) {
@@ -219,7 +263,11 @@ fn dokploy(setup: &mut Setup, drawn: &Circumstances) {
         "/srv/site/certs:/certs",
         ENGINE_SOCKET,
     ]);
-    let log = if drawn.has_access_log { "accessLog: {}\n" } else { "" };
+    let log = if drawn.has_access_log {
+        "accessLog: {}\n"
+    } else {
+        ""
+    };
     let middlewares = format!(
         "http:
   middlewares:
@@ -233,25 +281,40 @@ fn dokploy(setup: &mut Setup, drawn: &Circumstances) {
           - {HASHED_LOGIN}
 "
     );
-    let login = if drawn.has(Oddity::BasicAuth) { "login" } else { "" };
+    let login = if drawn.has(Oddity::BasicAuth) {
+        "login"
+    } else {
+        ""
+    };
     let routers: &[_] = if drawn.proxy_ends_tls() {
         &[("web", "redirect-to-https"), ("websecure", login)]
     } else {
         &[("web", login)]
     };
     setup.files.extend([
-        ("/etc/dokploy/traefik/traefik.yml", format!("{DOKPLOY_SETTINGS}{log}")),
+        (
+            "/etc/dokploy/traefik/traefik.yml",
+            format!("{DOKPLOY_SETTINGS}{log}"),
+        ),
         ("/etc/dokploy/traefik/dynamic/middlewares.yml", middlewares),
-        ("/etc/dokploy/traefik/dynamic/certificate.yml", traefik_certificate("/certs")),
+        (
+            "/etc/dokploy/traefik/dynamic/certificate.yml",
+            traefik_certificate("/certs"),
+        ),
         (
             "/etc/dokploy/traefik/dynamic/dokploy.yml",
             dokploy_route("panel", "dokploy.docker.localhost", 3000, &[("web", "")]),
         ),
-        (DOKPLOY_ROUTE, dokploy_route("api", "shop.example", 8000, routers)),
+        (
+            DOKPLOY_ROUTE,
+            dokploy_route("api", "shop.example", 8000, routers),
+        ),
     ]);
     if drawn.has(Oddity::StoppedApplication) {
         let route = dokploy_route("blog", "blog.example", 2368, &[("web", "")]);
-        setup.files.insert("/etc/dokploy/traefik/dynamic/shop-blog-k3x9qa.yml", route);
+        setup
+            .files
+            .insert("/etc/dokploy/traefik/dynamic/shop-blog-k3x9qa.yml", route);
     }
 }
 
@@ -260,7 +323,11 @@ fn dokploy_route(part: &str, host: &str, port: u16, routers: &[(&str, &str)]) ->
     let name = Layout::Dokploy.workload(part);
     let mut text = "http:\n  routers:\n".to_owned();
     for (entry_point, middleware) in routers {
-        let (infix, tls) = if *entry_point == "web" { ("", "") } else { ("-websecure", "      tls: {}\n") };
+        let (infix, tls) = if *entry_point == "web" {
+            ("", "")
+        } else {
+            ("-websecure", "      tls: {}\n")
+        };
         text += &format!(
             "    {name}-router{infix}-1:
       rule: Host(`{host}`)

@@ -28,8 +28,10 @@ pub(super) struct Setup {
 impl Setup {
     pub(super) fn new(circumstances: Circumstances) -> Self {
         let layout = circumstances.layout;
-        let (services, configs) =
-            (circumstances.application.services(layout), circumstances.application.configs());
+        let (services, configs) = (
+            circumstances.application.services(layout),
+            circumstances.application.configs(),
+        );
         let mut setup = Self {
             circumstances,
             services,
@@ -59,7 +61,12 @@ impl Setup {
     }
 
     pub(super) fn parts(&self) -> Vec<String> {
-        self.services.as_object().into_iter().flatten().map(|(part, _)| part.clone()).collect()
+        self.services
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(|(part, _)| part.clone())
+            .collect()
     }
 
     /// Whether a part has to be deployed again to get from the other setup to this one.
@@ -84,8 +91,11 @@ impl Setup {
             match oddity {
                 // The proxy has it.
                 Oddity::BasicAuth => {}
-                Oddity::LoginPage => self.services["api"]["environment"]["LOGIN"] = json!("required"),
-                Oddity::FinishedMigration if self.circumstances.application == Application::Ledger => {}
+                Oddity::LoginPage => {
+                    self.services["api"]["environment"]["LOGIN"] = json!("required")
+                }
+                Oddity::FinishedMigration
+                    if self.circumstances.application == Application::Ledger => {}
                 Oddity::FinishedMigration => {
                     self.services["migrate"] = json!({
                         "image": image("shop:1"),
@@ -114,8 +124,11 @@ impl Setup {
         let service = &mut self.services[part];
         service["stop_grace_period"] = json!("2s");
         service["networks"] = match (layout, part) {
-            (Layout::Traefik | Layout::Caddy, "api" | "blog") => json!(["default", layout.proxy_network()]),
-            (Layout::Traefik | Layout::Caddy, "front") | (Layout::Dokploy | Layout::Caprover, _) => {
+            (Layout::Traefik | Layout::Caddy, "api" | "blog") => {
+                json!(["default", layout.proxy_network()])
+            }
+            (Layout::Traefik | Layout::Caddy, "front")
+            | (Layout::Dokploy | Layout::Caprover, _) => {
                 json!([layout.proxy_network()])
             }
             _ => json!(["default"]),

@@ -17,8 +17,14 @@ const RUNS_PER_DEPLOYMENT: usize = 8;
 const BETWEEN_RUNS: Duration = Duration::from_secs(3);
 
 /// What visitors and a scanner request. One offer in ten fails.
-const VISITED: [&str; 6] =
-    ["/api/products", "/api/cart", "/api/offers", "/api/offers", "/wp-admin/error.php", "/api/7/.env"];
+const VISITED: [&str; 6] = [
+    "/api/products",
+    "/api/cart",
+    "/api/offers",
+    "/api/offers",
+    "/wp-admin/error.php",
+    "/api/7/.env",
+];
 
 /// Runs the doctor on both nodes between deployments; the layouts share the time. Returns the number of warnings and errors that it
 /// had while curl worked.
@@ -41,14 +47,19 @@ pub fn soak(
 fn soak_layout(site: &Site, layout: Layout, time: Duration, print: impl Fn(&str)) -> Result<usize> {
     let mut setup = Setup::new(Circumstances {
         entrance: Entrance::RedirectToHttps,
-        oddities: vec![Oddity::FinishedMigration, Oddity::CronService, Oddity::StoppedApplication],
+        oddities: vec![
+            Oddity::FinishedMigration,
+            Oddity::CronService,
+            Oddity::StoppedApplication,
+        ],
         replicas: 2,
         api_node: None,
         cache_node: WORKER,
         ..Circumstances::plain(layout)
     });
     site.start(&setup)?;
-    site.outside().set_traffic(&VISITED.map(|path| setup.circumstances.url(path)))?;
+    site.outside()
+        .set_traffic(&VISITED.map(|path| setup.circumstances.url(path)))?;
     let (began, mut runs, mut alarms) = (Instant::now(), 0, 0);
     while began.elapsed() < time {
         if runs % RUNS_PER_DEPLOYMENT == 0 {
@@ -61,16 +72,30 @@ fn soak_layout(site: &Site, layout: Layout, time: Duration, print: impl Fn(&str)
         }
         let node = MEMBERS[runs % 2];
         let report = Report::of(site.lab().node(node), &[])?;
-        if site.outside().failure(&setup.circumstances, PAGES[0])?.is_none() {
-            for finding in report.findings().filter(|finding| finding["severity"] != "info") {
-                print(&format!("{}, run {runs} on {node}: {}", layout.name(), line(finding)));
+        if site
+            .outside()
+            .failure(&setup.circumstances, PAGES[0])?
+            .is_none()
+        {
+            for finding in report
+                .findings()
+                .filter(|finding| finding["severity"] != "info")
+            {
+                print(&format!(
+                    "{}, run {runs} on {node}: {}",
+                    layout.name(),
+                    line(finding)
+                ));
                 alarms += 1;
             }
         }
         runs += 1;
         std::thread::sleep(BETWEEN_RUNS);
     }
-    print(&format!("{}: {alarms} alarms in {runs} runs", layout.name()));
+    print(&format!(
+        "{}: {alarms} alarms in {runs} runs",
+        layout.name()
+    ));
     Ok(alarms)
 }
 

@@ -11,7 +11,8 @@ use std::time::Duration;
 use swarm_lab::{Images, Lab, Node};
 
 /// The Debian packages of the images.
-const PACKAGES: &str = "nginx postgresql-15 redis-server python3-psycopg2 python3-redis dnsmasq-base";
+const PACKAGES: &str =
+    "nginx postgresql-15 redis-server python3-psycopg2 python3-redis dnsmasq-base";
 
 /// The certificate on the manager that has signed those of the site.
 pub(super) const AUTHORITY: &str = "/srv/site/certs/ca.pem";
@@ -37,8 +38,22 @@ docker commit base base; docker rm base"#;
 /// The images that share the files of the base image, each with its instructions.
 const IMAGES: [(&str, &[&str]); 4] = [
     ("shop:1", &[r#"CMD ["python3", "/app/shop.py", "api"]"#]),
-    ("nginx:1.22", &[r#"CMD ["nginx", "-e", "stderr", "-g", "daemon off;"]"#, "EXPOSE 80"]),
-    ("postgres:15", &[r#"CMD ["sh", "/app/postgres.sh"]"#, "USER 999", "STOPSIGNAL SIGINT", "EXPOSE 5432"]),
+    (
+        "nginx:1.22",
+        &[
+            r#"CMD ["nginx", "-e", "stderr", "-g", "daemon off;"]"#,
+            "EXPOSE 80",
+        ],
+    ),
+    (
+        "postgres:15",
+        &[
+            r#"CMD ["sh", "/app/postgres.sh"]"#,
+            "USER 999",
+            "STOPSIGNAL SIGINT",
+            "EXPOSE 5432",
+        ],
+    ),
     ("redis:7", &[r#"CMD ["redis-server"]"#, "EXPOSE 6379"]),
 ];
 
@@ -66,9 +81,22 @@ docker commit base base; docker rm base"#;
 const LEDGER_IMAGES: [(&str, &[&str]); 5] = [
     IMAGES[0],
     IMAGES[1],
-    ("ledger:1", &[r#"CMD ["gunicorn", "ledger:app"]"#, "WORKDIR /app"]),
-    ("mariadb:10.11", &[r#"CMD ["sh", "/app/mariadb.sh"]"#, "USER 999", "EXPOSE 3306"]),
-    ("memcached:1.6", &[r#"CMD ["memcached"]"#, "USER 999", "EXPOSE 11211"]),
+    (
+        "ledger:1",
+        &[r#"CMD ["gunicorn", "ledger:app"]"#, "WORKDIR /app"],
+    ),
+    (
+        "mariadb:10.11",
+        &[
+            r#"CMD ["sh", "/app/mariadb.sh"]"#,
+            "USER 999",
+            "EXPOSE 3306",
+        ],
+    ),
+    (
+        "memcached:1.6",
+        &[r#"CMD ["memcached"]"#, "USER 999", "EXPOSE 11211"],
+    ),
 ];
 
 /// A valid certificate, an expired one, one for another name, and one that is not valid yet.
@@ -89,7 +117,13 @@ pub fn images() -> Images {
         lab.start_registry()?;
         publish_images(lab.node(MANAGER), &Layout::ALL, Application::Shop)
     };
-    Images { recipe: format!("{PACKAGES}{POSTGRES}{BASE_IMAGE}{IMAGES:?}{:?}{SHOP}", Layout::ALL), load }
+    Images {
+        recipe: format!(
+            "{PACKAGES}{POSTGRES}{BASE_IMAGE}{IMAGES:?}{:?}{SHOP}",
+            Layout::ALL
+        ),
+        load,
+    }
 }
 
 pub(super) fn provide(lab: &Lab, layouts: &[Layout], application: Application) -> Result<()> {
@@ -105,9 +139,9 @@ pub(super) fn provide(lab: &Lab, layouts: &[Layout], application: Application) -
     }
     manager.shell(CERTIFICATES, &[HASHED_LOGIN])?;
     let authority = manager.read_file(AUTHORITY)?;
-    lab.nodes()
-        .iter()
-        .try_for_each(|node| node.write_file("/etc/ssl/certs/ca-certificates.crt", authority.clone()))
+    lab.nodes().iter().try_for_each(|node| {
+        node.write_file("/etc/ssl/certs/ca-certificates.crt", authority.clone())
+    })
 }
 
 fn publish_images(manager: &Node, layouts: &[Layout], application: Application) -> Result<()> {
@@ -128,11 +162,19 @@ fn publish_images(manager: &Node, layouts: &[Layout], application: Application) 
     for (name, instructions) in images {
         publish(manager, "base", name, instructions)?;
     }
-    let proxies: BTreeSet<&str> = layouts.iter().filter_map(|layout| layout.conda_package()).collect();
+    let proxies: BTreeSet<&str> = layouts
+        .iter()
+        .filter_map(|layout| layout.conda_package())
+        .collect();
     for proxy in proxies {
         manager.import_from_conda(proxy, proxy)?;
         let entrypoint = format!(r#"ENTRYPOINT ["{proxy}"]"#);
-        publish(manager, proxy, &format!("{proxy}:latest"), &[&entrypoint, "CMD []", "EXPOSE 80"])?;
+        publish(
+            manager,
+            proxy,
+            &format!("{proxy}:latest"),
+            &[&entrypoint, "CMD []", "EXPOSE 80"],
+        )?;
     }
     Ok(())
 }
@@ -150,7 +192,10 @@ fn publish(node: &Node, base: &str, name: &str, instructions: &[&str]) -> Result
 }
 
 fn slow_shell(node: &Node, script: &str) -> Result<()> {
-    let output = node.command(&["sh", "-ec", script])?.timeout(IMAGE_TIMEOUT).run()?;
+    let output = node
+        .command(&["sh", "-ec", script])?
+        .timeout(IMAGE_TIMEOUT)
+        .run()?;
     ensure!(output.success(), "`{script}` failed: {}", output.stderr);
     Ok(())
 }

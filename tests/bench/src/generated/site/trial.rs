@@ -56,18 +56,36 @@ pub struct Trial {
 }
 
 /// Changes a site that works, and asks. Requests leave lines in logs, so `why --wait` and `run` come before the oracle and `why URL`.
-pub(super) fn carry_out(site: &Site, plan: Plan, has_baseline: bool, bench: &Bench) -> Result<Trial> {
+pub(super) fn carry_out(
+    site: &Site,
+    plan: Plan,
+    has_baseline: bool,
+    bench: &Bench,
+) -> Result<Trial> {
     let drawn = &plan.before.circumstances;
-    let doctor = |program, label| Doctor { site, program, label, has_ssh: drawn.has_ssh };
+    let doctor = |program, label| Doctor {
+        site,
+        program,
+        label,
+        has_ssh: drawn.has_ssh,
+    };
     let mut doctors = vec![doctor(DOCTOR, "doctor")];
     doctors.extend(has_baseline.then(|| doctor(BASELINE, "baseline")));
     site.manager().remove_file(ANSWERS)?;
 
     let expected = make_change(site, &plan)?;
-    let redeployed = plan.after.parts().into_iter().find(|part| plan.after.differs(&plan.before, part));
+    let redeployed = plan
+        .after
+        .parts()
+        .into_iter()
+        .find(|part| plan.after.differs(&plan.before, part));
     let deployment = deployment_name(drawn.layout, redeployed.as_deref().unwrap_or("api"));
     let (runs, waits) = thread::scope(|scope| {
-        let waits = Vec::from_iter(doctors.iter().map(|doctor| scope.spawn(|| doctor.why_wait(&deployment))));
+        let waits = Vec::from_iter(
+            doctors
+                .iter()
+                .map(|doctor| scope.spawn(|| doctor.why_wait(&deployment))),
+        );
         (ask_run(site, &plan, &doctors, &expected), join_all(waits))
     });
     let (runs, waits) = (runs?, waits?);
@@ -76,7 +94,12 @@ pub(super) fn carry_out(site: &Site, plan: Plan, has_baseline: bool, bench: &Ben
     let page = failing_page.unwrap_or(plan.page);
     let url = drawn.url(page);
     let urls = thread::scope(|scope| {
-        join_all(doctors.iter().map(|doctor| scope.spawn(|| doctor.why_url(&url, &expected))).collect())
+        join_all(
+            doctors
+                .iter()
+                .map(|doctor| scope.spawn(|| doctor.why_url(&url, &expected)))
+                .collect(),
+        )
     })?;
     let later_symptom = site.outside().failure(drawn, page)?;
     let outcome = match (&symptom, &later_symptom) {
@@ -86,8 +109,15 @@ pub(super) fn carry_out(site: &Site, plan: Plan, has_baseline: bool, bench: &Ben
         _ => Outcome::Unsteady,
     };
 
-    let mut answers =
-        runs.into_iter().zip(urls).zip(waits).map(|((run, url), wait_exit)| Answers { run, url, wait_exit });
+    let mut answers = runs
+        .into_iter()
+        .zip(urls)
+        .zip(waits)
+        .map(|((run, url), wait_exit)| Answers {
+            run,
+            url,
+            wait_exit,
+        });
     let doctor = answers.next().context("no doctor was asked")?;
     let is_repaired = bench.as_printed
         && outcome == Outcome::Broken
@@ -106,22 +136,34 @@ pub(super) fn carry_out(site: &Site, plan: Plan, has_baseline: bool, bench: &Ben
         baseline: answers.next(),
         is_repaired,
     };
-    let folder = bench.record.clone().unwrap_or_else(|| bench.failures.join("sites"));
+    let folder = bench
+        .record
+        .clone()
+        .unwrap_or_else(|| bench.failures.join("sites"));
     record(site, &trial, &folder.join(trial.number.to_string()))?;
     Ok(trial)
 }
 
 fn make_change(site: &Site, plan: &Plan) -> Result<Expected> {
     site.change(&plan.before, &plan.after, plan.is_update)?;
-    let Some(change) = &plan.change else { return Ok(Expected::default()) };
+    let Some(change) = &plan.change else {
+        return Ok(Expected::default());
+    };
     let layout = plan.after.layout();
     let mut places = vec![layout.workload(change.part)];
     places.extend(site.run_commands(&plan.after, change)?.map(str::to_owned));
     // A route is known by its host and by both of its ends.
     if matches!(change.kind, Kind::Route | Kind::Name) {
-        places.extend([layout.workload("front"), layout.workload("api"), "shop.example".to_owned()]);
+        places.extend([
+            layout.workload("front"),
+            layout.workload("api"),
+            "shop.example".to_owned(),
+        ]);
     }
-    Ok(Expected { places, words: change.words.clone() })
+    Ok(Expected {
+        places,
+        words: change.words.clone(),
+    })
 }
 
 /// The stack or service to wait for after a part was deployed.
@@ -133,24 +175,45 @@ fn deployment_name(layout: Layout, part: &str) -> String {
     }
 }
 
-fn ask_run(site: &Site, plan: &Plan, doctors: &[Doctor<'_>], expected: &Expected) -> Result<Vec<Answer>> {
+fn ask_run(
+    site: &Site,
+    plan: &Plan,
+    doctors: &[Doctor<'_>],
+    expected: &Expected,
+) -> Result<Vec<Answer>> {
     // A deployment that never ends is a trial too.
     drop(site.wait_for_swarm_within(Duration::from_secs(30)));
-    thread::sleep(Duration::from_secs(plan.after.circumstances.asked_after_seconds));
+    thread::sleep(Duration::from_secs(
+        plan.after.circumstances.asked_after_seconds,
+    ));
     // A fault shows more clearly after a few more seconds, so neither binary may run later than the other.
     thread::scope(|scope| {
-        join_all(doctors.iter().map(|doctor| scope.spawn(|| doctor.run(expected))).collect())
+        join_all(
+            doctors
+                .iter()
+                .map(|doctor| scope.spawn(|| doctor.run(expected)))
+                .collect(),
+        )
     })
 }
 
 fn join_all<T>(threads: Vec<ScopedJoinHandle<'_, Result<T>>>) -> Result<Vec<T>> {
-    threads.into_iter().map(|thread| thread.join().map_err(|_| anyhow!("a question panicked"))?).collect()
+    threads
+        .into_iter()
+        .map(|thread| thread.join().map_err(|_| anyhow!("a question panicked"))?)
+        .collect()
 }
 
 fn record(site: &Site, trial: &Trial, folder: &Path) -> Result<()> {
     std::fs::create_dir_all(folder)?;
     for file in site.manager().shell("ls $1", &[ANSWERS])?.lines() {
-        std::fs::write(folder.join(file), site.manager().read_file(&format!("{ANSWERS}/{file}"))?)?;
+        std::fs::write(
+            folder.join(file),
+            site.manager().read_file(&format!("{ANSWERS}/{file}"))?,
+        )?;
     }
-    Ok(std::fs::write(folder.join("trial.json"), serde_json::to_string_pretty(trial)?)?)
+    Ok(std::fs::write(
+        folder.join("trial.json"),
+        serde_json::to_string_pretty(trial)?,
+    )?)
 }

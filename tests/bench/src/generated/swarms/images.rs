@@ -11,8 +11,7 @@ pub(super) const REDIS: &str = "redis:7";
 const PACKAGES: &str = "nginx libnginx-mod-stream redis-server";
 
 /// A page that answers only if the cache does.
-const CACHE_PAGE: &str =
-    "#!/bin/sh\necho Content-Type: text/plain\necho\nprintf 'PING\\r\\nQUIT\\r\\n' | nc $REDIS_HOST 6379\n";
+const CACHE_PAGE: &str = "#!/bin/sh\necho Content-Type: text/plain\necho\nprintf 'PING\\r\\nQUIT\\r\\n' | nc $REDIS_HOST 6379\n";
 
 const NGINX_CONF: &str = "load_module /usr/lib/nginx/modules/ngx_stream_module.so;
 user root;
@@ -29,16 +28,33 @@ stream {
 }
 ";
 
-const DEAD_NGINX_SITE: &str = "server {\n  listen 80;\n  location / { proxy_pass http://legacy:8080; }\n}\n";
+const DEAD_NGINX_SITE: &str =
+    "server {\n  listen 80;\n  location / { proxy_pass http://legacy:8080; }\n}\n";
 
 /// The folder of an image, a path in that image, and the text.
 const FILES: [(&str, &str, &str); 12] = [
     ("web", "var/www/cgi-bin/cache", CACHE_PAGE),
-    ("old-web", "etc/nginx/nginx.conf", "events {}\nhttp {\n  include /etc/nginx/conf.d/*.conf;\n}\n"),
+    (
+        "old-web",
+        "etc/nginx/nginx.conf",
+        "events {}\nhttp {\n  include /etc/nginx/conf.d/*.conf;\n}\n",
+    ),
     ("old-web", "etc/nginx/conf.d/default.conf", DEAD_NGINX_SITE),
-    ("old-web", "etc/caddy/Caddyfile", ":80 {\n\treverse_proxy localhost:9000\n}\n"),
-    ("old-web", "usr/local/etc/haproxy/haproxy.cfg", "backend app\n  server one legacy:8080\n"),
-    ("old-web", "etc/traefik/traefik.yml", "providers:\n  swarm:\n    endpoint: tcp://socket-proxy:2375\n"),
+    (
+        "old-web",
+        "etc/caddy/Caddyfile",
+        ":80 {\n\treverse_proxy localhost:9000\n}\n",
+    ),
+    (
+        "old-web",
+        "usr/local/etc/haproxy/haproxy.cfg",
+        "backend app\n  server one legacy:8080\n",
+    ),
+    (
+        "old-web",
+        "etc/traefik/traefik.yml",
+        "providers:\n  swarm:\n    endpoint: tcp://socket-proxy:2375\n",
+    ),
     (
         "old-web",
         "etc/prometheus/prometheus.yml",
@@ -46,8 +62,16 @@ const FILES: [(&str, &str, &str); 12] = [
     ),
     ("nginx", "etc/group", "root:x:0:\n"),
     ("nginx", "etc/nginx/nginx.conf", NGINX_CONF),
-    ("nginx", "etc/nginx/proxy.inc", "proxy_set_header Host $host;\nproxy_pass http://$server:$port;\n"),
-    ("nginx", "etc/nginx/conf.d/default.conf.bak", DEAD_NGINX_SITE),
+    (
+        "nginx",
+        "etc/nginx/proxy.inc",
+        "proxy_set_header Host $host;\nproxy_pass http://$server:$port;\n",
+    ),
+    (
+        "nginx",
+        "etc/nginx/conf.d/default.conf.bak",
+        DEAD_NGINX_SITE,
+    ),
     ("nginx", "etc/nginx/sites-available/old", DEAD_NGINX_SITE),
 ];
 
@@ -64,7 +88,10 @@ build servers redis redis:7 -c 'CMD ["redis-server", "--protected-mode", "no"]' 
 /// The images for a guest that runs these swarms.
 #[must_use]
 pub fn images() -> Images {
-    Images { recipe: format!("{PACKAGES}{FILES:?}{BUILD}"), load: |lab| load(&lab.nodes()[0]) }
+    Images {
+        recipe: format!("{PACKAGES}{FILES:?}{BUILD}"),
+        load: |lab| load(&lab.nodes()[0]),
+    }
 }
 
 pub(super) fn load(node: &Node) -> Result<()> {

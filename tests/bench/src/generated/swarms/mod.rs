@@ -32,7 +32,18 @@ const BUNDLE: &str = "/run/lab/answer.tar.zst";
 const QUESTIONS: [(&str, &str, &[&str]); 3] = [
     ("manager", MANAGER, &[]),
     ("worker", WORKER, &[]),
-    ("all-nodes", MANAGER, &["--all-nodes", "--via", "ssh", "--keep", "--node-timeout", "60s"]),
+    (
+        "all-nodes",
+        MANAGER,
+        &[
+            "--all-nodes",
+            "--via",
+            "ssh",
+            "--keep",
+            "--node-timeout",
+            "60s",
+        ],
+    ),
 ];
 
 /// One swarm, and the first answer to each question.
@@ -71,12 +82,24 @@ impl Answer {
 
 /// Examines the swarms with these numbers, one after another in the same lab. A trial that could not be carried out is an
 /// error; that is [`Starved`](swarm_lab::Starved) if the host is to blame.
-pub fn run(bench: &Bench, seed: u64, numbers: &[u64], mut report: impl FnMut(Result<Trial>)) -> Result<()> {
-    ensure!(swarm_lab::balances(), "these swarms need a kernel with IPVS; add --guest");
+pub fn run(
+    bench: &Bench,
+    seed: u64,
+    numbers: &[u64],
+    mut report: impl FnMut(Result<Trial>),
+) -> Result<()> {
+    ensure!(
+        swarm_lab::balances(),
+        "these swarms need a kernel with IPVS; add --guest"
+    );
     let mut used = None;
     for &number in numbers {
         let meter = CpuMeter::start();
-        let trial = carry_out(bench, &Stack::draw(number, &mut Random::new(seed, number)), &mut used);
+        let trial = carry_out(
+            bench,
+            &Stack::draw(number, &mut Random::new(seed, number)),
+            &mut used,
+        );
         let trial = meter.check().map_err(anyhow::Error::from).and(trial);
         report(trial.with_context(|| format!("trial {number}")));
     }
@@ -87,30 +110,53 @@ pub fn run(bench: &Bench, seed: u64, numbers: &[u64], mut report: impl FnMut(Res
 fn carry_out(bench: &Bench, stack: &Stack, used: &mut Option<Scene>) -> Result<Trial> {
     let scene = used.take().map_or_else(|| new_scene(bench), Ok)?;
     let lab = &scene.lab;
-    let folder = bench.record.clone().unwrap_or_else(|| bench.failures.join("swarms"));
+    let folder = bench
+        .record
+        .clone()
+        .unwrap_or_else(|| bench.failures.join("swarms"));
     let folder = folder.join(stack.number.to_string());
     fs::create_dir_all(&folder)?;
     let file = format!("{:#}", stack.file(lab.node(MANAGER).engine().version()));
     fs::write(folder.join("stack.json"), &file)?;
 
     deploy(lab, stack, &file)?;
-    lab.wait("working swarm", START_TIMEOUT, || oracle::confirm(lab, stack).map(|()| true))?;
-    let answers = QUESTIONS.iter().map(|question| ask(lab, question, &folder)).collect::<Result<_>>()?;
+    lab.wait("working swarm", START_TIMEOUT, || {
+        oracle::confirm(lab, stack).map(|()| true)
+    })?;
+    let answers = QUESTIONS
+        .iter()
+        .map(|question| ask(lab, question, &folder))
+        .collect::<Result<_>>()?;
     oracle::confirm(lab, stack).context("the swarm stopped working while it was examined")?;
 
     if remove(lab, stack).is_ok() {
         *used = Some(scene);
     }
     let services = stack.services.iter().map(ToString::to_string).collect();
-    Ok(Trial { number: stack.number, services, answers })
+    Ok(Trial {
+        number: stack.number,
+        services,
+        answers,
+    })
 }
 
 fn new_scene(bench: &Bench) -> Result<Scene> {
-    let scene =
-        Scene::up(Swarm { managers: 1, workers: 1, nodes: 1 }, &Bench { ssh: true, ..bench.clone() })?;
+    let scene = Scene::up(
+        Swarm {
+            managers: 1,
+            workers: 1,
+            nodes: 1,
+        },
+        &Bench {
+            ssh: true,
+            ..bench.clone()
+        },
+    )?;
     scene.lab.node(CLIENT).stop_engine()?;
     if !swarm_lab::in_guest() {
-        MEMBERS.iter().try_for_each(|member| images::load(scene.lab.node(member)))?;
+        MEMBERS
+            .iter()
+            .try_for_each(|member| images::load(scene.lab.node(member)))?;
     }
     Ok(scene)
 }
@@ -124,7 +170,15 @@ fn deploy(lab: &Lab, stack: &Stack, file: &str) -> Result<()> {
     }
     manager.write_file("/srv/stack.yml", file.replace('$', "$$"))?;
     manager
-        .docker(&["stack", "deploy", "--resolve-image", "never", "-c", "/srv/stack.yml", &stack.name()])
+        .docker(&[
+            "stack",
+            "deploy",
+            "--resolve-image",
+            "never",
+            "-c",
+            "/srv/stack.yml",
+            &stack.name(),
+        ])
         .map(drop)
 }
 
@@ -134,29 +188,49 @@ fn ask(
     folder: &Path,
 ) -> Result<Answer> {
     let node = lab.node(node);
-    let arguments = Vec::from_iter(["run", "--save", BUNDLE].iter().chain(*options).map(ToString::to_string));
+    let arguments = Vec::from_iter(
+        ["run", "--save", BUNDLE]
+            .iter()
+            .chain(*options)
+            .map(ToString::to_string),
+    );
     let report = Report::of(node, &arguments)?;
-    fs::write(folder.join(format!("{question}.json")), format!("{:#}", report.json))?;
-    fs::write(folder.join(format!("{question}.tar.zst")), node.read_file(BUNDLE)?)?;
+    fs::write(
+        folder.join(format!("{question}.json")),
+        format!("{:#}", report.json),
+    )?;
+    fs::write(
+        folder.join(format!("{question}.tar.zst")),
+        node.read_file(BUNDLE)?,
+    )?;
     node.remove_file(BUNDLE)?;
     // Here IPVS is not missing, so that finding would count like any other.
-    let findings = report.json["findings"].as_array().map_or(&[][..], Vec::as_slice);
+    let findings = report.json["findings"]
+        .as_array()
+        .map_or(&[][..], Vec::as_slice);
     Ok(Answer {
         question,
         exit: report.exit,
         findings: findings.iter().map(report::line).collect(),
-        warnings: findings.iter().filter(|finding| finding["severity"] == "warning").count(),
+        warnings: findings
+            .iter()
+            .filter(|finding| finding["severity"] == "warning")
+            .count(),
         unknown: report.unknown(),
     })
 }
 
 fn remove(lab: &Lab, stack: &Stack) -> Result<()> {
     lab.wait("removal of the stack", START_TIMEOUT, || {
-        lab.node(MANAGER).docker(&["stack", "rm", &stack.name()]).map(|_| true)
+        lab.node(MANAGER)
+            .docker(&["stack", "rm", &stack.name()])
+            .map(|_| true)
     })?;
     for member in MEMBERS {
         lab.wait("empty node", START_TIMEOUT, || {
-            let containers = lab.node(member).engine_api("/containers/json?all=1", None)?;
+            let containers = lab
+                .node(member)
+                .engine_api("/containers/json?all=1", None)?;
             let networks = lab.node(member).engine_api("/networks", None)?.to_string();
             Ok(containers[0].is_null() && !networks.contains(&format!("{}_", stack.name())))
         })?;

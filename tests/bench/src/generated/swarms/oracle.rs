@@ -31,17 +31,31 @@ fn confirm_tasks(lab: &Lab, stack: &Stack) -> Result<()> {
     let manager = lab.node(MANAGER);
     let tasks = manager.engine_api("/tasks", None)?;
     for service in &stack.services {
-        let id = &manager.engine_api(&format!("/services/{}_{}", stack.name(), service.name), None)?["ID"];
-        let state = if matches!(service.program, Program::Job) { "complete" } else { "running" };
+        let id = &manager.engine_api(
+            &format!("/services/{}_{}", stack.name(), service.name),
+            None,
+        )?["ID"];
+        let state = if matches!(service.program, Program::Job) {
+            "complete"
+        } else {
+            "running"
+        };
         let tasks = tasks.as_array().into_iter().flatten();
-        let count = tasks.filter(|task| task["ServiceID"] == *id && task["Status"]["State"] == state).count();
-        ensure!(count == service.task_count(), "{service}: {count} tasks are {state}");
+        let count = tasks
+            .filter(|task| task["ServiceID"] == *id && task["Status"]["State"] == state)
+            .count();
+        ensure!(
+            count == service.task_count(),
+            "{service}: {count} tasks are {state}"
+        );
     }
     Ok(())
 }
 
 fn confirm_ports(lab: &Lab, stack: &Stack, service: &Service) -> Result<()> {
-    let Some(published) = service.published else { return Ok(()) };
+    let Some(published) = service.published else {
+        return Ok(());
+    };
     let exchanges = exchanges(stack, service);
     for node in service.entry_nodes() {
         for port in published.first_port..published.first_port + service.port_count {
@@ -59,15 +73,28 @@ fn confirm_ports(lab: &Lab, stack: &Stack, service: &Service) -> Result<()> {
 }
 
 fn exchanges(stack: &Stack, service: &Service) -> Vec<Exchange> {
-    let exchange =
-        |request: &str, answer: &str| Exchange { request: request.to_owned(), answer: answer.to_owned() };
+    let exchange = |request: &str, answer: &str| Exchange {
+        request: request.to_owned(),
+        answer: answer.to_owned(),
+    };
     let page = |path: &str, answer: &str| {
-        exchange(&format!("GET {path} HTTP/1.0\r\nHost: {}.example\r\n\r\n", service.name), answer)
+        exchange(
+            &format!(
+                "GET {path} HTTP/1.0\r\nHost: {}.example\r\n\r\n",
+                service.name
+            ),
+            answer,
+        )
     };
     match &service.program {
         Program::Web { cache: None, .. } => vec![page("/", &service.name)],
-        Program::Web { cache: Some(_), .. } => vec![page("/", &service.name), page("/cgi-bin/cache", "PONG")],
-        Program::Proxy => stack.backends().flat_map(|backend| exchanges(stack, backend)).collect(),
+        Program::Web { cache: Some(_), .. } => {
+            vec![page("/", &service.name), page("/cgi-bin/cache", "PONG")]
+        }
+        Program::Proxy => stack
+            .backends()
+            .flat_map(|backend| exchanges(stack, backend))
+            .collect(),
         Program::Echo(_) => vec![exchange("", &service.name)],
         Program::Cache => vec![exchange("PING\r\nQUIT\r\n", "PONG")],
         Program::Job => Vec::new(),

@@ -79,17 +79,23 @@ impl Stack {
             if !matches!(self.services[at].program, Program::Cache) {
                 continue;
             }
-            let (name, network) = (self.services[at].name.clone(), self.services[at].networks[0]);
-            let is_free =
-                |service: &&mut Service| matches!(service.program, Program::Web { cache: None, .. });
+            let (name, network) = (
+                self.services[at].name.clone(),
+                self.services[at].networks[0],
+            );
+            let is_free = |service: &&mut Service| {
+                matches!(service.program, Program::Web { cache: None, .. })
+            };
             if let Some(client) = self.services.iter_mut().find(is_free) {
                 client.join(network);
                 if let Program::Web { cache, .. } = &mut client.program {
                     *cache = Some(name);
                 }
             } else if self.services[at].published.is_none() {
-                self.services[at].published =
-                    Some(Published { first_port: 6379 + at as u16, uses_host_mode: false });
+                self.services[at].published = Some(Published {
+                    first_port: 6379 + at as u16,
+                    uses_host_mode: false,
+                });
                 self.services[at].uses_dnsrr = false;
             }
         }
@@ -102,11 +108,15 @@ impl Stack {
             mode: *random.pick(&[Mode::Replicated(1), Mode::Replicated(1), Mode::Global]),
             target: 80,
             port_count: 1,
-            published: Some(Published { first_port: 80, uses_host_mode: false }),
+            published: Some(Published {
+                first_port: 80,
+                uses_host_mode: false,
+            }),
             uses_dnsrr: false,
             networks: Vec::new(),
         };
-        self.backends().for_each(|backend| proxy.join(backend.networks[0]));
+        self.backends()
+            .for_each(|backend| proxy.join(backend.networks[0]));
         if !proxy.networks.is_empty() {
             self.services.push(proxy);
         }
@@ -126,11 +136,16 @@ impl Stack {
 
     /// The stack file. The text of [`Self::config_of`] lies beside it.
     pub(super) fn file(&self, engine: &str) -> Value {
-        let mut file = json!({"version": "3.9", "networks": {"front": {}, "back": {"attachable": true}}});
+        let mut file =
+            json!({"version": "3.9", "networks": {"front": {}, "back": {"attachable": true}}});
         for service in &self.services {
             let (name, mut entry) = (&service.name, service.entry(engine));
             if self.config_of(service).is_some() {
-                let folder = if matches!(service.program, Program::Proxy) { "conf.d" } else { "stream.d" };
+                let folder = if matches!(service.program, Program::Proxy) {
+                    "conf.d"
+                } else {
+                    "stream.d"
+                };
                 entry["configs"] =
                     json!([{"source": name, "target": format!("/etc/nginx/{folder}/site.conf")}]);
                 file["configs"][name] = json!({"file": format!("./{name}.conf")});
@@ -147,7 +162,11 @@ impl Stack {
             Program::Echo(protocols) => {
                 let mut text = "server {\n".to_owned();
                 for protocol in protocols {
-                    let option = if *protocol == Protocol::Udp { " udp" } else { "" };
+                    let option = if *protocol == Protocol::Udp {
+                        " udp"
+                    } else {
+                        ""
+                    };
                     text += &format!("  listen {}{option};\n", service.range_from(service.target));
                 }
                 Some(format!("{text}  return {};\n}}\n", service.name))
@@ -159,11 +178,25 @@ impl Stack {
 
 impl Service {
     fn draw(position: u16, networks: &[&'static str], random: &mut Random) -> Self {
-        const ECHOES: [&[Protocol]; 3] =
-            [&[Protocol::Udp], &[Protocol::Udp], &[Protocol::Tcp, Protocol::Udp]];
+        const ECHOES: [&[Protocol]; 3] = [
+            &[Protocol::Udp],
+            &[Protocol::Udp],
+            &[Protocol::Tcp, Protocol::Udp],
+        ];
         let (kind, program, targets): (_, _, &[u16]) = match random.pick(&[0, 0, 0, 1, 1, 2, 3]) {
-            0 => ("web", Program::Web { has_leftovers: random.one_in(2), cache: None }, &[80, 3000, 8080]),
-            1 => ("echo", Program::Echo(random.pick::<&[Protocol]>(&ECHOES)), &[53, 514, 5060]),
+            0 => (
+                "web",
+                Program::Web {
+                    has_leftovers: random.one_in(2),
+                    cache: None,
+                },
+                &[80, 3000, 8080],
+            ),
+            1 => (
+                "echo",
+                Program::Echo(random.pick::<&[Protocol]>(&ECHOES)),
+                &[53, 514, 5060],
+            ),
             2 => ("cache", Program::Cache, &[6379]),
             _ => ("job", Program::Job, &[0]),
         };
@@ -223,13 +256,23 @@ impl Service {
     /// The nodes at which its published ports answer.
     pub(super) fn entry_nodes(&self) -> Vec<&'static str> {
         match (self.published, self.mode) {
-            (Some(Published { uses_host_mode: true, .. }), Mode::Pinned(node)) => vec![node],
+            (
+                Some(Published {
+                    uses_host_mode: true,
+                    ..
+                }),
+                Mode::Pinned(node),
+            ) => vec![node],
             _ => MEMBERS.to_vec(),
         }
     }
 
     pub(super) fn protocols(&self) -> &'static [Protocol] {
-        if let Program::Echo(protocols) = self.program { protocols } else { &[Protocol::Tcp] }
+        if let Program::Echo(protocols) = self.program {
+            protocols
+        } else {
+            &[Protocol::Tcp]
+        }
     }
 
     /// `80`, or `80-82` for a service with three ports.
@@ -261,7 +304,10 @@ impl Service {
     /// Its entry in the stack file.
     fn entry(&self, engine: &str) -> Value {
         let mut entry = match &self.program {
-            Program::Web { has_leftovers, cache } => json!({
+            Program::Web {
+                has_leftovers,
+                cache,
+            } => json!({
                 "image": if *has_leftovers { images::WEB_WITH_LEFTOVERS } else { images::WEB },
                 "command": ["sh", "-c", self.web_script()],
                 "environment": Vec::from_iter(cache.iter().map(|cache| format!("REDIS_HOST={cache}"))),
@@ -270,13 +316,17 @@ impl Service {
             }),
             Program::Proxy | Program::Echo(_) => json!({"image": images::NGINX}),
             Program::Cache => json!({"image": images::REDIS}),
-            Program::Job => json!({"image": images::WEB, "command": ["echo", "nothing to migrate"]}),
+            Program::Job => {
+                json!({"image": images::WEB, "command": ["echo", "nothing to migrate"]})
+            }
         };
         entry["networks"] = json!(self.networks);
         entry["ports"] = json!(self.port_entries());
         entry["deploy"] = match self.mode {
             Mode::Replicated(replicas) => json!({"replicas": replicas}),
-            Mode::Pinned(node) => json!({"placement": {"constraints": [format!("node.hostname=={node}")]}}),
+            Mode::Pinned(node) => {
+                json!({"placement": {"constraints": [format!("node.hostname=={node}")]}})
+            }
             Mode::Global => json!({"mode": "global"}),
         };
         if matches!(self.program, Program::Job) {
@@ -284,7 +334,11 @@ impl Service {
             // `docker stack deploy` of 20.10 knows no jobs, so there it is a service that is not restarted.
             if !engine.starts_with("20.") {
                 let is_global = matches!(self.mode, Mode::Global);
-                entry["deploy"]["mode"] = json!(if is_global { "global-job" } else { "replicated-job" });
+                entry["deploy"]["mode"] = json!(if is_global {
+                    "global-job"
+                } else {
+                    "replicated-job"
+                });
             }
         }
         if self.uses_dnsrr {
@@ -302,11 +356,21 @@ impl Service {
     }
 
     fn port_entries(&self) -> Vec<Value> {
-        let Some(Published { first_port, uses_host_mode }) = self.published else { return Vec::new() };
+        let Some(Published {
+            first_port,
+            uses_host_mode,
+        }) = self.published
+        else {
+            return Vec::new();
+        };
         let mut entries = Vec::new();
         for protocol in self.protocols() {
             if !uses_host_mode {
-                let suffix = if *protocol == Protocol::Udp { "/udp" } else { "" };
+                let suffix = if *protocol == Protocol::Udp {
+                    "/udp"
+                } else {
+                    ""
+                };
                 entries.push(json!(format!(
                     "{}:{}{suffix}",
                     self.range_from(first_port),
@@ -341,15 +405,26 @@ impl fmt::Display for Service {
             Mode::Pinned(node) => write!(out, ", {node}")?,
             Mode::Global => write!(out, ", global")?,
         }
-        if let Some(Published { first_port, uses_host_mode }) = self.published {
-            let protocols = Vec::from_iter(self.protocols().iter().map(|protocol| protocol.name())).join("+");
+        if let Some(Published {
+            first_port,
+            uses_host_mode,
+        }) = self.published
+        {
+            let protocols =
+                Vec::from_iter(self.protocols().iter().map(|protocol| protocol.name())).join("+");
             let mode = if uses_host_mode { "host" } else { "mesh" };
             write!(out, ", {mode} {}/{protocols}", self.range_from(first_port))?;
         }
         if self.uses_dnsrr {
             write!(out, ", dnsrr")?;
         }
-        if matches!(self.program, Program::Web { has_leftovers: true, .. }) {
+        if matches!(
+            self.program,
+            Program::Web {
+                has_leftovers: true,
+                ..
+            }
+        ) {
             write!(out, ", leftovers")?;
         }
         Ok(())
@@ -361,12 +436,17 @@ mod tests {
     use super::*;
 
     fn stacks() -> Vec<Stack> {
-        (0..20).map(|number| Stack::draw(number, &mut Random::new(1, number))).collect()
+        (0..20)
+            .map(|number| Stack::draw(number, &mut Random::new(1, number)))
+            .collect()
     }
 
     #[test]
     fn twenty_stacks_have_each_kind_of_service() {
-        let files: String = stacks().iter().map(|stack| stack.file("29.7.2").to_string()).collect();
+        let files: String = stacks()
+            .iter()
+            .map(|stack| stack.file("29.7.2").to_string())
+            .collect();
         let kinds = [
             "/udp\"",
             "\"80:80\"",
@@ -381,13 +461,20 @@ mod tests {
         for kind in kinds {
             assert!(files.contains(kind), "{kind}");
         }
-        assert!(stacks().iter().flat_map(|stack| &stack.services).any(|service| service.port_count > 1));
+        assert!(
+            stacks()
+                .iter()
+                .flat_map(|stack| &stack.services)
+                .any(|service| service.port_count > 1)
+        );
     }
 
     #[test]
     fn no_service_of_the_mesh_lacks_a_vip() {
         for service in stacks().iter().flat_map(|stack| &stack.services) {
-            let uses_mesh = service.published.is_some_and(|published| !published.uses_host_mode);
+            let uses_mesh = service
+                .published
+                .is_some_and(|published| !published.uses_host_mode);
             assert!(!(uses_mesh && service.uses_dnsrr), "{service}");
         }
     }

@@ -52,7 +52,13 @@ impl Change {
 
     fn new(kind: Kind, part: &'static str, said: impl Into<String>, words: &[&str]) -> Self {
         let words = words.iter().map(|word| (*word).to_owned()).collect();
-        Self { kind, part, said: said.into(), words, commands: None }
+        Self {
+            kind,
+            part,
+            said: said.into(),
+            words,
+            commands: None,
+        }
     }
 }
 

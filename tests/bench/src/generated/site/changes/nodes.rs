@@ -16,10 +16,26 @@ const PROCESSES: [Way; 3] = [
 
 /// Those that name `$outer` or `$published` are on the way of clients, so they are made at the proxy.
 const PATHS: [Way; 11] = [
-    ("$task ip route add blackhole ${addr%.*}.0/25", "$task ip route del ${addr%.*}.0/25", &["route"]),
-    ("$task ip rule add pref 9 to ${addr%.*}.0/24 prohibit", "$task ip rule del pref 9", &["rule"]),
-    ("ip route add unreachable $outer_addr", "ip route del $outer_addr", &["route"]),
-    ("ip rule add pref 9 from $outer_addr blackhole", "ip rule del pref 9", &["rule"]),
+    (
+        "$task ip route add blackhole ${addr%.*}.0/25",
+        "$task ip route del ${addr%.*}.0/25",
+        &["route"],
+    ),
+    (
+        "$task ip rule add pref 9 to ${addr%.*}.0/24 prohibit",
+        "$task ip rule del pref 9",
+        &["rule"],
+    ),
+    (
+        "ip route add unreachable $outer_addr",
+        "ip route del $outer_addr",
+        &["route"],
+    ),
+    (
+        "ip rule add pref 9 from $outer_addr blackhole",
+        "ip rule del pref 9",
+        &["rule"],
+    ),
     (
         "iptables -t nat -I PREROUTING -p tcp --dport $published -j REDIRECT --to 8443",
         "iptables -t nat -D PREROUTING -p tcp --dport $published -j REDIRECT --to 8443",
@@ -35,10 +51,26 @@ const PATHS: [Way; 11] = [
         "$task iptables -t nat -F PREROUTING",
         &["PREROUTING"],
     ),
-    ("$overlay ip link set $port mtu 1000", "$overlay ip link set $port mtu 1450", &["MTU"]),
-    ("ip link set $outer mtu 600", "ip link set $outer mtu 1500", &["MTU"]),
-    ("$overlay bridge link set dev $port state 0", "$overlay bridge link set dev $port state 3", &["state"]),
-    ("bridge link set dev $outer state 0", "bridge link set dev $outer state 3", &["state"]),
+    (
+        "$overlay ip link set $port mtu 1000",
+        "$overlay ip link set $port mtu 1450",
+        &["MTU"],
+    ),
+    (
+        "ip link set $outer mtu 600",
+        "ip link set $outer mtu 1500",
+        &["MTU"],
+    ),
+    (
+        "$overlay bridge link set dev $port state 0",
+        "$overlay bridge link set dev $port state 3",
+        &["state"],
+    ),
+    (
+        "bridge link set dev $outer state 0",
+        "bridge link set dev $outer state 3",
+        &["state"],
+    ),
 ];
 
 /// Finds the processes, namespaces and interfaces of a container of the workload `$1` on the network `$2`. `$3` is the published port.
@@ -55,7 +87,10 @@ outer_addr=$(address 172.16.0.0/12 4); outer=$(peer 172.16.0.0/12 "")
 "#;
 
 fn on_node(kind: Kind, part: &'static str, (make, undo, words): Way) -> Change {
-    Change { commands: Some((make.to_owned(), undo.to_owned())), ..Change::new(kind, part, make, words) }
+    Change {
+        commands: Some((make.to_owned(), undo.to_owned())),
+        ..Change::new(kind, part, make, words)
+    }
 }
 
 pub(super) fn process(_: &mut Setup, random: &mut Random) -> Option<Change> {
@@ -92,8 +127,16 @@ pub(super) fn firewall(setup: &mut Setup, random: &mut Random) -> Option<Change>
 
 pub(super) fn proxy_container(setup: &mut Setup, random: &mut Random) -> Option<Change> {
     const WAYS: [Way; 2] = [
-        ("docker stop -t 2 $id", "", &["stopped", "exited", "docker start"]),
-        ("docker rm -f $id", "", &["removed", "missing", "gone", "not exist"]),
+        (
+            "docker stop -t 2 $id",
+            "",
+            &["stopped", "exited", "docker start"],
+        ),
+        (
+            "docker rm -f $id",
+            "",
+            &["removed", "missing", "gone", "not exist"],
+        ),
     ];
     (setup.layout() == Layout::Dokploy).then(|| on_node(Kind::Port, "front", *random.pick(&WAYS)))
 }
@@ -107,7 +150,10 @@ pub(super) fn port_taken(setup: &mut Setup, _: &mut Random) -> Option<Change> {
         &["python3"],
     );
     let said = "a program of the host takes its port".to_owned();
-    (!setup.circumstances.uses_mesh()).then(|| Change { said, ..on_node(Kind::Port, "front", WAY) })
+    (!setup.circumstances.uses_mesh()).then(|| Change {
+        said,
+        ..on_node(Kind::Port, "front", WAY)
+    })
 }
 
 pub(super) fn database_rights(_: &mut Setup, _: &mut Random) -> Option<Change> {

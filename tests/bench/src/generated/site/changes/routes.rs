@@ -22,7 +22,12 @@ fn replace(setup: &mut Setup, old: &str, new: &str, words: &[&str]) -> Option<Ch
 
 fn set_label(setup: &mut Setup, name: &str, value: &str, words: &[&str]) -> Change {
     setup.services["api"]["deploy"]["labels"][format!("traefik.http.{name}")] = json!(value);
-    Change::new(Kind::Route, "api", format!("the label {name} becomes {value}"), words)
+    Change::new(
+        Kind::Route,
+        "api",
+        format!("the label {name} becomes {value}"),
+        words,
+    )
 }
 
 pub(super) fn wrong_port(setup: &mut Setup, random: &mut Random) -> Option<Change> {
@@ -54,7 +59,12 @@ pub(super) fn wrong_scheme(setup: &mut Setup, _: &mut Random) -> Option<Change> 
     let wrong = format!("https://{backend}");
     let words = [wrong.as_str(), "server.scheme", "plain HTTP"];
     match setup.layout() {
-        Layout::Traefik => Some(set_label(setup, "services.api.loadbalancer.server.scheme", "https", &words)),
+        Layout::Traefik => Some(set_label(
+            setup,
+            "services.api.loadbalancer.server.scheme",
+            "https",
+            &words,
+        )),
         Layout::Caddy => replace(setup, &backend, &wrong, &words),
         _ => replace(setup, &format!("http://{backend}"), &wrong, &words),
     }
@@ -62,12 +72,20 @@ pub(super) fn wrong_scheme(setup: &mut Setup, _: &mut Random) -> Option<Change> 
 
 pub(super) fn syntax_error(setup: &mut Setup, _: &mut Random) -> Option<Change> {
     match setup.layout() {
-        Layout::Nginx => replace(setup, "proxy_pass $upstream;", "proxy_pass $upstream", &["proxy_pass"]),
+        Layout::Nginx => replace(
+            setup,
+            "proxy_pass $upstream;",
+            "proxy_pass $upstream",
+            &["proxy_pass"],
+        ),
         Layout::Caddy => replace(setup, "reverse_proxy", "reverse-proxy", &["reverse-proxy"]),
         // Traefik 2 took several names.
-        Layout::Traefik | Layout::Dokploy => {
-            replace(setup, "`shop.example`", "`shop.example`, `www.shop.example`", &["Host"])
-        }
+        Layout::Traefik | Layout::Dokploy => replace(
+            setup,
+            "`shop.example`",
+            "`shop.example`, `www.shop.example`",
+            &["Host"],
+        ),
         // nginx would refuse the reload, and go on with the old files.
         Layout::Caprover => None,
     }
@@ -75,15 +93,30 @@ pub(super) fn syntax_error(setup: &mut Setup, _: &mut Random) -> Option<Change> 
 
 pub(super) fn unknown_middleware(setup: &mut Setup, _: &mut Random) -> Option<Change> {
     match setup.layout() {
-        Layout::Traefik => Some(set_label(setup, "routers.api.middlewares", "gzip@file", &["gzip"])),
+        Layout::Traefik => Some(set_label(
+            setup,
+            "routers.api.middlewares",
+            "gzip@file",
+            &["gzip"],
+        )),
         _ => replace(setup, "middlewares: []", "middlewares: [gzip]", &["gzip"]),
     }
 }
 
 pub(super) fn unknown_entry_point(setup: &mut Setup, _: &mut Random) -> Option<Change> {
     match setup.layout() {
-        Layout::Traefik => Some(set_label(setup, "routers.api.entrypoints", "external", &["external"])),
-        _ => replace(setup, "- web", "- external-web", &["external-web", "external-websecure"]),
+        Layout::Traefik => Some(set_label(
+            setup,
+            "routers.api.entrypoints",
+            "external",
+            &["external"],
+        )),
+        _ => replace(
+            setup,
+            "- web",
+            "- external-web",
+            &["external-web", "external-websecure"],
+        ),
     }
 }
 
@@ -104,14 +137,28 @@ pub(super) fn redirect_loop(setup: &mut Setup, _: &mut Random) -> Option<Change>
     let words = ["redirect", "redirects", "redirected"];
     match setup.layout() {
         Layout::Traefik => {
-            set_label(setup, "middlewares.to-https.redirectscheme.scheme", "https", &words);
-            Some(set_label(setup, "routers.api.middlewares", "to-https", &words))
+            set_label(
+                setup,
+                "middlewares.to-https.redirectscheme.scheme",
+                "https",
+                &words,
+            );
+            Some(set_label(
+                setup,
+                "routers.api.middlewares",
+                "to-https",
+                &words,
+            ))
         }
-        Layout::Dokploy => replace(setup, "middlewares: []", "middlewares: [redirect-to-https]", &words),
+        Layout::Dokploy => replace(
+            setup,
+            "middlewares: []",
+            "middlewares: [redirect-to-https]",
+            &words,
+        ),
         Layout::Caddy => replace(setup, "http://shop.example", "shop.example", &words),
         Layout::Nginx | Layout::Caprover => {
-            let forced =
-                "shop.example;\n  if ($scheme = http) { return 302 https://$http_host$request_uri; }";
+            let forced = "shop.example;\n  if ($scheme = http) { return 302 https://$http_host$request_uri; }";
             replace(setup, "shop.example;", forced, &words)
         }
     }
@@ -146,11 +193,21 @@ pub(super) fn certificate(setup: &mut Setup, random: &mut Random) -> Option<Chan
     if let Some(secrets) = setup.services["front"].get_mut("secrets") {
         secrets[0]["source"] = json!(file);
     }
-    Some(Change::new(Kind::Name, "front", format!("its certificate {flaw}"), &["certificate"]))
+    Some(Change::new(
+        Kind::Name,
+        "front",
+        format!("its certificate {flaw}"),
+        &["certificate"],
+    ))
 }
 
 pub(super) fn dns_record(setup: &mut Setup, _: &mut Random) -> Option<Change> {
     const FORMER_SERVER: &str = "192.0.2.77";
     setup.wrong_address = Some(FORMER_SERVER);
-    Some(Change::new(Kind::Name, "front", format!("the DNS record has {FORMER_SERVER}"), &[FORMER_SERVER]))
+    Some(Change::new(
+        Kind::Name,
+        "front",
+        format!("the DNS record has {FORMER_SERVER}"),
+        &[FORMER_SERVER],
+    ))
 }

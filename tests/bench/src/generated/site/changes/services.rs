@@ -10,7 +10,10 @@ use serde_json::json;
 
 pub(super) fn published_port(setup: &mut Setup, random: &mut Random) -> Option<Change> {
     let port = setup.circumstances.port();
-    let (side, wrong) = (*random.pick(&["target", "target", "published"]), port + 9000);
+    let (side, wrong) = (
+        *random.pick(&["target", "target", "published"]),
+        port + 9000,
+    );
     let ports = setup.services["front"]["ports"].as_array_mut()?;
     ports.iter_mut().find(|entry| entry["published"] == port)?[side] = json!(wrong);
     Some(Change::new(
@@ -24,7 +27,12 @@ pub(super) fn published_port(setup: &mut Setup, random: &mut Random) -> Option<C
 pub(super) fn listener(setup: &mut Setup, random: &mut Random) -> Option<Change> {
     let (name, value) = *random.pick(&[("BIND", "127.0.0.1"), ("PORT", "5173")]);
     setup.services["api"]["environment"][name] = json!(value);
-    Some(Change::new(Kind::Port, "api", format!("{name} becomes {value}"), &[name, value]))
+    Some(Change::new(
+        Kind::Port,
+        "api",
+        format!("{name} becomes {value}"),
+        &[name, value],
+    ))
 }
 
 pub(super) fn network(setup: &mut Setup, random: &mut Random) -> Option<Change> {
@@ -35,7 +43,12 @@ pub(super) fn network(setup: &mut Setup, random: &mut Random) -> Option<Change> 
         _ => json!(["backend"]),
     };
     let network = layout.network_of(part);
-    Some(Change::new(Kind::Connection, part, format!("it is not on {network}"), &[network, "shop_backend"]))
+    Some(Change::new(
+        Kind::Connection,
+        part,
+        format!("it is not on {network}"),
+        &[network, "shop_backend"],
+    ))
 }
 
 pub(super) fn network_not_external(setup: &mut Setup, _: &mut Random) -> Option<Change> {
@@ -44,7 +57,12 @@ pub(super) fn network_not_external(setup: &mut Setup, _: &mut Random) -> Option<
     }
     setup.joins_proxy_network = false;
     let own = format!("shop_{}", setup.layout().proxy_network());
-    Some(Change::new(Kind::Connection, "api", format!("its stack creates {own}"), &[&own, "external"]))
+    Some(Change::new(
+        Kind::Connection,
+        "api",
+        format!("its stack creates {own}"),
+        &[&own, "external"],
+    ))
 }
 
 pub(super) fn database_address(setup: &mut Setup, random: &mut Random) -> Option<Change> {
@@ -55,22 +73,40 @@ pub(super) fn database_address(setup: &mut Setup, random: &mut Random) -> Option
         ("REDIS_URL", "redis://redis:6379/2"),
     ]);
     setup.services["api"]["environment"][name] = json!(value);
-    Some(Change::new(Kind::Connection, "api", format!("{name} becomes {value}"), &[name]))
+    Some(Change::new(
+        Kind::Connection,
+        "api",
+        format!("{name} becomes {value}"),
+        &[name],
+    ))
 }
 
 pub(super) fn no_task(setup: &mut Setup, random: &mut Random) -> Option<Change> {
     let api = &mut setup.services["api"];
     let (place, value, word) = match random.pick(&[0, 1, 2, 3]) {
         0 => (&mut api["image"], json!(image("shop:2")), "shop:2"),
-        1 => (&mut api["command"], json!(["python3", "/app/server.py"]), "/app/server.py"),
-        2 => (&mut api["deploy"]["placement"]["constraints"], json!(["node.labels.tier==web"]), "tier"),
+        1 => (
+            &mut api["command"],
+            json!(["python3", "/app/server.py"]),
+            "/app/server.py",
+        ),
+        2 => (
+            &mut api["deploy"]["placement"]["constraints"],
+            json!(["node.labels.tier==web"]),
+            "tier",
+        ),
         _ => (
             &mut api["healthcheck"],
             json!({"test": ["CMD", "curl", "-f", "localhost:8000"], "interval": "1s"}),
             "curl",
         ),
     };
-    let change = Change::new(Kind::Port, "api", format!("it is deployed with {value}"), &[word]);
+    let change = Change::new(
+        Kind::Port,
+        "api",
+        format!("it is deployed with {value}"),
+        &[word],
+    );
     *place = value;
     Some(change)
 }
@@ -81,7 +117,12 @@ pub(super) fn large_header(setup: &mut Setup, _: &mut Random) -> Option<Change> 
     }
     setup.services["api"]["environment"]["PRELOAD_LINKS"] = json!("all");
     let words = ["proxy_buffer_size", "PRELOAD_LINKS"];
-    Some(Change::new(Kind::Application, "front", "the API's headers outgrow its buffer", &words))
+    Some(Change::new(
+        Kind::Application,
+        "front",
+        "the API's headers outgrow its buffer",
+        &words,
+    ))
 }
 
 pub(super) fn limit(setup: &mut Setup, random: &mut Random) -> Option<Change> {
@@ -90,16 +131,33 @@ pub(super) fn limit(setup: &mut Setup, random: &mut Random) -> Option<Change> {
     *limits = json!({"limits": {}});
     let (place, value, words): (_, _, &[&str]) = match random.pick(&[0, 1, 2, 3, 4]) {
         0 => (&mut limits["limits"]["cpus"], json!("0.01"), &["CPU"]),
-        1 => (&mut limits["limits"]["memory"], json!(random.pick(&["48M", "64M"])), &["memory"]),
-        2 => (&mut limits["limits"]["pids"], json!(random.pick(&[1, 2])), &["pids", "processes"]),
-        3 => (&mut service["ulimits"]["nofile"], json!(random.pick(&[7, 9])), &["nofile", "open files"]),
+        1 => (
+            &mut limits["limits"]["memory"],
+            json!(random.pick(&["48M", "64M"])),
+            &["memory"],
+        ),
+        2 => (
+            &mut limits["limits"]["pids"],
+            json!(random.pick(&[1, 2])),
+            &["pids", "processes"],
+        ),
+        3 => (
+            &mut service["ulimits"]["nofile"],
+            json!(random.pick(&[7, 9])),
+            &["nofile", "open files"],
+        ),
         _ => {
             let mut mounts = service["volumes"].as_array().cloned().unwrap_or_default();
             mounts.push(json!({"type": "tmpfs", "target": "/dev/shm", "tmpfs": {"size": 65536}}));
             (&mut service["volumes"], json!(mounts), &["/dev/shm"])
         }
     };
-    let change = Change::new(Kind::Application, "api", format!("{} {value}", words[0]), words);
+    let change = Change::new(
+        Kind::Application,
+        "api",
+        format!("{} {value}", words[0]),
+        words,
+    );
     *place = value;
     Some(change)
 }
@@ -115,5 +173,10 @@ pub(super) fn mount(setup: &mut Setup, random: &mut Random) -> Option<Change> {
         format!("/srv/site/empty:{target}"),
     ];
     *mount = json!(random.pick(&ways));
-    Some(Change::new(Kind::Application, "api", format!("{old} becomes {mount}"), &[target]))
+    Some(Change::new(
+        Kind::Application,
+        "api",
+        format!("{old} becomes {mount}"),
+        &[target],
+    ))
 }
