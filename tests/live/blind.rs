@@ -72,7 +72,8 @@ fn a_broken_server_never_passes_and_the_units_see_what_a_shell_sees() {
         .unwrap();
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
     lab.start_registry().unwrap();
-    swarm_bench::install_doctor(&lab, Path::new(env!("CARGO_BIN_EXE_swarm-doctor"))).unwrap();
+    lab.install_doctor(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")))
+        .unwrap();
     manager.import_packages("nginx", "nginx:1.22").unwrap();
     manager.shell(SITE, &[REGISTRY]).unwrap();
 

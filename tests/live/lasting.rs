@@ -16,7 +16,8 @@ fn servers(workers: usize) -> Lab {
         .systemd(true)
         .up()
         .unwrap();
-    swarm_bench::install_doctor(&lab, Path::new(env!("CARGO_BIN_EXE_swarm-doctor"))).unwrap();
+    lab.install_doctor(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")))
+        .unwrap();
     lab
 }
 

@@ -34,7 +34,7 @@ const PYTHON_PACKAGES: [&str; 2] = ["mcp==2.4.1", "ruff==0.17.8"];
 
 /// Installs the Python packages, and lints the Python files of the tests.
 pub(crate) fn python() -> anyhow::Result<()> {
-    let folder = crate::target_directory().join("debug/consumers/python");
+    let folder = xtask::target_directory().join("debug/consumers/python");
     if !folder.is_dir() {
         let partial = folder.with_extension("partial");
         let install = [
@@ -61,7 +61,7 @@ pub(crate) fn python() -> anyhow::Result<()> {
     ensure!(
         Command::new(folder.join("bin/ruff"))
             .args(lint)
-            .current_dir(crate::root())
+            .current_dir(xtask::root())
             .status()?
             .success(),
         "ruff failed"
@@ -85,7 +85,7 @@ pub(crate) fn missing(all: bool) -> Vec<&'static str> {
 pub(crate) fn fetch(all: bool) {
     let heavy: &[(&str, &str)] = if all { &HEAVY_PACKAGES } else { &[] };
     for (name, package) in PACKAGES.iter().chain(heavy) {
-        let folder = crate::target_directory().join("debug/consumers").join(name);
+        let folder = xtask::target_directory().join("debug/consumers").join(name);
         if folder.is_dir() {
             continue;
         }

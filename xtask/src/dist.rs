@@ -6,7 +6,7 @@ use std::process::Command;
 use swarm_package::Architecture;
 
 /// Builds the binary into `target/dist`, and verifies that it needs only a kernel.
-pub(crate) fn dist(architecture: Architecture) -> anyhow::Result<PathBuf> {
+pub fn dist(architecture: Architecture) -> anyhow::Result<PathBuf> {
     ensure_tools(architecture)?;
     let built = build(architecture)?;
     let folder = crate::root()
@@ -50,7 +50,7 @@ fn cross_compiler(architecture: Architecture) -> String {
 }
 
 /// Names what a build for another processor lacks, before any time is spent on it.
-pub(crate) fn ensure_tools(architecture: Architecture) -> anyhow::Result<()> {
+pub fn ensure_tools(architecture: Architecture) -> anyhow::Result<()> {
     if architecture.is_native() {
         return Ok(());
     }

@@ -1,30 +1,27 @@
-//! Keeps `cargo run` and `cargo test` on one build, and likewise `cargo xtask` and `cargo test --workspace`.
+//! Keeps `cargo run`, `cargo test` and the commands of `cargo xtask` on one build of the product.
 
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
 
-/// Fails if a dev-dependency turns on a feature in a crate of the program or of xtask. Cargo would then compile most crates twice.
+/// Fails if a test or a tool turns on a feature in a crate of the product. Cargo would compile that
+/// crate twice, and everything that depends on it.
 pub(crate) fn ensure_shared() -> Result<()> {
-    // Macros get their own copy of a crate, which would hide a difference.
-    let program = crates_with_features(&[], "no-proc-macro,normal")?;
-    let tests = crates_with_features(&[], "no-proc-macro,normal,dev")?;
-    let rebuilt: Vec<_> = program.difference(&tests).collect();
-    ensure!(
-        rebuilt.is_empty(),
-        "the tests add features to {rebuilt:#?}; turn them on in Cargo.toml too"
-    );
-    let xtask = crates_with_features(&["--package", "xtask"], "no-proc-macro,normal")?;
-    let workspace = crates_with_features(&["--workspace"], "no-proc-macro,normal,dev")?;
-    let rebuilt: Vec<_> = xtask.difference(&workspace).collect();
-    ensure!(
-        rebuilt.is_empty(),
-        "the tests add features to {rebuilt:#?}; turn them on in xtask/Cargo.toml too"
-    );
+    // Macros have their own copy of a crate, which could hide a difference in the product's copy.
+    for edges in ["no-proc-macro,normal", "build,normal"] {
+        let of_product = crates_with_features(&[], edges)?;
+        let of_all = crates_with_features(&xtask::SHARED_BUILD, &format!("{edges},dev"))?;
+
+        let rebuilt: Vec<_> = of_product.difference(&of_all).collect();
+        ensure!(
+            rebuilt.is_empty(),
+            "a test or a tool adds features to these crates of the product: {rebuilt:#?}"
+        );
+    }
     Ok(())
 }
 
 fn crates_with_features(packages: &[&str], edges: &str) -> Result<BTreeSet<String>> {
-    let output = crate::cargo()
+    let output = xtask::cargo()
         .args([
             "tree", "--edges", edges, "--prefix", "none", "--format", "{p} {f}",
         ])

@@ -12,12 +12,12 @@ pub(crate) fn fuzz(target: Option<&str>, seconds: u64) -> anyhow::Result<()> {
     let tests = |arguments: &[&str]| {
         let mut cargo = Command::new("cargo");
         cargo
-            .current_dir(crate::root())
+            .current_dir(xtask::root())
             .args(["test", "--quiet", "--workspace", "--tests", "--"])
             .args(arguments)
             .env(
                 "RUSTC_WORKSPACE_WRAPPER",
-                crate::root().join("tests/fuzz/instrument"),
+                xtask::root().join("tests/fuzz/instrument"),
             )
             .env("LIBFUZZER", &library)
             .env(swarm_fuzz::SECONDS, seconds.to_string())

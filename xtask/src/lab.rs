@@ -11,7 +11,8 @@ use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use swarm_lab::{CpuMeter, Engine, Guest, Images, Lab, Node, SUITES};
 
-use crate::{guest, vm};
+use crate::vm;
+use xtask::guest;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -177,7 +178,7 @@ impl Up {
             lab.start_registry()?;
         }
         if let Some(doctor) = &self.doctor {
-            swarm_bench::install_doctor(&lab, doctor)?;
+            lab.install_doctor(doctor)?;
         }
         if self.ssh {
             lab.start_ssh()?;

@@ -7,7 +7,7 @@ use std::process::Stdio;
 /// Runs the live tests with this text in their name.
 pub(crate) fn live(part: &str) -> Result<()> {
     let cargo = || {
-        let mut cargo = crate::cargo();
+        let mut cargo = xtask::cargo();
         cargo
             .args(steady::PROGRAMS_WITH_LABS)
             .arg("--ignored")

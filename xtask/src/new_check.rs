@@ -51,7 +51,7 @@ pub(crate) fn new_check(id: &str) -> anyhow::Result<()> {
         "an id has lower-case letters and hyphens only"
     );
     let module = name.replace('-', "_");
-    let folder = crate::root().join("checks/src").join(category);
+    let folder = xtask::root().join("checks/src").join(category);
     let list = folder.join("mod.rs");
     let text =
         fs::read_to_string(&list).with_context(|| format!("there is no category {category}"))?;
@@ -69,7 +69,7 @@ pub(crate) fn new_check(id: &str) -> anyhow::Result<()> {
     fs::write(&list, listed)?;
     fs::write(&file, CHECK.replace("ID", id))?;
     for kind in ["fires", "near-miss"] {
-        let folder = crate::root().join("fixtures").join(id).join(kind);
+        let folder = xtask::root().join("fixtures").join(id).join(kind);
         fs::create_dir_all(&folder)?;
         fs::write(folder.join("scenario.toml"), SCENARIO)?;
     }
@@ -87,12 +87,9 @@ pub(crate) fn new_check(id: &str) -> anyhow::Result<()> {
 
 /// Collects a bundle on a node of a running lab and unpacks it into `fixtures/FOLDER`.
 pub(crate) fn record_fixture(folder: &str, node: &str, lab: &str) -> anyhow::Result<()> {
-    let target = crate::root().join("fixtures").join(folder);
+    let target = xtask::root().join("fixtures").join(folder);
     ensure!(!target.exists(), "{} exists already", target.display());
-    let doctor = crate::target_directory().join("debug/swarm-doctor");
-    let build = ["build", "--bin", "swarm-doctor"];
-    let status = crate::cargo().args(build).status()?;
-    ensure!(status.success(), "swarm-doctor does not build");
+    let doctor = xtask::build_doctor()?;
     let lab = Lab::open(lab)?;
     let node = lab.node(node);
     node.install(&doctor)?;

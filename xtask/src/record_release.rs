@@ -3,8 +3,8 @@
 use std::path::Path;
 
 pub(crate) fn record_release(name: &str, binary: &Path) -> anyhow::Result<()> {
-    let folder = crate::root().join("fixtures/releases").join(name);
-    swarm_release::record(binary, &crate::root().join("docs/rules"), &folder)?;
+    let folder = xtask::root().join("fixtures/releases").join(name);
+    swarm_release::record(binary, &xtask::root().join("docs/rules"), &folder)?;
     println!("wrote {}", folder.display());
     Ok(())
 }

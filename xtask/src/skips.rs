@@ -10,7 +10,7 @@ const DECLARED: &str = "tests/declared-skips.txt";
 
 /// The file in which tests note their skips.
 pub(crate) fn file() -> PathBuf {
-    crate::target_directory().join("skipped-tests")
+    xtask::target_directory().join("skipped-tests")
 }
 
 /// Forgets the skips of an earlier run.
@@ -39,7 +39,7 @@ pub(crate) fn report() -> Result<()> {
     for (test, reason) in &skips {
         println!("   {test}: {reason}");
     }
-    let undeclared = undeclared(&skips, &fs::read_to_string(crate::root().join(DECLARED))?);
+    let undeclared = undeclared(&skips, &fs::read_to_string(xtask::root().join(DECLARED))?);
     let allowed = undeclared.is_empty() || std::env::var_os("CI").is_none();
     ensure!(
         allowed,

@@ -52,7 +52,7 @@ pub(crate) fn build() -> Result<Vec<LiveTest>> {
     let arguments = PROGRAMS_WITH_LABS
         .iter()
         .take_while(|argument| **argument != "--");
-    let mut cargo = crate::cargo();
+    let mut cargo = xtask::cargo();
     cargo
         .args(arguments)
         .args(["--no-run", "--message-format=json-render-diagnostics"]);

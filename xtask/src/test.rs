@@ -6,13 +6,13 @@ mod times;
 
 pub(crate) use install::install;
 
-use crate::guest::STARVED;
-use crate::{consumers, deny, features, generate, skips, steady};
+use crate::{consumers, deny, features, skips, steady};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::{Args, ValueEnum};
 use offline::Offline;
 use std::thread;
 use times::Times;
+use xtask::guest::STARVED;
 
 const LOWEST_PRIORITY: i32 = 19;
 
@@ -107,7 +107,7 @@ impl Test {
 
     fn short_lints(&self) -> Result<()> {
         cargo(&["fmt", "--all", "--check"])?;
-        generate::generate(true)?;
+        cargo(&["xtask", "generate", "--check"])?;
         features::ensure_shared()?;
         if self.quick {
             return Ok(());
@@ -191,7 +191,7 @@ fn guest() -> Result<()> {
     if !missing.is_empty() {
         return skips::note("guest", &missing.join(", "));
     }
-    let status = crate::cargo()
+    let status = xtask::cargo()
         .args(["xtask", "faults", "--guest", "--ci", "mesh"])
         .status();
     let status = status.context("failed to start cargo")?;
@@ -214,7 +214,7 @@ fn ensure_no_lab_is_left() -> Result<()> {
 
 /// Runs cargo, which has to succeed.
 fn cargo(arguments: &[&str]) -> Result<()> {
-    let status = crate::cargo()
+    let status = xtask::cargo()
         .args(arguments)
         .env(swarm_lab::SKIPS, skips::file())
         .status();

@@ -1,6 +1,5 @@
 //! `cargo xtask lab vm`: runs the doctor in QEMU, on a kernel with nftables, with IPVS and without.
 
-pub(crate) mod bench;
 mod report;
 
 use std::env;
@@ -33,7 +32,7 @@ pub(crate) struct Vm {
 impl Vm {
     pub(crate) fn run(self) -> Result<()> {
         let guest = Qemu::find()?;
-        let doctor = crate::faults::build()?;
+        let doctor = xtask::build_doctor()?;
         let variants = [
             ("with IPVS", true, !self.without_ipvs),
             ("without IPVS", false, !self.with_ipvs),

@@ -26,5 +26,4 @@ pub use printed::HOST as HOST_COMMANDS;
 pub use report::Report;
 pub use run::{Bench, Outcome, Verdict};
 pub use scale::{Cost, all_nodes_cost};
-pub use scene::install_doctor;
 pub use table::table;

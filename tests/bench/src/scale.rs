@@ -1,7 +1,6 @@
 //! What `run --all-nodes` costs on healthy swarms of several sizes.
 
 use crate::run::Bench;
-use crate::scene::install_doctor;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use std::time::{Duration, Instant};
@@ -39,7 +38,7 @@ pub fn all_nodes_cost(bench: &Bench, nodes: usize) -> Result<Cost> {
         .engines(&engines)
         .up()?;
     lab.start_ssh()?;
-    install_doctor(&lab, &bench.doctor)?;
+    lab.install_doctor(&bench.doctor)?;
     let runs = (0..RUNS)
         .map(|_| run(lab.node("node1"), nodes))
         .collect::<Result<Vec<_>>>()?;

@@ -1,11 +1,9 @@
 //! A lab in which faults are injected and undone.
 
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use swarm_lab::{Lab, Node};
-use swarm_package::{Source, debian};
 
 use crate::fault::{EngineStep, Fault, Power, Step, Swarm};
 use crate::report::Report;
@@ -28,26 +26,6 @@ pub(crate) struct Scene {
     spawned: usize,
 }
 
-/// Installs the doctor on each node: on servers from its Debian package, elsewhere as a single file.
-///
-/// # Errors
-/// If the package cannot be built or installed.
-pub fn install_doctor(lab: &Lab, doctor: &Path) -> Result<()> {
-    if !lab.nodes().iter().all(Node::is_server) {
-        return lab.nodes().iter().try_for_each(|node| node.install(doctor));
-    }
-    let source = Source {
-        binary: doctor.to_owned(),
-        notices: Vec::new(),
-        time: 0,
-        folder: lab.dir().to_owned(),
-    };
-    let package = debian::package(&source, debian::Compression::None)?;
-    lab.nodes()
-        .iter()
-        .try_for_each(|node| node.install_package(&package))
-}
-
 impl Scene {
     /// Starts a swarm and copies the doctor to each node.
     pub(crate) fn up(swarm: Swarm, bench: &Bench) -> Result<Self> {
@@ -62,7 +40,7 @@ impl Scene {
             .workers(swarm.workers)
             .nodes(swarm.nodes);
         let lab = builder.engines(&engines).systemd(systemd).up()?;
-        install_doctor(&lab, &bench.doctor)?;
+        lab.install_doctor(&bench.doctor)?;
         if bench.ssh {
             lab.start_ssh()?;
         }

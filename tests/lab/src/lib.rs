@@ -28,6 +28,7 @@ mod cgroup;
 mod conda;
 mod debian;
 mod dockerd;
+mod doctor;
 mod engine;
 mod exec;
 mod guest;

@@ -70,11 +70,11 @@ fn isolated_cargo() -> Result<Command> {
         "loopback",
         "no network namespace without root and `ip`, so the tests see this host's network",
     )?;
-    Ok(crate::cargo())
+    Ok(xtask::cargo())
 }
 
 fn with_loopback_only(program: &str) -> Command {
-    let mut unshare = crate::command("unshare");
+    let mut unshare = xtask::command("unshare");
     unshare.args([
         "--net",
         "sh",

@@ -1,13 +1,13 @@
 //! `cargo xtask faults`: the fault bench.
 
-use crate::guest;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use swarm_bench::{Bench, Fault, Outcome, Swarm, Verdict, shop};
 use swarm_lab::{CpuMeter, Guest};
+use xtask::guest;
 
 #[derive(Args)]
 #[command(args_override_self = true)]
@@ -107,14 +107,14 @@ impl Faults {
                 );
                 doctor.clone()
             }
-            None => build()?,
+            None => xtask::build_doctor()?,
         };
         if self.qemu {
             let results = [
                 ("--json", self.json.as_deref()),
                 ("--record", self.record.as_deref()),
             ];
-            return crate::vm::bench::run(&doctor, &self.folder(), &self.engines, results);
+            return crate::qemu::run(&doctor, &self.folder(), &self.engines, results);
         }
         if self.guest && !swarm_lab::in_guest() {
             return self.run_in_guest(&faults, &doctor);
@@ -174,7 +174,7 @@ impl Faults {
             "no lab can run here: {}",
             missing.join(", ")
         );
-        let failures = crate::target_directory().join("faults");
+        let failures = xtask::target_directory().join("faults");
         let bench = Bench {
             doctor,
             engines: self.engines,
@@ -212,7 +212,7 @@ impl Faults {
         };
         self.folder
             .clone()
-            .unwrap_or_else(|| crate::root().join(standard))
+            .unwrap_or_else(|| xtask::root().join(standard))
     }
 
     /// The faults that the command line names, or all if it names none.
@@ -361,16 +361,4 @@ fn churn(bench: &Bench, minutes: u64) -> Result<ExitCode> {
     } else {
         ExitCode::FAILURE
     })
-}
-
-/// Builds the doctor; returns its path.
-pub(crate) fn build() -> Result<PathBuf> {
-    // With `--workspace` it shares its dependencies with the tests.
-    let status = crate::cargo()
-        .args(["build", "--workspace", "--bin", "swarm-doctor"])
-        .status();
-    if !status.context("failed to start cargo")?.success() {
-        bail!("the doctor does not build");
-    }
-    Ok(crate::target_directory().join("debug/swarm-doctor"))
 }

@@ -1,20 +1,45 @@
 //! `cargo xtask package`: for each architecture the static binary, a .deb, an .rpm, a tar archive and an image, with their checksums.
 //! The same sources and binary give the same bytes.
+#![expect(clippy::print_stdout, reason = "a command prints")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "git, cargo and rustc describe what is packed"
+)]
 
 mod archive;
 mod image;
 mod notices;
 mod rpm;
 
-use crate::dist;
 use anyhow::Context;
+use clap::Parser;
 use sha2::{Digest, Sha256};
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 use swarm_package::{Architecture, Source, VERSION, debian, tree};
+use xtask::dist;
+
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask")]
+enum Xtask {
+    /// Build the files of a release: static binaries, .deb, .rpm, tar.gz, images, checksums
+    Package {
+        /// A static binary that is there already
+        #[arg(long, value_name = "PATH")]
+        binary: Vec<PathBuf>,
+        /// Only for this processor [default: x86_64 and aarch64]
+        #[arg(long, conflicts_with = "binary", value_parser = Architecture::named)]
+        arch: Vec<Architecture>,
+    },
+}
+
+fn main() -> ExitCode {
+    let Xtask::Package { binary, arch } = Xtask::parse();
+    xtask::finish(package(binary, &arch).map(|()| ExitCode::SUCCESS))
+}
 
 /// Packs static binaries. Where none is named, it builds them for these architectures, or else for all.
-pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> anyhow::Result<()> {
+fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> anyhow::Result<()> {
     if binaries.is_empty() {
         let wanted = if wanted.is_empty() {
             &Architecture::ALL
@@ -28,7 +53,7 @@ pub(crate) fn package(mut binaries: Vec<PathBuf>, wanted: &[Architecture]) -> an
             .map(dist::dist)
             .collect::<anyhow::Result<_>>()?;
     }
-    let folder = crate::root().join("target/package");
+    let folder = xtask::root().join("target/package");
     if folder.exists() {
         std::fs::remove_dir_all(&folder)?;
     }
@@ -95,7 +120,7 @@ fn time() -> anyhow::Result<u64> {
             .context("SOURCE_DATE_EPOCH is not a number of seconds");
     }
     let output = Command::new("git")
-        .current_dir(crate::root())
+        .current_dir(xtask::root())
         .args(["log", "-1", "--format=%ct"])
         .output()?;
     String::from_utf8(output.stdout)?

@@ -1,6 +1,5 @@
 //! `cargo xtask faults --generate COUNT --swarms`: every finding on each healthy swarm, and the counts.
 
-use crate::guest;
 use anyhow::Result;
 use std::path::Path;
 use std::process::ExitCode;
@@ -8,6 +7,7 @@ use std::time::Instant;
 use swarm_bench::Bench;
 use swarm_bench::generated::swarms::{self, Answer, Trial};
 use swarm_lab::Starved;
+use xtask::guest;
 
 pub(crate) fn run(
     bench: &Bench,

@@ -70,7 +70,7 @@ pub(crate) fn run(
         println!("{line}");
         Ok(())
     });
-    let failures = crate::target_directory().join("faults");
+    let failures = xtask::target_directory().join("faults");
     for (name, path) in results.into_iter().chain([("faults", failures.as_path())]) {
         if payload.join(name).exists() {
             copy(&payload.join(name), path)?;

@@ -11,7 +11,7 @@ use swarm_doctor::report::{Format, Human, Page, Terminal};
 pub(crate) fn generate(check: bool) -> anyhow::Result<()> {
     let mut stale = Vec::new();
     for (path, content) in pages()? {
-        let path = crate::root().join(path);
+        let path = xtask::root().join(path);
         if std::fs::read_to_string(&path).is_ok_and(|old| old == content) {
             continue;
         }
@@ -100,8 +100,8 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
 
 /// The README, with the summary of the measurements between its markers.
 fn readme() -> anyhow::Result<String> {
-    let text = std::fs::read_to_string(crate::root().join("README.md"))?;
-    let measurements = std::fs::read_to_string(crate::root().join("docs/measurements.md"))?;
+    let text = std::fs::read_to_string(xtask::root().join("README.md"))?;
+    let measurements = std::fs::read_to_string(xtask::root().join("docs/measurements.md"))?;
     with_part(&text, "figures", &figures(&measurements)?)
 }
 

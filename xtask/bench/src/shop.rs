@@ -1,6 +1,5 @@
 //! `cargo xtask faults --shop`: the first cause of each answer, the table, and the counts.
 
-use crate::guest;
 use anyhow::Result;
 use std::path::Path;
 use std::process::ExitCode;
@@ -8,6 +7,7 @@ use std::time::Instant;
 use swarm_bench::Bench;
 use swarm_bench::shop::{self, Answer, Fault, Question, Trial};
 use swarm_lab::Starved;
+use xtask::guest;
 
 /// The grades are measurements. Only a fault that cannot be made or undone fails the bench.
 pub(crate) fn run(

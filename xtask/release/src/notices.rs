@@ -90,7 +90,7 @@ fn of_crates(architecture: Architecture) -> Result<String> {
 fn output(program: &str, arguments: &str) -> Result<String> {
     let output = Command::new(program)
         .args(arguments.split(' '))
-        .current_dir(crate::root())
+        .current_dir(xtask::root())
         .output()?;
     ensure!(
         output.status.success(),

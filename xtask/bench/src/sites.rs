@@ -1,6 +1,5 @@
 //! `cargo xtask faults --generate COUNT --site`: the result of each trial, and the tables.
 
-use crate::guest;
 use anyhow::Result;
 use std::path::Path;
 use std::process::ExitCode;
@@ -11,6 +10,7 @@ use swarm_bench::Bench;
 use swarm_bench::generated::Generate;
 use swarm_bench::generated::site::{Answer, Answers, Kind, Layout, Outcome, Selection, Trial};
 use swarm_lab::Starved;
+use xtask::guest;
 
 /// Trials of one sort, and what is counted among them.
 struct Group {

@@ -44,7 +44,7 @@ fn link(word: &str, own: &str) -> Option<String> {
 /// The section with the finding of the check's first fixture; empty where its report does not have one.
 pub(crate) fn example(id: &str) -> anyhow::Result<String> {
     let fixture = format!("fixtures/{id}/fires");
-    let Ok(text) = std::fs::read_to_string(crate::root().join(&fixture).join("report.json")) else {
+    let Ok(text) = std::fs::read_to_string(xtask::root().join(&fixture).join("report.json")) else {
         return Ok(String::new());
     };
     let report: Value =
