@@ -86,7 +86,7 @@ impl Goal {
             match vital.state() {
                 State::Holds => drop(goal.held.insert(vital.part.clone())),
                 State::Broken if explains(cause, vital) => {
-                    drop(goal.restores.insert(vital.part.clone()))
+                    goal.restores.insert(vital.part.clone());
                 }
                 _ => {}
             }

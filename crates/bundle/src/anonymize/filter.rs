@@ -92,7 +92,7 @@ fn rule_replaced(
                 }
             }
             Expr::Lookup { set, reg, .. } if held.contains_key(reg) => {
-                drop(sets.insert(set.clone()))
+                sets.insert(set.clone());
             }
             Expr::Match { ask, .. } => asked(ask, addresses),
             _ => {}

@@ -235,11 +235,11 @@ impl Names {
                 for (key, value) in map {
                     match (key.as_str(), value.as_str()) {
                         ("com.docker.stack.namespace", Some(name)) => {
-                            drop(self.stacks.insert(name.into()))
+                            self.stacks.insert(name.into());
                         }
                         ("com.docker.swarm.service.name", Some(name)) => self.service(name),
                         ("SecretName" | "ConfigName", Some(name)) => {
-                            drop(self.others.insert(name.into()))
+                            self.others.insert(name.into());
                         }
                         ("Search" | "DnsSearch", None) => {
                             let domains = value
