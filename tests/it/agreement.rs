@@ -5,7 +5,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, folder_bundle, hide, swept_scenarios};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_diagnosis::judge::Diagnosis;
@@ -18,6 +17,7 @@ use swarm_facts::{FactGroup, Snapshot};
 use swarm_model::conditions::{Layer, Model};
 use swarm_model::paths::client_services;
 use swarm_model::{CheckContext, Condition, Finding, Flow, Severity, Subject};
+use swarm_support::{fixtures, folder_bundle, hide, swept_scenarios};
 
 /// The bundles that are not scenarios, by path.
 pub(crate) fn recordings() -> Vec<(String, Bundle)> {

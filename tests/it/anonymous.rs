@@ -1,11 +1,11 @@
 //! The report of an anonymised bundle equals the report of the bundle, with pseudonyms.
 
-use crate::support::{healthy, swept_scenarios};
 use std::collections::BTreeMap;
 use swarm_doctor::bundle::Pseudonyms;
 use swarm_doctor::examine::diagnose;
 use swarm_doctor::judge::Diagnosis;
 use swarm_facts::bundle::Bundle;
+use swarm_support::{healthy, swept_scenarios};
 
 /// The causes and what follows from them: check, severity, confidence and subject, each with how many there are.
 fn said(diagnosis: &Diagnosis, pseudonym: &dyn Fn(&str) -> String) -> BTreeMap<String, usize> {

@@ -2,7 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken row has to stop the test")]
 
-use crate::support::{fixtures, report_by, scenario};
 use regex::Regex;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -10,6 +9,7 @@ use swarm_catalogue::{ErrorMatch, ErrorSource, KnownErrors, Row, is_about_member
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
 use swarm_facts::parse::log::{Reading, read};
+use swarm_support::{fixtures, report_by, scenario};
 
 const ERRORS: KnownErrors = KnownErrors::BUILT_IN;
 

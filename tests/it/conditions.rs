@@ -4,11 +4,11 @@
     reason = "a check that does not exist has to stop the test"
 )]
 
-use crate::support::{fixtures, folder_bundle};
 use swarm_checks::built_in;
 use swarm_model::CheckContext;
 use swarm_model::conditions::{Basis, EDGES, Model, Observation, State};
 use swarm_model::{Condition, Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
+use swarm_support::{fixtures, folder_bundle};
 
 fn finding(check: &str, subject: Subject) -> Finding {
     let meta = &built_in().find(|it| it.meta.id == check).unwrap().meta;

@@ -2,9 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{
-    Scenario, as_json, fixtures, healthy, hide, report, scenarios, swept_scenarios,
-};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_checks::built_in;
@@ -15,6 +12,9 @@ use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
 use swarm_facts::{FactGroup, NodeName, Snapshot};
 use swarm_model::{Check, CheckContext, Findings, Target};
+use swarm_support::{
+    Scenario, as_json, fixtures, healthy, hide, report, scenarios, swept_scenarios,
+};
 
 /// What one check makes of a snapshot, with the needs that it read.
 fn judge<'c>(

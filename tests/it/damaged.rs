@@ -1,6 +1,6 @@
 //! Whole examinations of bundles in which one artifact is damaged.
 
-use crate::support::{fixtures, folder_bundle, report};
+use swarm_support::{fixtures, folder_bundle, report};
 
 /// The input is the name of an artifact, a zero, and its content.
 #[test]

@@ -2,7 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::fixtures;
 use regex::Regex;
 use swarm_diagnosis::why::State;
 use swarm_doctor::examine::offline;
@@ -11,6 +10,7 @@ use swarm_doctor::policy::Policy;
 use swarm_doctor::why::explain;
 use swarm_facts::Snapshot;
 use swarm_model::{Finding, Severity};
+use swarm_support::fixtures;
 
 fn examined(name: &str) -> (Snapshot, Diagnosis) {
     offline(

@@ -3,8 +3,8 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::isolated::doctor;
-use crate::support::fixtures;
 use serde_json::Value;
+use swarm_support::fixtures;
 
 /// The root causes in a copied log, where dockerd is killed at the limit of its unit at 03:00 and these lines follow.
 fn causes_after_kill(later: &[&str]) -> Vec<Value> {

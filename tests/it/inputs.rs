@@ -5,10 +5,10 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::isolated::doctor;
-use crate::support::fixtures;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fs;
+use swarm_support::fixtures;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

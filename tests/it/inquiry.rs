@@ -2,13 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::fixtures;
 use swarm_diagnosis::why::State;
 use swarm_doctor::examine::offline;
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
 use swarm_facts::Snapshot;
 use swarm_model::{Finding, Subject};
+use swarm_support::fixtures;
 
 fn examined(name: &str) -> (Snapshot, Diagnosis) {
     offline(

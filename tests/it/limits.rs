@@ -3,11 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::isolated::{doctor, isolated};
-use crate::support::fixtures;
 use serde_json::Value;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::Output;
+use swarm_support::fixtures;
 use tempfile::TempDir;
 
 /// A folder that stands for the root of a host without an engine.
@@ -254,7 +254,7 @@ fn a_pattern_in_a_loop_is_compiled_once() {
 #[test]
 fn a_rule_sees_a_value_unless_the_bundle_withholds_it() {
     let root = Root::new();
-    let mut whole = crate::support::folder_bundle(Path::new(&bundle()));
+    let mut whole = swarm_support::folder_bundle(Path::new(&bundle()));
     let services =
         r#"[{"ID": "a", "Spec": {"TaskTemplate": {"ContainerSpec": {"Env": ["A=tiger"]}}}}]"#;
     whole

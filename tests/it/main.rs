@@ -1,9 +1,8 @@
-//! The integration tests, as one program: one link instead of seven. `cargo test --test it contract::` runs one module;
-//! the tests in `live::` start engines, and are ignored unless `cargo xtask test` or `cargo xtask live` runs them.
+//! The integration tests that need no engine. They are one program, so that it is linked once and each
+//! scenario is judged once. `cargo test --test it contract::` runs one module.
 
 mod agreement;
 mod anonymous;
-mod busy_log;
 mod catalogue;
 mod conditions;
 mod contract;
@@ -19,9 +18,6 @@ mod inputs;
 mod inquiry;
 mod isolated;
 mod limits;
-#[path = "../live/mod.rs"]
-mod live;
-mod mcp;
 mod merged;
 mod monitoring;
 mod no_engine;
@@ -36,13 +32,11 @@ mod rollback;
 mod rollout;
 mod routes;
 mod rules;
-mod scale;
+mod scenarios;
 mod screen;
-mod scripts;
 mod show;
 mod side_effects;
 mod stories;
-mod support;
 mod timeline;
 mod vitals;
 mod what_if;

@@ -2,12 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, folder_bundle};
 use serde_json::{Value, json};
 use std::time::Duration;
 use swarm_doctor::judge::{Member, judge_swarm};
 use swarm_doctor::policy::Policy;
 use swarm_facts::bundle::Bundle;
+use swarm_support::{fixtures, folder_bundle};
 
 fn notes(bundles: &[&Bundle]) -> Vec<String> {
     let members = bundles
@@ -306,7 +306,7 @@ fn a_worker_that_a_moved_manager_left_behind_is_a_consequence() {
 #[test]
 fn the_exits_of_a_removed_service_are_no_error() {
     let check = "service/crashing-container";
-    let worker = crate::support::scenario(check, &fixtures().join(check).join("fires")).bundle;
+    let worker = swarm_support::scenario(check, &fixtures().join(check).join("fires")).bundle;
     let manager = folder_bundle(&fixtures().join("healthy/one-manager/node1"));
     let manager = edited(&manager, "engine/services.json", |services| {
         *services = json!([])

@@ -2,7 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, folder_bundle, hide, scenario};
 use serde_json::Value;
 use std::cell::RefCell;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -19,6 +18,7 @@ use swarm_facts::bundle::Bundle;
 use swarm_facts::connection::request::{Reply, SiteRequests};
 use swarm_facts::{Fact, FactGroup, GapReason};
 use swarm_notify::Notifier;
+use swarm_support::{fixtures, folder_bundle, hide, scenario};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::FailOn;
 

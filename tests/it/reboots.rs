@@ -2,7 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::fixtures;
 use swarm_checks::what_if::Change;
 use swarm_diagnosis::judged;
 use swarm_doctor::judge::Diagnosis;
@@ -11,6 +10,7 @@ use swarm_doctor::rules::Catalogue;
 use swarm_facts::engine::{EngineProcess, UnitMistake, UnitMistakeKind};
 use swarm_facts::{Fact, SignedDuration, Snapshot};
 use swarm_model::{Check, CheckContext, Finding, Findings, Severity, Step};
+use swarm_support::fixtures;
 use swarm_terminal::exit::{ExitCode, FailOn};
 
 fn examine(name: &str, edit: impl FnOnce(&mut Snapshot)) -> (Snapshot, Diagnosis) {

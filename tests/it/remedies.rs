@@ -8,16 +8,12 @@
 )]
 
 mod boot_rules;
-mod fake;
 mod meanwhile;
 mod recovery;
 mod senders;
 mod stack_files;
-mod trial;
 mod unversioned;
 
-use crate::support::scenarios;
-use fake::{Failure, FakeSystem};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::ErrorKind;
@@ -25,12 +21,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 use swarm_doctor::fix::{Interrupts, Level, Plan, Signal, script};
+use swarm_fake_host::{Failure, FakeSystem, RECEIPTS, block_on, trial};
 use swarm_fix::sequence::{Outcome, Verification};
 use swarm_fix::system::System as _;
 use swarm_model::{Effect, FirewallChange, LineEdit, Repair, Step, Target};
-use trial::trial;
-
-const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
+use swarm_support::scenarios;
 
 /// A remedy as far as it belongs to one host, and the configuration files that it was made for.
 struct Case {
@@ -277,13 +272,6 @@ fn extra() -> impl Iterator<Item = Case> {
     })
 }
 
-fn block_on<T>(work: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread()
-        .build()
-        .unwrap()
-        .block_on(work)
-}
-
 #[test]
 fn every_remedy_of_every_fixture_is_applied_and_undone_to_the_byte() {
     let mut refused = Vec::new();
@@ -524,7 +512,9 @@ fn the_script_of_every_fixture_is_valid_sh() {
                     String::from_utf8_lossy(&output.stdout)
                 );
             }
-            Err(error) => return swarm_lab::skip(&format!("shellcheck does not start: {error}")),
+            Err(error) => {
+                return swarm_harness::skip(&format!("shellcheck does not start: {error}"));
+            }
         }
     }
 }

@@ -2,10 +2,10 @@
 
 #![expect(clippy::unwrap_used, reason = "a wrong fixture must fail the test")]
 
-use crate::support::{fixtures, report, scenario};
 use serde_json::{Value, json};
 use swarm_diagnosis::policy::Policy;
 use swarm_doctor::examine::offline;
+use swarm_support::{fixtures, report, scenario};
 
 const COMMAND: &str = "docker service rollback web";
 

@@ -3,7 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::stories::{errors, judged, path, seen};
-use crate::support::{fixtures, scenario};
 use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::why::{Deployment, State};
@@ -13,6 +12,7 @@ use swarm_facts::{SignedDuration, Snapshot};
 use swarm_model::CheckContext;
 use swarm_model::tasks::purpose::describe_rest;
 use swarm_model::vitals::Health;
+use swarm_support::{fixtures, scenario};
 
 const TWO_NODES: &str = "variable-set-twice";
 

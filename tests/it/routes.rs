@@ -2,13 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::fixtures;
 use std::collections::BTreeMap;
 use swarm_facts::connection::request::Url;
 use swarm_facts::connection::routes::{
     Labelled, Obstacle, RouteTable, caddy, traefik, traefik_obstacles,
 };
 use swarm_facts::connection::{Origin, Proxy, nginx_route, traefik_flags};
+use swarm_support::fixtures;
 
 const TRAEFIK: &str = "--api.insecure --entrypoints.web.address=:80 --entrypoints.websecure.address=:443 \
     --entrypoints.websecure.http.tls --providers.file.directory=/routes";

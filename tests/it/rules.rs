@@ -1,11 +1,11 @@
 //! The example rules in `docs/rules`: each has a finding on one bundle and none on another.
 
-use crate::support::{fixtures, scenario};
 use std::path::{Path, PathBuf};
 use swarm_doctor::bundle::write;
 use swarm_doctor::examine::offline;
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
+use swarm_support::{fixtures, scenario};
 
 fn examples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/rules")

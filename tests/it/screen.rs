@@ -1,8 +1,8 @@
 //! The default output fits a terminal of 80 by 24, with no sentence cut.
 
 use crate::isolated::doctor;
-use crate::support::{fixtures, scenarios};
 use swarm_doctor::report::{Format as _, Here, Human, Page};
+use swarm_support::{fixtures, scenarios};
 
 fn rows(text: &str) -> usize {
     text.lines()

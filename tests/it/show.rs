@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a failed command has to stop the test")]
 
 use crate::isolated::doctor;
-use crate::support::fixtures;
+use swarm_support::fixtures;
 
 fn show(arguments: &[&str]) -> (Option<i32>, String) {
     let output = doctor()
@@ -20,10 +20,6 @@ fn show(arguments: &[&str]) -> (Option<i32>, String) {
 
 #[test]
 fn each_kind_has_its_facts_in_each_format() {
-    let schema = jsonschema::validator_for(
-        &serde_json::from_str(swarm_doctor::report::SHOW_SCHEMA).unwrap(),
-    )
-    .unwrap();
     for (name, fact) in [
         ("api", "DB_NAME=store to DB_NAME=shop"),
         ("shop", "shop_cache"),
@@ -34,10 +30,6 @@ fn each_kind_has_its_facts_in_each_format() {
         for format in ["table", "markdown", "json"] {
             let (exit, text) = show(&[name, "-o", format]);
             assert!(exit == Some(0) && text.contains(fact), "{name}: {text}");
-            assert!(
-                format != "json" || schema.is_valid(&serde_json::from_str(&text).unwrap()),
-                "{text}"
-            );
         }
     }
 }

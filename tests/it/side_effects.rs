@@ -9,7 +9,6 @@
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]
 
-use crate::support::{Scenario, scenarios, swept_scenarios};
 use serde_json::Value;
 use swarm_doctor::judge::judge;
 use swarm_doctor::policy::Policy;
@@ -18,6 +17,7 @@ use swarm_facts::host::{Address, ModuleState};
 use swarm_facts::service::{RestartCondition, Service};
 use swarm_facts::{Fact, FactGroup, Snapshot};
 use swarm_model::{Finding, ServiceChange, Severity, Step};
+use swarm_support::{Scenario, scenarios, swept_scenarios};
 
 #[test]
 fn no_remedy_makes_another_check_fire() {

@@ -3,7 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::isolated::doctor;
-use crate::support::{fixtures, scenario};
 use regex::Regex;
 use swarm_doctor::bundle::{read, write};
 use swarm_doctor::examine::offline;
@@ -13,6 +12,7 @@ use swarm_facts::connection::{Client, Dependency, Origin};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot, TaskState};
 use swarm_model::remedies::after_all_nodes::replace_hint;
 use swarm_model::{Finding, Severity};
+use swarm_support::{fixtures, scenario};
 
 pub(crate) fn path(name: &str) -> std::path::PathBuf {
     fixtures().join(format!("field/{name}.tar.zst"))

@@ -3,13 +3,13 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::isolated::doctor;
-use crate::support::fixtures;
 use jiff::tz::{TimeZone, offset};
 use serde_json::Value;
 use swarm_doctor::cli::Moment;
 use swarm_doctor::examine::members;
 use swarm_doctor::timeline::{Kind, Timeline, Window};
 use swarm_facts::{Fact, SignedDuration, Snapshot, Timestamp};
+use swarm_support::fixtures;
 
 /// What was done to the lab of `fixtures/timeline`, from when to when, and words of the cause or the effect.
 const INCIDENTS: [(Kind, &str, &str, &str, &str); 15] = [
@@ -220,31 +220,7 @@ fn without_events_the_tasks_show_updates() {
 
 #[test]
 fn a_copied_log_shows_the_kernel_a_reboot_and_its_holes() {
-    let engine = |time: &str, message: &str| {
-        format!(
-            "Apr  2 {time} h dockerd[9]: time=\"2026-04-02T{time}Z\" level=info msg=\"{message}\""
-        )
-    };
-    let (start, ready) = ("Starting up", "API listen on /run/docker.sock");
-    let log = [
-        engine("02:00:00", start),
-        engine("02:00:02", ready),
-        "Apr  2 03:02:00 h kernel: Out of memory: Killed process 9 (dockerd) total-vm:1kB".into(),
-        "Apr  2 03:02:00 h systemd[1]: docker.service: Main process exited, code=killed, status=9/KILL"
-            .into(),
-        engine("03:02:55", start),
-        engine("03:03:00", ready),
-        "Apr  2 03:10:00 h dockerd[9]: panic: a plugin crashed".into(),
-        engine("03:15:00", "NetworkDB stats"),
-        "Apr  2 03:30:00 h systemd-journald[2]: Suppressed 12 messages from docker.service".into(),
-        "Apr  2 04:00:00 h kernel: Linux version 6.1.0-18-amd64".into(),
-        "Apr  2 04:00:05 h kernel: kauditd_printk_skb: 75 callbacks suppressed".into(),
-        engine("04:00:20", start),
-        engine("04:00:25", ready),
-    ];
-    let root = tempfile::tempdir().unwrap();
-    std::fs::create_dir_all(root.path().join("var/log")).unwrap();
-    std::fs::write(root.path().join("var/log/messages"), log.join("\n") + "\n").unwrap();
+    let root = swarm_support::host_with_log("timeline/killed-and-rebooted.txt");
     let run = |words: &[&str]| {
         String::from_utf8(
             doctor()
@@ -271,11 +247,6 @@ fn a_copied_log_shows_the_kernel_a_reboot_and_its_holes() {
     assert_eq!(
         [&reboot["start"], &reboot["end"]],
         ["2026-04-02T03:15:00Z", "2026-04-02T04:00:25Z"]
-    );
-    let schema = serde_json::from_str(&swarm_doctor::report::timeline_schema()).unwrap();
-    assert!(
-        jsonschema::is_valid(&schema, &json)
-            && !jsonschema::is_valid(&schema, &json["episodes"][0])
     );
     assert!(
         json["holes"]

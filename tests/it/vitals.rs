@@ -5,7 +5,6 @@
 use crate::agreement::{recordings, seeded};
 use crate::isolated::doctor;
 use crate::stories::path;
-use crate::support::{fixtures, folder_bundle, healthy, swept_scenarios};
 use fastrand::Rng;
 use serde_json::{Value, json};
 use swarm_diagnosis::Examination;
@@ -17,6 +16,7 @@ use swarm_facts::{SignedDuration, Snapshot};
 use swarm_model::vitals::{Channel, Health, Outage, Part, Vital};
 use swarm_model::{Condition, Finding, Severity, Subject};
 use swarm_options::Gate;
+use swarm_support::{fixtures, folder_bundle, healthy, swept_scenarios};
 use swarm_terminal::exit::{ExitCode, FailOn};
 
 /// The checks that report vitals, and look for no cause.
@@ -432,7 +432,7 @@ fn a_tcp_probe_does_not_clear_a_udp_port() {
 #[test]
 fn a_nifi_whose_certificate_lacks_its_name_is_broken_at_once() {
     let bundle =
-        swarm_doctor::bundle::read(&crate::support::fixtures().join("nifi-not-certified.tar.zst"));
+        swarm_doctor::bundle::read(&swarm_support::fixtures().join("nifi-not-certified.tar.zst"));
     let diagnosis = swarm_doctor::examine::diagnose(&bundle.unwrap());
     let first = &diagnosis.findings[0].finding;
     assert_eq!(

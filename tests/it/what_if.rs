@@ -436,34 +436,3 @@ fn a_reboot_ends_with_the_availability_of_before() {
         );
     }
 }
-
-#[test]
-#[ignore = "a benchmark: cargo test --test it time_of_a_drain -- --ignored --nocapture"]
-#[expect(clippy::print_stdout, reason = "a benchmark prints what it measured")]
-fn the_time_of_a_drain_prediction_grows_with_the_number_of_tasks() {
-    for count in [1000, 5000] {
-        let began = std::time::Instant::now();
-        let diagnosis = without_node1(|swarm| {
-            let (service, task) = (swarm.services.remove(0), swarm.tasks.remove(0));
-            for name in (0..count).map(|number| format!("s{number:04}")) {
-                for slot in 1..=9 {
-                    let id = format!("{name}.{slot}").as_str().into();
-                    swarm.tasks.push(Task {
-                        id,
-                        service: name.as_str().into(),
-                        slot,
-                        ..task.clone()
-                    });
-                }
-                swarm.services.push(Service {
-                    id: name.as_str().into(),
-                    name,
-                    replicas: Some(9),
-                    ..service.clone()
-                });
-            }
-        });
-        println!("{count} services with 9 tasks each: {:?}", began.elapsed());
-        assert_eq!(lines(&diagnosis).matches("would be down").count(), count);
-    }
-}

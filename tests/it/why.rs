@@ -2,13 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, folder_bundle, scenario};
 use swarm_diagnosis::why::State;
 use swarm_doctor::bundle::read;
 use swarm_doctor::examine::diagnose_by;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::why::explain;
 use swarm_facts::bundle::Bundle;
+use swarm_support::{fixtures, folder_bundle, scenario};
 
 fn hops(bundle: &Bundle, subject: &str) -> Vec<(State, String)> {
     let diagnosis = diagnose_by(bundle, &Policy::default());

@@ -2,7 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, folder_bundle, healthy, scenarios, swept_scenarios};
 use serde_json::{Value, json};
 use swarm_doctor::bundle::{Pseudonyms, read_from, withheld, write_to};
 use swarm_doctor::examine::{diagnose, together};
@@ -10,6 +9,7 @@ use swarm_doctor::judge::{Diagnosis, Member, Status};
 use swarm_doctor::policy::Policy;
 use swarm_facts::FactGroup;
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
+use swarm_support::{fixtures, folder_bundle, healthy, scenarios, swept_scenarios};
 
 fn written(bundle: &Bundle) -> Bundle {
     let mut packed = Vec::new();

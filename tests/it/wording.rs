@@ -3,7 +3,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken page has to stop the test")]
 
-use crate::support::fixtures;
 use clap::CommandFactory;
 use regex::Regex;
 use serde_json::Value;
@@ -11,6 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use swarm_checks::built_in;
 use swarm_doctor::cli::Cli;
+use swarm_support::fixtures;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

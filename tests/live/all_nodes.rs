@@ -1,7 +1,7 @@
 //! All nodes from one command, over ssh.
 
-use crate::live::doctor::{Report, install, parsed, run_as};
-use crate::live::needs_a_lab;
+use crate::doctor::{Report, install, parsed, run_as};
+use crate::needs_a_lab;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use swarm_lab::{Lab, Node};
@@ -377,11 +377,8 @@ fn the_swarm_itself_examines_every_node_and_nothing_is_left() {
     let lab = Lab::builder().managers(1).workers(2).up().unwrap();
     let [node1, node2, node3] = ["node1", "node2", "node3"].map(|name| lab.node(name));
     install(node1);
-    lab.import_program(
-        std::path::Path::new(env!("CARGO_BIN_EXE_swarm-doctor")),
-        "lab/doctor:1",
-    )
-    .unwrap();
+    lab.import_program(&swarm_harness::built_doctor(), "lab/doctor:1")
+        .unwrap();
     let run = |flags: &[&str]| {
         let way = ["--all-nodes", "--via", "swarm", "--image", "lab/doctor:1"];
         run_as(node1, &[&way, flags].concat(), None)

@@ -1,9 +1,8 @@
 //! `backup` and `restore` on real swarms: what comes back, what they refuse, and what is left when they are interrupted.
 
-use crate::live::crash::{CALLS, kills};
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
-use std::path::PathBuf;
+use crate::crash::{CALLS, kills};
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::time::Duration;
 use swarm_bench::generated::restores::{Drill, Feature, LastChange, Programs};
 use swarm_lab::{Lab, Node};
@@ -43,7 +42,7 @@ fn the_last_change_and_the_root_ca_survive_a_move_and_a_new_node_can_use_the_swa
     needs_a_lab!();
     use Feature::{DataRoot, EngineDown, MountPoint, OtherAddress, RotatedCa};
     let features = vec![RotatedCa, DataRoot, MountPoint, OtherAddress, EngineDown];
-    let doctor = PathBuf::from(env!("CARGO_BIN_EXE_swarm-doctor"));
+    let doctor = swarm_harness::built_doctor();
     let programs = Programs {
         backup: doctor.clone(),
         restore: doctor,

@@ -1,8 +1,7 @@
 //! A doctor that cannot read one of its sources never passes a broken server, and the shipped units take no source away.
 
-use crate::live::needs_a_lab;
+use crate::needs_a_lab;
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::time::Duration;
 use swarm_lab::{Lab, Node, REGISTRY};
 
@@ -72,8 +71,7 @@ fn a_broken_server_never_passes_and_the_units_see_what_a_shell_sees() {
         .unwrap();
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
     lab.start_registry().unwrap();
-    lab.install_doctor(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")))
-        .unwrap();
+    lab.install_doctor(&swarm_harness::built_doctor()).unwrap();
     manager.import_packages("nginx", "nginx:1.22").unwrap();
     manager.shell(SITE, &[REGISTRY]).unwrap();
 

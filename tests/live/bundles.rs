@@ -1,7 +1,7 @@
 //! A saved bundle gives the same report as the live run.
 
-use crate::live::doctor::{install, run_as};
-use crate::live::needs_a_lab;
+use crate::doctor::{install, run_as};
+use crate::needs_a_lab;
 use swarm_lab::Lab;
 
 #[test]

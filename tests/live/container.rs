@@ -1,8 +1,7 @@
 //! The doctor in a container: it sees what the container was given, and does not take the rest for damage.
 
-use crate::live::doctor::{Report, install, parsed, run};
-use crate::live::needs_a_lab;
-use std::path::Path;
+use crate::doctor::{Report, install, parsed, run};
+use crate::needs_a_lab;
 use swarm_lab::{Lab, Node};
 
 const IMAGE: &str = "lab/doctor:1";
@@ -43,7 +42,7 @@ fn a_container_sees_its_host_or_says_how() {
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
     let node = lab.node("node1");
     install(node);
-    lab.import_program(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")), IMAGE)
+    lab.import_program(&swarm_harness::built_doctor(), IMAGE)
         .unwrap();
     node.shell("iptables -I INPUT -p udp --dport 4789 -j DROP", &[])
         .unwrap();

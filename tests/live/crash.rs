@@ -1,8 +1,8 @@
 //! A fix that is killed at every system call and at arbitrary times: each file has the old or the new content, and the next
 //! fix reaches a clean state.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::time::{Duration, Instant};
 use swarm_lab::{Lab, Node};
 
@@ -109,7 +109,7 @@ fn lab_with_strace() -> Option<Lab> {
         .exec(&["strace", "-V"])
         .is_ok_and(|output| !output.success())
     {
-        swarm_lab::skip("no strace");
+        swarm_harness::skip("no strace");
         return None;
     }
     Some(lab)

@@ -1,7 +1,7 @@
 //! A fix asks the installed dockerd before and after it changes daemon.json.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::path::Path;
 use swarm_lab::{Engine, Lab, Node};
 

@@ -1,7 +1,7 @@
 //! The commands that wait for a deployment.
 
-use crate::live::doctor::{install, parsed};
-use crate::live::needs_a_lab;
+use crate::doctor::{install, parsed};
+use crate::needs_a_lab;
 use serde_json::json;
 use swarm_lab::Lab;
 

@@ -1,7 +1,6 @@
 //! Runs the doctor in a node and parses its report.
 
 use serde_json::Value;
-use std::path::Path;
 use std::time::{Duration, Instant};
 use swarm_lab::Node;
 
@@ -18,8 +17,7 @@ pub(crate) struct Report {
 
 /// Copies the program under test to a node.
 pub(crate) fn install(node: &Node) {
-    node.install(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")))
-        .unwrap();
+    node.install(&swarm_harness::built_doctor()).unwrap();
 }
 
 /// `swarm-doctor run -o json`, as root.

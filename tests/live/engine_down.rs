@@ -1,7 +1,7 @@
 //! A stopped (SIGSTOP) and a killed dockerd: checks that do not need the engine still run.
 
-use crate::live::doctor::{Report, install, run};
-use crate::live::needs_a_lab;
+use crate::doctor::{Report, install, run};
+use crate::needs_a_lab;
 use std::time::Duration;
 use swarm_lab::Lab;
 

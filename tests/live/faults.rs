@@ -1,6 +1,6 @@
 //! The subset of the fault bench that CI runs. `cargo xtask faults` runs all faults.
 
-use crate::live::needs_a_lab;
+use crate::needs_a_lab;
 use std::path::Path;
 use swarm_bench::{Bench, Fault, Outcome, Verdict, faults, table};
 
@@ -36,14 +36,14 @@ fn the_printed_remedy_connects_a_cluster_of_real_nifi() {
 
 /// Runs the chosen faults, with their fixes or with their remedies as printed; none may fail.
 fn passed(choose: impl Fn(Fault) -> Option<Fault>, as_printed: bool) -> Vec<Outcome> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/live/faults");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("faults");
     let faults: Vec<_> = faults(&folder)
         .unwrap()
         .into_iter()
         .filter_map(choose)
         .collect();
     let bench = Bench {
-        doctor: env!("CARGO_BIN_EXE_swarm-doctor").into(),
+        doctor: swarm_harness::built_doctor(),
         engines: Vec::new(),
         jobs: 3,
         fix: !as_printed,

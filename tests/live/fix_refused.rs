@@ -1,7 +1,7 @@
 //! Fixes that cannot be applied: the reason is reported, and files stay unchanged.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use swarm_lab::{Lab, Node};
 
 const OLD: &str = "{\n  \"live-restore\": true\n}\n";

@@ -1,8 +1,8 @@
 //! Re-creating a cluster with `--force-new-cluster`: refused on a manager with an older raft log than another one, the
 //! script in the receipt restores the previous swarm, and gossip works afterwards.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::time::Duration;
 use swarm_lab::{Lab, Node};
 

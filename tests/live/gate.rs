@@ -1,7 +1,7 @@
 //! Exit codes, each from a real situation, and the options that change them.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_doctor::bundle::read_from;

@@ -1,8 +1,8 @@
 //! What an unattended fix must not do: let a stranger in, or take a task away from its data.
 
 use super::terminal::Session;
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use fastrand::Rng;
 use std::time::Duration;
 use swarm_lab::{Lab, Node, Stranger};

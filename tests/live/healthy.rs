@@ -1,7 +1,7 @@
 //! Healthy swarms: no finding, except for missing kernel modules.
 
-use crate::live::doctor::{Report, install, run, run_as};
-use crate::live::needs_a_lab;
+use crate::doctor::{Report, install, run, run_as};
+use crate::needs_a_lab;
 use swarm_lab::Lab;
 
 fn assert_healthy(report: &Report, node: &swarm_lab::Node, peers: usize) {
@@ -130,7 +130,7 @@ fn managers_of_newer_engines() {
         .iter()
         .all(|version| swarm_lab::Engine::find(version).is_ok());
     if !fetched {
-        swarm_lab::skip("engines 26.1.5 and 28.5.2 cannot be fetched here");
+        swarm_harness::skip("engines 26.1.5 and 28.5.2 cannot be fetched here");
         return;
     }
     let lab = Lab::builder()

@@ -1,7 +1,7 @@
 //! The fix that creates the ingress network again, while a service is updated and when it is killed.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::time::Duration;
 use swarm_lab::Lab;
 

@@ -3,7 +3,6 @@
 use super::doctor::run;
 use super::harm::fix;
 use super::needs_a_lab;
-use std::path::Path;
 use std::time::Duration;
 use swarm_lab::{Lab, Node};
 
@@ -16,8 +15,7 @@ fn servers(workers: usize) -> Lab {
         .systemd(true)
         .up()
         .unwrap();
-    lab.install_doctor(Path::new(env!("CARGO_BIN_EXE_swarm-doctor")))
-        .unwrap();
+    lab.install_doctor(&swarm_harness::built_doctor()).unwrap();
     lab
 }
 

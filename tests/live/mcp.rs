@@ -1,11 +1,11 @@
 //! A whole conversation with `mcp` on a node: it shows no secret, changes nothing, and opens or contacts nothing that an argument names.
 
-use crate::live::doctor::{install, run};
-use crate::live::needs_a_lab;
-use crate::live::unchanged::{SNAPSHOT, same};
-use crate::mcp::converse;
+use crate::doctor::{install, run};
+use crate::needs_a_lab;
+use crate::unchanged::{SNAPSHOT, same};
 use serde_json::json;
 use swarm_lab::Lab;
+use swarm_validators::mcp::converse;
 
 /// Each secret has the word `planted`.
 const SERVICE: &str = r#"

@@ -1,8 +1,8 @@
 //! Fixes that change the membership and need several nodes: the commands that one node prints for others are run there
 //! unchanged.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::time::Duration;
 use swarm_lab::{Lab, Node};
 

@@ -1,8 +1,8 @@
 //! Bundles of several nodes, diagnosed as one swarm, give the same root cause as a live run. `diff` of two bundles lists the
 //! change between them.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Output;
@@ -63,7 +63,10 @@ impl Bundles {
 type Finding = (String, String, String);
 
 fn started(words: &[PathBuf]) -> Output {
-    crate::isolated::doctor().args(words).output().unwrap()
+    swarm_harness::isolated(swarm_harness::built_doctor())
+        .args(words)
+        .output()
+        .unwrap()
 }
 
 fn doctor(words: &[PathBuf]) -> Value {
@@ -97,7 +100,7 @@ fn causes(report: &Value) -> Vec<Finding> {
 }
 
 fn live(node: &Node) -> Vec<Finding> {
-    causes(&crate::live::doctor::run(node).json)
+    causes(&crate::doctor::run(node).json)
 }
 
 /// Waits until the first finding on this node is of this check; returns it.

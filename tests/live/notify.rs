@@ -1,7 +1,7 @@
 //! `serve --notify` with a real ntfy server, and with receivers that enforce the documented limits of Slack and Discord.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use serde_json::Value;
 use std::time::Duration;
 use swarm_lab::{Lab, Node};
@@ -48,7 +48,7 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     needs_a_lab!();
     let ntfy = match swarm_lab::from_conda("ntfy") {
         Ok(program) => program,
-        Err(error) => return swarm_lab::skip(&format!("{error:#}")),
+        Err(error) => return swarm_harness::skip(&format!("{error:#}")),
     };
     let lab = Lab::builder().managers(1).up().unwrap();
     let node = lab.node("node1");

@@ -1,7 +1,7 @@
 //! A probe is newer than a line in the engine's log.
 
-use crate::live::doctor::{install, run};
-use crate::live::needs_a_lab;
+use crate::doctor::{install, run};
+use crate::needs_a_lab;
 use swarm_lab::Lab;
 
 const CHECK: &str = "network/gossip-join-failed";

@@ -1,7 +1,7 @@
 //! A run makes no needless request that dockerd answers with an error in its log.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use swarm_lab::Lab;
 
 /// A service that is only on ingress, one on an overlay, and failed tasks whose containers are gone. Nothing in the containers

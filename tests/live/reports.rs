@@ -1,10 +1,10 @@
 //! One broken swarm in every report format and over HTTP, validated by the consumers of these formats.
 
-use crate::formats::consumers::Consumer;
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::time::{Duration, Instant};
 use swarm_lab::{Lab, Node};
+use swarm_validators::Consumer;
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
@@ -61,7 +61,7 @@ fn one_run_in_a_broken_swarm_gives_valid_reports_in_all_formats() {
         assert!(report.contains("gossip-port-blocked"), "{name}: {report}");
         for consumer in consumers {
             match consumer.missing() {
-                Some(why) => swarm_lab::skip(&format!("{name}: {why}")),
+                Some(why) => swarm_harness::skip(&format!("{name}: {why}")),
                 None => match consumer.read(&report) {
                     Ok(()) => println!(
                         "{name}: {} bytes, accepted by {}",

@@ -1,7 +1,7 @@
 //! `why URL` on a site whose services all stay at 1/1. curl on another host is the oracle.
 
-use crate::live::doctor::{Report, install, parsed};
-use crate::live::needs_a_lab;
+use crate::doctor::{Report, install, parsed};
+use crate::needs_a_lab;
 use std::time::Duration;
 use swarm_lab::Lab;
 

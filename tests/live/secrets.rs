@@ -2,8 +2,8 @@
 
 mod repeated;
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use clap::ValueEnum as _;
 use std::collections::BTreeMap;
 use swarm_doctor::cli::Format;

@@ -1,7 +1,7 @@
 //! The dialogue of `--fix` on a terminal: yes, no, show, quit, and Ctrl-C.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use std::io::Write as _;
 use std::process::{Child, ChildStdin, Stdio};
 use std::thread::sleep;
@@ -107,7 +107,7 @@ fn each_answer_of_the_dialogue_has_its_effect() {
         .exec(&["script", "--version"])
         .is_ok_and(|output| output.success())
     {
-        swarm_lab::skip("no script, which opens a terminal");
+        swarm_harness::skip("no script, which opens a terminal");
         return;
     }
     let history = || node.exec(&["swarm-doctor", "history"]).unwrap().stdout;
@@ -201,7 +201,7 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
         .exec(&["script", "--version"])
         .is_ok_and(|output| output.success())
     {
-        swarm_lab::skip("no script, which opens a terminal");
+        swarm_harness::skip("no script, which opens a terminal");
         return;
     }
     let history = || node.exec(&["swarm-doctor", "history"]).unwrap().stdout;

@@ -1,7 +1,7 @@
 //! A run changes nothing on the host.
 
-use crate::live::doctor::{install, run, run_as};
-use crate::live::needs_a_lab;
+use crate::doctor::{install, run, run_as};
+use crate::needs_a_lab;
 use swarm_lab::Lab;
 
 /// Prints everything that a run could change: files with size and time, namespaces, firewall rules, containers, networks,

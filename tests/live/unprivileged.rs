@@ -1,7 +1,7 @@
 //! A user without privileges: checks that need more are unknown, with the reason.
 
-use crate::live::doctor::{install, run_as};
-use crate::live::needs_a_lab;
+use crate::doctor::{install, run_as};
+use crate::needs_a_lab;
 use swarm_lab::Lab;
 
 #[test]

@@ -1,7 +1,7 @@
 //! VIPs on a kernel without IPVS. `cargo xtask lab vm` tests a kernel with it.
 
-use crate::live::doctor::{install, run};
-use crate::live::needs_a_lab;
+use crate::doctor::{install, run};
+use crate::needs_a_lab;
 use std::path::Path;
 use std::time::Duration;
 use swarm_lab::Lab;
@@ -11,7 +11,7 @@ use swarm_lab::Lab;
 fn an_unreachable_vip_is_a_consequence_of_missing_ipvs_and_its_tasks_answer() {
     needs_a_lab!();
     if Path::new("/proc/net/ip_vs").exists() || Path::new("/sys/module/ip_vs").exists() {
-        swarm_lab::skip("this kernel has IPVS");
+        swarm_harness::skip("this kernel has IPVS");
         return;
     }
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();

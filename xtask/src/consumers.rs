@@ -29,14 +29,15 @@ const HEAVY_PACKAGES: [(&str, &str); 2] = [
     ),
 ];
 
-/// The official MCP client, and the linter of our Python files.
-const PYTHON_PACKAGES: [&str; 2] = ["mcp==2.4.1", "ruff==0.17.8"];
+/// A validator of JSON Schema, the official MCP client, and the linter of our Python files.
+const PYTHON_PACKAGES: [&str; 3] = ["check-jsonschema==0.40.0", "mcp==2.4.1", "ruff==0.17.8"];
 
 /// Installs the Python packages, and lints the Python files of the tests.
 pub(crate) fn python() -> anyhow::Result<()> {
     let folder = xtask::target_directory().join("debug/consumers/python");
-    if !folder.is_dir() {
-        let partial = folder.with_extension("partial");
+    let installed = folder.join("installed.txt");
+    let wanted = PYTHON_PACKAGES.join("\n");
+    if std::fs::read_to_string(&installed).unwrap_or_default() != wanted {
         let install = [
             "-m",
             "pip",
@@ -48,14 +49,14 @@ pub(crate) fn python() -> anyhow::Result<()> {
         ];
         let status = Command::new("python3")
             .args(install)
-            .arg(&partial)
+            .arg(&folder)
             .args(PYTHON_PACKAGES)
             .status();
         ensure!(
             status.context("failed to start python3")?.success(),
             "pip failed to install {PYTHON_PACKAGES:?}"
         );
-        std::fs::rename(partial, &folder)?;
+        std::fs::write(installed, wanted)?;
     }
     let lint = ["check", "--no-cache", "tests/mcp", "tests/bench"];
     ensure!(

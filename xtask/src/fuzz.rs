@@ -13,7 +13,7 @@ pub(crate) fn fuzz(target: Option<&str>, seconds: u64) -> anyhow::Result<()> {
         let mut cargo = Command::new("cargo");
         cargo
             .current_dir(xtask::root())
-            .args(["test", "--quiet", "--workspace", "--tests", "--"])
+            .args(["test", "--quiet", "--tests", "--"])
             .args(arguments)
             .env(
                 "RUSTC_WORKSPACE_WRAPPER",

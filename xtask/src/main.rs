@@ -19,7 +19,6 @@ mod live;
 mod new_check;
 mod record_release;
 mod skips;
-mod steady;
 mod test;
 mod vm;
 

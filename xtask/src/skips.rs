@@ -18,7 +18,7 @@ pub(crate) fn clear() -> Result<()> {
     Ok(fs::write(file(), "")?)
 }
 
-/// Notes that a part of the run is skipped, as `swarm_lab::skip` does for a test.
+/// Notes that a part of the run is skipped, as `swarm_harness::skip` does for a test.
 pub(crate) fn note(name: &str, reason: &str) -> Result<()> {
     let line = format!("{name}\t{}\n", reason.replace('\n', " "));
     print!("skipped: {line}");

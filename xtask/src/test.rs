@@ -2,16 +2,17 @@
 
 mod install;
 mod offline;
-mod times;
+mod steps;
 
 pub(crate) use install::install;
 
-use crate::{consumers, deny, features, skips, steady};
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use crate::{consumers, deny, features, live, skips};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, ValueEnum};
 use offline::Offline;
 use std::thread;
-use times::Times;
+use steps::Steps;
+use swarm_harness::sweep::Breadth;
 use xtask::guest::STARVED;
 
 const LOWEST_PRIORITY: i32 = 19;
@@ -51,12 +52,14 @@ enum Stage {
 }
 
 impl Test {
-    /// Runs the selected stages until one fails.
+    /// Runs the selected stages. Only a failed installation or build ends the run early.
     pub(crate) fn run(&self) -> Result<()> {
-        let times = Times::default();
-        let result = self.run_stages(&times);
-        times.print();
-        result
+        skips::clear()?;
+        let steps = Steps::default();
+        if self.prepare(&steps).is_some() {
+            self.run_stages(&steps);
+        }
+        steps.finish()
     }
 
     fn selects(&self, stage: Stage) -> bool {
@@ -70,39 +73,44 @@ impl Test {
         }
     }
 
-    fn run_stages(&self, times: &Times) -> Result<()> {
+    fn prepare(&self, steps: &Steps) -> Option<()> {
         if !self.quick {
-            times.measure("installation", || {
-                prepare(self.all || self.selects(Stage::Slow))
-            })?;
+            let heavy = self.all || self.selects(Stage::Slow);
+            steps.run("installation", || install_programs(heavy))?;
         }
-        skips::clear()?;
-        if self.selects(Stage::Lints) {
-            times.measure("format, pages and dependencies", || self.short_lints())?;
-        }
+        steps
+            .run("build of the doctor", xtask::build_doctor)
+            .map(drop)
+    }
+
+    fn run_stages(&self, steps: &Steps) {
         let offline = Offline {
-            all_scenarios: self.all,
+            breadth: if self.all {
+                Breadth::All
+            } else {
+                Breadth::Full
+            },
         };
         if self.selects(Stage::Live) {
-            live_tests_beside(times, || self.compute(&offline, times))?;
+            live_tests_beside(steps, || self.compute(&offline, steps));
         } else {
-            self.compute(&offline, times)?;
+            self.compute(&offline, steps);
         }
         if self.selects(Stage::Offline) {
-            times.measure("other offline tests", || offline.other_tests())?;
+            steps.run("other offline tests", || offline.other_tests());
         }
         if self.selects(Stage::Slow) {
-            slow_tests(times)?;
+            slow_tests(steps);
         }
         // The guest comes last and has the machine to itself.
         if self.selects(Stage::Guest) {
-            times.measure("guest", guest)?;
+            steps.run("guest", guest);
         }
-        skips::report()?;
+
+        steps.run("skipped tests", skips::report);
         if self.selects(Stage::Live) || self.selects(Stage::Guest) {
-            ensure_no_lab_is_left()?;
+            steps.run("labs left behind", ensure_no_lab_is_left);
         }
-        Ok(())
     }
 
     fn short_lints(&self) -> Result<()> {
@@ -116,73 +124,72 @@ impl Test {
     }
 
     /// The work that takes minutes of CPU time and has no time limits, so that a busy host cannot make it fail.
-    fn compute(&self, offline: &Offline, times: &Times) -> Result<()> {
+    fn compute(&self, offline: &Offline, steps: &Steps) {
         if self.selects(Stage::Lints) {
-            let clippy = [
-                "clippy",
-                "--workspace",
-                "--all-targets",
-                "--",
-                "-D",
-                "warnings",
-            ];
-            times.measure("clippy", || cargo(&clippy))?;
+            steps.run("format, pages and dependencies", || self.short_lints());
+            steps.run("clippy", clippy);
         }
         if self.selects(Stage::Offline) {
-            times.measure("build of the offline tests", || {
-                cargo(&["test", "--workspace", "--no-run"])
-            })?;
-            times.measure("scenarios", || offline.scenarios())?;
-            times.measure("sweeps", || offline.sweeps())?;
+            steps.run("build of the offline tests", offline::build);
+            steps.run("scenarios and sweeps", || offline.sweeps());
+            steps.run("cargo scenarios", || cargo(&["scenarios", "swarm/"]));
+            steps.run("packager", || {
+                cargo(&["test", "--package", "xtask-release"])
+            });
         }
-        Ok(())
     }
 }
 
 /// Installs the programs that tests start; with `heavy` also a browser and validators.
-fn prepare(heavy: bool) -> Result<()> {
+fn install_programs(heavy: bool) -> Result<()> {
     install(heavy)?;
     consumers::fetch(heavy);
     consumers::python()
 }
 
-/// Runs the live tests, and other work at a low priority while they wait for their engines.
-fn live_tests_beside(times: &Times, work: impl FnOnce() -> Result<()> + Send) -> Result<()> {
-    let tests = times.measure("build of the live tests", steady::build)?;
-    let (failed, beside) = thread::scope(|scope| {
-        let beside = scope.spawn(|| {
-            // The priority is that of this thread, and of the programs that it starts.
-            rustix::process::setpriority_process(None, LOWEST_PRIORITY)?;
-            work()
-        });
-        (
-            times.measure("live tests", || steady::first_try(&tests)),
-            beside.join(),
-        )
-    });
-    // A second try has the machine to itself.
-    let live =
-        failed.and_then(|failed| times.measure("second tries", || steady::second_try(&failed)));
-    let beside = beside.map_err(|_| anyhow!("the thread beside the live tests panicked"))?;
-    live.and(beside)
+fn clippy() -> Result<()> {
+    // `--all-targets` leaves out a test program with `test = false`.
+    for targets in ["--all-targets", "--test=scenarios"] {
+        cargo(&["clippy", "--workspace", targets, "--", "-D", "warnings"])?;
+    }
+    Ok(())
 }
 
-fn slow_tests(times: &Times) -> Result<()> {
-    let ignored = |module| {
-        cargo(&[
-            "test",
-            "--workspace",
-            "--test",
-            "it",
-            module,
-            "--",
-            "--ignored",
-            "--nocapture",
-        ])
+/// Runs the live tests, and other work at a low priority while they wait for their engines.
+fn live_tests_beside(steps: &Steps, work: impl FnOnce() + Send) {
+    let Some(tests) = steps.run("build of the live tests", live::build) else {
+        return work();
     };
-    times.measure("optimised static binary", || cargo(&["xtask", "dist"]))?;
-    times.measure("slow format tests", || ignored("formats::"))?;
-    times.measure("many nodes as one swarm", || ignored("scale::"))
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            // The priority is that of this thread, and of the programs that it starts.
+            if let Err(error) = rustix::process::setpriority_process(None, LOWEST_PRIORITY) {
+                eprintln!("cannot lower the priority of the work beside the live tests: {error}");
+            }
+            work();
+        });
+        steps.run("live tests", || live::run(&tests, live::Shown::Failures));
+    });
+}
+
+fn slow_tests(steps: &Steps) {
+    steps.run("optimised static binary", || cargo(&["xtask", "dist"]));
+    steps.run("heavy validators", || {
+        run_ignored("validators", "formats::")
+    });
+    steps.run("reports of many nodes", || {
+        run_ignored("speed", "formats::")
+    });
+    steps.run("many nodes as one swarm", || {
+        run_ignored("speed", "scale::")
+    });
+}
+
+fn run_ignored(program: &str, module: &str) -> Result<()> {
+    let mut arguments = vec!["test", "--test", program, module];
+    arguments.extend(xtask::SHARED_BUILD);
+    arguments.extend(["--", "--ignored", "--nocapture"]);
+    cargo(&arguments)
 }
 
 /// A healthy swarm with the routing mesh, and faults of the mesh.
@@ -216,7 +223,7 @@ fn ensure_no_lab_is_left() -> Result<()> {
 fn cargo(arguments: &[&str]) -> Result<()> {
     let status = xtask::cargo()
         .args(arguments)
-        .env(swarm_lab::SKIPS, skips::file())
+        .env(swarm_harness::SKIPS, skips::file())
         .status();
     let status = status.context("failed to start cargo")?;
     ensure!(

@@ -165,7 +165,7 @@ mod tests {
     #[test]
     fn the_loopback_interface_has_features() {
         let Ok(family) = family() else {
-            return swarm_lab::skip("this kernel has no netlink interface for ethtool");
+            return swarm_harness::skip("this kernel has no netlink interface for ethtool");
         };
         let names = features(family, "lo").unwrap();
         assert!(

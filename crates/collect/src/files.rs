@@ -571,7 +571,7 @@ mod tests {
 
     #[test]
     fn a_forbidden_file_is_not_an_absent_one() {
-        swarm_lab::unprivileged(|| {
+        swarm_harness::unprivileged(|| {
             let directory = tempfile::tempdir().unwrap();
             let closed = directory.path().join("closed");
             std::fs::create_dir(&closed).unwrap();

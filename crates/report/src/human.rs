@@ -205,58 +205,6 @@ mod tests {
         String::from_utf8(out).unwrap()
     }
 
-    /// Prints what the reports look like: `cargo test looks_like_this -- --ignored --nocapture`.
-    #[test]
-    #[ignore = "for eyes"]
-    #[expect(clippy::print_stdout, reason = "a person reads it")]
-    fn looks_like_this() {
-        for diagnosis in [
-            sample::rich(),
-            sample::healthy(),
-            sample::warned(),
-            sample::blind(),
-        ] {
-            for page in [
-                PLAIN,
-                wide(120),
-                Page {
-                    terminal: Terminal {
-                        color: true,
-                        ..Terminal::PLAIN
-                    },
-                    ..PLAIN
-                },
-                Page {
-                    verbose: true,
-                    ..PLAIN
-                },
-                ASCII,
-            ] {
-                println!("===== {page:?}\n{}", shown(page, &diagnosis));
-            }
-        }
-        let mut out = Vec::new();
-        for (width, verbose) in [(80, false), (120, true)] {
-            list(
-                &mut sample::CHECKS.iter().map(|check| &check.meta),
-                verbose,
-                width,
-                &mut out,
-            )
-            .unwrap();
-        }
-        explain(
-            &sample::STALE.meta,
-            Terminal {
-                color: true,
-                ..Terminal::PLAIN
-            },
-            &mut out,
-        )
-        .unwrap();
-        println!("{}", String::from_utf8(out).unwrap());
-    }
-
     #[test]
     fn the_head_comes_first_and_what_to_do_last() {
         let here = Some(Here { fixable: true });

@@ -240,34 +240,10 @@ mod tests {
     }
 
     #[test]
-    fn every_report_follows_the_schema() {
-        let schema: Value = serde_json::from_str(SCHEMA).unwrap();
-        let validator = jsonschema::validator_for(&schema).unwrap();
-        for diagnosis in [
-            sample::rich(),
-            sample::healthy(),
-            sample::warned(),
-            sample::blind(),
-            sample::crowd(),
-        ] {
-            let report: Value = serde_json::from_str(&rendered(&diagnosis)).unwrap();
-            let errors: Vec<String> = validator
-                .iter_errors(&report)
-                .map(|e| format!("{}: {e}", e.instance_path()))
-                .collect();
-            assert!(errors.is_empty(), "{errors:#?}");
-        }
-    }
-
-    #[test]
-    fn the_schema_knows_every_need_and_nothing_more_than_the_report_has() {
+    fn the_schema_knows_every_need() {
         let mut schema: Value = serde_json::from_str(SCHEMA).unwrap();
         let needs = serde_json::to_value(FactGroup::ALL.as_slice()).unwrap();
         assert_eq!(schema["$defs"]["need"]["enum"].take(), needs);
-        let mut report: Value = serde_json::from_str(&rendered(&sample::rich())).unwrap();
-        report["findings"][0]["cause_of"] = Value::from("nothing");
-        let schema: Value = serde_json::from_str(SCHEMA).unwrap();
-        assert!(!jsonschema::is_valid(&schema, &report));
     }
 
     #[test]

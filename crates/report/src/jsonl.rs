@@ -84,26 +84,6 @@ mod tests {
                 schema["properties"]["schema"]["const"]
             );
             let kind = line["kind"].take().as_str().unwrap().to_owned();
-            line.as_object_mut()
-                .unwrap()
-                .retain(|name, _| name != "schema" && name != "kind");
-            let list = match kind.as_str() {
-                "finding" => "findings",
-                "check" => "checks",
-                "peer" => "peers",
-                _ => "",
-            };
-            if !list.is_empty() {
-                let mut whole = schema.clone();
-                let items = whole["properties"][list]["items"].take();
-                let one = serde_json::json!({ "$defs": whole["$defs"], "allOf": [items] });
-                let validator = jsonschema::validator_for(&one).unwrap();
-                let errors: Vec<String> = validator
-                    .iter_errors(&line)
-                    .map(|e| e.to_string())
-                    .collect();
-                assert!(errors.is_empty(), "{errors:#?} in {line}");
-            }
             seen.push(kind);
         }
         assert_eq!(seen[0], "run");

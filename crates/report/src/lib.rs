@@ -27,8 +27,6 @@ mod peers;
 mod progress;
 mod prometheus;
 mod remedy;
-#[cfg(test)]
-mod sample;
 mod sarif;
 mod screen;
 mod service_map;
@@ -45,6 +43,8 @@ mod working;
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED};
 use swarm_facts::Timestamp;
+#[cfg(test)]
+use swarm_support::sample;
 use swarm_terminal::writer::{Span, Style};
 
 pub use difference::{json as difference_json, table as difference};

@@ -1,13 +1,13 @@
 //! No step declares a milder effect than its commands have, and no remedy promises less than its steps do.
 
 use super::{findings, loses_state};
-use crate::support::scenarios;
 use regex::Regex;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use swarm_catalogue::ErrorSource;
 use swarm_model::{Command, Effect};
+use swarm_support::scenarios;
 
 /// The mildest effect that a step with this command may declare.
 fn least_effect(command: &str) -> Effect {

@@ -28,7 +28,7 @@ pub(crate) fn loses_state(text: &str) -> bool {
 /// The facts of a scenario, by its path below `fixtures`.
 fn snapshot(path: &str) -> Snapshot {
     Snapshot::from_bundle(
-        &crate::support::scenario(path, &crate::support::fixtures().join(path)).bundle,
+        &swarm_support::scenario(path, &swarm_support::fixtures().join(path)).bundle,
     )
 }
 

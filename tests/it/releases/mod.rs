@@ -1,5 +1,5 @@
 //! What was written against a release keeps working, and what a release stored opens: `docs/compatibility.md`. The sets are in
-//! `fixtures/releases/`; what needs an engine is in `live::one_manager`.
+//! `fixtures/releases/`; what needs an engine is in `tests/live/one_manager`.
 
 #![expect(clippy::unwrap_used, reason = "a broken set has to stop the test")]
 
@@ -7,63 +7,19 @@ mod formats;
 mod library;
 mod programs;
 
-use crate::support::fixtures;
 use clap::CommandFactory as _;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use swarm_doctor::cli::Cli;
-use swarm_release::Interface;
+use swarm_release::{Interface, entries, promised, sets};
 
-/// Lines of a9f26d8 to which 78b1bd62 gave another value, by their end. `docs/previews.md` has a row for each. The list
-/// is closed: nothing that a later release has may change.
-const SUPERSEDED: &[&str] = &[
-    ".summary.checks number",
-    ".risk = harmless",
-    ".risk = restarts-tasks",
-    ".risk = endangers-quorum",
-    ".risk = by-hand",
-    ".kind = mend-json",
-    ".kind = open-filter",
-    ".kind = by-hand",
-    ".need = overheard",
-];
-
-/// The entries of a folder, in order.
-pub(crate) fn entries(folder: &Path) -> Vec<PathBuf> {
-    let mut entries: Vec<_> = fs::read_dir(folder)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
-    entries.sort();
-    entries
-}
-
-/// The folder of each release.
-pub(crate) fn sets() -> Vec<PathBuf> {
-    let sets = entries(&fixtures().join("releases"));
-    assert!(sets.len() >= 2, "{sets:?}");
-    sets
-}
-
-/// The lines that a release promises.
-pub(crate) fn promised(set: &Path) -> Interface {
-    let superseded =
-        |line: &str| set.ends_with("a9f26d8") && SUPERSEDED.iter().any(|end| line.ends_with(end));
-    let text = fs::read_to_string(set.join("interface.txt")).unwrap();
-    text.lines()
-        .filter(|line| !superseded(line))
-        .map(str::to_owned)
-        .collect()
-}
-
-fn doctor(set: &Path, words: &[&str]) -> swarm_lab::Output {
+fn doctor(set: &Path, words: &[&str]) -> swarm_harness::Output {
     let output = crate::isolated::doctor()
         .args(words)
         .current_dir(set)
         .output()
         .unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    swarm_lab::Output {
+    swarm_harness::Output {
         status: output.status,
         stdout: text(output.stdout),
         stderr: text(output.stderr),
@@ -116,7 +72,7 @@ fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
     for set in sets() {
         let mut kept = swarm_release::offline_interface(&|words| Ok(doctor(&set, words))).unwrap();
         command_line("", &cli, &mut kept);
-        // The parser does not read this one. `live::one_manager` sets it.
+        // The parser does not read this one. `tests/live/one_manager` sets it.
         kept.insert("variable SWARM_DOCTOR_NOTIFY".to_owned());
         kept.extend(
             swarm_checks::RENAMED

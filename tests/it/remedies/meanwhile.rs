@@ -1,11 +1,11 @@
 //! Fixes and undos while others change the swarm, or while the engine is slow.
 
-use super::fake::{Failure, FakeSystem};
 use super::{Case, RECEIPTS, block_on, extra, trial};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
 use swarm_doctor::fix::Interrupts;
+use swarm_fake_host::{Failure, FakeSystem};
 use swarm_fix::sequence::Outcome;
 use swarm_model::{ServiceChange, Step, Target};
 

@@ -1,15 +1,15 @@
 //! The fix for a lost quorum, and the role of a node that joins again.
 
-use super::fake::Failure;
 use super::{Case, block_on, extra, trial};
-use crate::support::{fixtures, scenario};
 use std::time::Duration;
 use swarm_doctor::fix::system::NeighbourStatus;
 use swarm_doctor::fix::{Interrupts, Level, Plan, script};
 use swarm_doctor::judge::Diagnosis;
 use swarm_facts::{Fact, Snapshot};
+use swarm_fake_host::Failure;
 use swarm_fix::sequence::Outcome;
 use swarm_model::{Check as _, CheckContext, Confidence, Findings, Step};
+use swarm_support::{fixtures, scenario};
 
 fn new_cluster() -> Case {
     extra().find(|case| case.name == "new cluster").unwrap()

@@ -1,9 +1,9 @@
 //! A remedy opens the ports of a swarm to its nodes only.
 
-use crate::support::{fixtures, healthy};
 use regex::Regex;
 use swarm_facts::Snapshot;
 use swarm_model::links::senders::Sender;
+use swarm_support::{fixtures, healthy};
 
 #[test]
 fn no_report_opens_a_swarm_port_without_a_source() {

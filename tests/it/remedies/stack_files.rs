@@ -1,35 +1,14 @@
 //! What a fix shows of a change to a service, and what it writes into a stack file.
 
-mod live;
-
 use serde_json::{Value, json};
+use swarm_fake_host::service_diff;
 use swarm_fix::lasting::Owner;
-use swarm_fix::settings::{Form, ServiceDiff, Setting};
+use swarm_fix::settings::ServiceDiff;
 use swarm_fix::stack_file::{Obstacle, Origin, edited};
-
-fn diff(key: &str, old: Value, new: Value) -> ServiceDiff {
-    let setting = Setting {
-        key: key.split('/').map(String::from).collect(),
-        old,
-        new,
-        form: Form::StackFile,
-    };
-    let owner = Owner::Stack {
-        name: "s".into(),
-        has_portainer: false,
-    };
-    ServiceDiff {
-        service: "s_web".into(),
-        images: ["shop:1".into(), "shop:2".into()],
-        owner,
-        restarts: true,
-        settings: vec![setting],
-    }
-}
 
 #[test]
 fn a_value_that_comes_from_elsewhere_is_left_alone() {
-    let diff = diff("environment/HOST", json!("127.0.0.1"), json!("0.0.0.0"));
+    let diff = service_diff("environment/HOST", json!("127.0.0.1"), json!("0.0.0.0"));
     for (service, obstacle) in [
         (
             "image: shop, environment: {HOST: '${BIND}'}",
@@ -77,7 +56,7 @@ fn a_change_is_shown_as_before_and_after_without_its_secrets() {
 
 #[test]
 fn a_key_that_the_version_of_the_file_lacks_is_not_written() {
-    let diff = diff(
+    let diff = service_diff(
         "deploy/update_config/order",
         Value::Null,
         json!("start-first"),
@@ -95,7 +74,7 @@ fn a_key_that_the_version_of_the_file_lacks_is_not_written() {
 
 #[test]
 fn a_replaced_item_keeps_its_comment() {
-    let diff = diff(
+    let diff = service_diff(
         "deploy/placement/constraints",
         json!(["node.role==worker"]),
         json!(["node.role==manager"]),

@@ -1,6 +1,8 @@
 //! The settings of a lab, and the steps that start it.
 
+use std::env;
 use std::iter;
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
@@ -10,6 +12,7 @@ use crate::engine::Engine;
 use crate::guest::stock;
 use crate::lab::Lab;
 use crate::node::{Node, Role};
+use crate::second_start::{FAILED_STARTS, try_twice};
 use crate::{image, registry, swarm, switch};
 
 /// The settings of a lab.
@@ -112,6 +115,14 @@ impl Builder {
         };
         switch::widen_neighbour_table(roles.len())?;
 
+        let start = || self.start(&roles, &engines, image.as_deref());
+        match env::var_os(FAILED_STARTS) {
+            Some(list) => try_twice(Path::new(&list), start),
+            None => start(),
+        }
+    }
+
+    fn start(&self, roles: &[Role], engines: &[Engine], image: Option<&Path>) -> Result<Lab> {
         let dir = registry::claim(self.name.as_deref())?;
         // From here on, an early return drops the lab, which takes it down.
         let mut lab = Lab::new(dir.clone());
@@ -127,7 +138,7 @@ impl Builder {
         lab.set_nodes(nodes.collect::<Result<_>>()?);
         each(lab.nodes(), |node| {
             node.power_on()?;
-            let Some(image) = &image else { return Ok(()) };
+            let Some(image) = image else { return Ok(()) };
             if node.is_server() {
                 node.wait_for_boot()
             } else {
@@ -139,7 +150,7 @@ impl Builder {
                 image::import(node, image)
             }
         })?;
-        if swarm {
+        if self.managers > 0 {
             swarm::form(&lab)?;
         }
         if self.kept {

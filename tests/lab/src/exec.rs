@@ -13,6 +13,7 @@ use rustix::process::{
     Pid, PidfdFlags, Signal, kill_process_group, pidfd_open, test_kill_process_group,
 };
 
+use crate::Output;
 use crate::node::Node;
 use crate::process::{Process, exits_within};
 use crate::time_limit::seconds;
@@ -30,17 +31,6 @@ pub struct Exec {
     stdin: Vec<u8>,
     timeout: Duration,
     user: Option<(u32, u32)>,
-}
-
-/// Exit status and output of a program.
-#[derive(Clone, Debug)]
-pub struct Output {
-    /// The exit status.
-    pub status: ExitStatus,
-    /// Standard output; invalid UTF-8 is replaced.
-    pub stdout: String,
-    /// Standard error; invalid UTF-8 is replaced.
-    pub stderr: String,
 }
 
 impl Exec {
@@ -155,14 +145,6 @@ impl Exec {
         command.arg("--").args(&self.words);
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command
-    }
-}
-
-impl Output {
-    /// Whether the exit code is zero.
-    #[must_use]
-    pub fn success(&self) -> bool {
-        self.status.success()
     }
 }
 

@@ -9,7 +9,7 @@
 //! # fn main() -> anyhow::Result<()> {
 //! let why = swarm_lab::missing();
 //! if !why.is_empty() {
-//!     swarm_lab::skip(&why.join(", "));
+//!     swarm_harness::skip(&why.join(", "));
 //!     return Ok(());
 //! }
 //! let lab = swarm_lab::Lab::builder().managers(1).workers(2).up()?;
@@ -44,8 +44,8 @@ mod qemu;
 mod registry;
 mod requirements;
 mod root;
+mod second_start;
 mod server;
-mod skip;
 mod ssh;
 mod static_archive;
 mod stranger;
@@ -53,12 +53,11 @@ mod sudo;
 mod swarm;
 mod switch;
 mod time_limit;
-mod unprivileged;
 
 pub use builder::Builder;
 pub use conda::from_conda;
 pub use engine::{Engine, SUITES};
-pub use exec::{Exec, Output};
+pub use exec::Exec;
 pub use guest::{
     CpuMeter, GUEST_APT_PACKAGES, Guest, Images, Starved, in_guest, missing_for_guest,
 };
@@ -70,7 +69,7 @@ pub use node::{Node, Role};
 pub use qemu::Qemu;
 pub use registry::{names, sweep};
 pub use requirements::{APT_PACKAGES, balances, encrypts, missing, missing_for_servers};
-pub use skip::{SKIPS, skip};
+pub use second_start::FAILED_STARTS;
 pub use stranger::{Opening, Stranger};
+pub use swarm_harness::Output;
 pub use time_limit::slowed;
-pub use unprivileged::unprivileged;

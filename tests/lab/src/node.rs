@@ -8,8 +8,9 @@ use std::sync::{Mutex, PoisonError};
 use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 
+use crate::Output;
 use crate::engine::Engine;
-use crate::exec::{Exec, Output};
+use crate::exec::Exec;
 use crate::namespaces;
 use crate::process::Process;
 use crate::program::run;

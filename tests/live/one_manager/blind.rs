@@ -1,6 +1,6 @@
 //! A doctor that cannot read the output, the files or the sockets of a task.
 
-use crate::live::doctor::parsed;
+use crate::doctor::parsed;
 use swarm_lab::Node;
 
 const CHECK: &str = "service/requests-failing";

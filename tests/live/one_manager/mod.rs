@@ -5,8 +5,8 @@ mod mounts;
 mod releases;
 mod ssh;
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use swarm_lab::Lab;
 
 #[test]

@@ -1,10 +1,10 @@
 //! The promises of each release that need an engine.
 
-use crate::releases::{entries, promised, sets};
 use std::fs;
 use std::path::Path;
 use swarm_lab::Node;
 use swarm_release::FAULTS;
+use swarm_release::{entries, promised, sets};
 
 const RECEIPTS: &str = "var/lib/swarm-doctor/receipts";
 
@@ -12,7 +12,7 @@ pub(super) fn routes_and_the_input_of_programs_are_kept(node: &Node) {
     // Some keys are there only where a container has a log.
     node.docker(&["run", "--network", "none", swarm_lab::IMAGE, "true"])
         .unwrap();
-    let kept = swarm_release::live_interface(node).unwrap();
+    let kept = swarm_release::live_interface(|words| node.exec(words)).unwrap();
     // Each release looks for large logs only where less than a fifth of the disk is free, and a lab is on the disk of its host.
     let is_low = "echo $(( $(stat -f -c '%a < %b / 5' /var/lib/docker) ))";
     let lists_logs = node.shell(is_low, &[]).unwrap().trim() == "1";

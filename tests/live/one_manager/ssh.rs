@@ -1,6 +1,6 @@
 //! What runs on the other side of ssh, and with which rights.
 
-use crate::live::doctor::run_as;
+use crate::doctor::run_as;
 use swarm_lab::Node;
 
 /// The script that ssh starts on a node.

@@ -1,7 +1,7 @@
 //! Secrets that programs, errors of tasks and remedies repeat. Each made-up one has `tulip` in it.
 
-use crate::live::doctor::install;
-use crate::live::needs_a_lab;
+use crate::doctor::install;
+use crate::needs_a_lab;
 use serde_json::Value;
 use std::time::Duration;
 use swarm_lab::{Lab, Node};

@@ -96,7 +96,7 @@ enum Said {
 #[ignore = "live: cargo xtask live NAME"]
 fn the_kernel_does_what_the_doctor_says() {
     if !nix::unistd::geteuid().is_root() {
-        swarm_lab::skip("not root");
+        swarm_harness::skip("not root");
         return;
     }
     let number = |name: &str| {
@@ -147,7 +147,7 @@ fn the_kernel_does_what_the_doctor_says() {
     ];
     let missing = swarm_lab::missing();
     if !missing.is_empty() {
-        swarm_lab::skip(&format!("firewalld and ufw: {}", missing.join(", ")));
+        swarm_harness::skip(&format!("firewalld and ufw: {}", missing.join(", ")));
     }
     std::thread::scope(|scope| {
         let daemons = if missing.is_empty() && count != Some(1) {
@@ -178,7 +178,7 @@ fn the_kernel_does_what_the_doctor_says() {
 #[ignore = "live: cargo xtask live NAME"]
 fn the_kernel_forwards_what_the_doctor_says() {
     if !nix::unistd::geteuid().is_root() {
-        swarm_lab::skip("not root");
+        swarm_harness::skip("not root");
         return;
     }
     let number = |name: &str| {

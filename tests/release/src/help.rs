@@ -4,7 +4,7 @@ use crate::{Doctor, Interface};
 use anyhow::{Result, ensure};
 
 /// The commands, options, their values and the environment variables.
-pub(crate) fn interface(doctor: Doctor<'_>) -> Result<Interface> {
+pub fn interface(doctor: Doctor<'_>) -> Result<Interface> {
     let mut lines = Interface::new();
     let mut commands = vec![Vec::<String>::new()];
     while let Some(command) = commands.pop() {

@@ -7,17 +7,18 @@ mod help;
 mod keys;
 mod live;
 mod offline;
-mod record;
+mod sets;
 
+pub use help::interface as help_interface;
 pub use live::{FAULTS, Fault, interface as live_interface, is_live};
 pub use offline::{SAMPLES, interface as offline_interface};
-pub use record::record;
+pub use sets::{entries, promised, sets};
 
 /// Lines of `interface.txt`.
 pub type Interface = std::collections::BTreeSet<String>;
 
 /// Runs the program with these arguments in the folder of a set.
-pub type Doctor<'a> = &'a dyn Fn(&[&str]) -> anyhow::Result<swarm_lab::Output>;
+pub type Doctor<'a> = &'a dyn Fn(&[&str]) -> anyhow::Result<swarm_harness::Output>;
 
 /// The channel whose state a set has in `notify/`.
 pub const NOTIFY_URL: &str = "http://127.0.0.1:9788/hook";

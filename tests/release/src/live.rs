@@ -1,8 +1,8 @@
 //! What needs an engine: the routes of `serve`, the input of programs, and the faults that the receipts of a set fixed.
 
 use crate::{Interface, keys};
-use anyhow::Result;
-use swarm_lab::Node;
+use anyhow::{Result, ensure};
+use swarm_harness::Output;
 
 /// A fault of which each set has the receipt.
 #[derive(Clone, Copy, Debug)]
@@ -56,16 +56,24 @@ END
 "#;
 
 /// The routes and the keys of the input of programs, of the swarm-doctor that is installed on a node.
-pub fn interface(node: &Node) -> Result<Interface> {
-    let mut lines: Interface = node
-        .exec(&["bash", "-c", ROUTES])?
+pub fn interface(run_on_node: impl Fn(&[&str]) -> Result<Output>) -> Result<Interface> {
+    let mut lines: Interface = run_on_node(&["bash", "-c", ROUTES])?
         .stdout
         .lines()
         .map(str::to_owned)
         .collect();
-    let input = node.shell(INPUT, &[])?;
-    if !input.is_empty() {
-        keys::of_document("input program", &serde_json::from_str(&input)?, &mut lines);
+    let input = run_on_node(&["sh", "-euc", INPUT])?;
+    ensure!(
+        input.success(),
+        "cannot copy the input of a program: {}",
+        input.stderr
+    );
+    if !input.stdout.is_empty() {
+        keys::of_document(
+            "input program",
+            &serde_json::from_str(&input.stdout)?,
+            &mut lines,
+        );
     }
     Ok(lines)
 }

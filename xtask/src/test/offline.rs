@@ -2,42 +2,47 @@
 //! come to depend on the network of its host.
 
 use crate::skips;
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 use std::process::Command;
+use swarm_harness::sweep::{BREADTH, Breadth};
 
 /// The tests that go through the fixtures. They run in one process, which judges each fixture once.
-const SWEEPS: [&str; 7] = [
+const SWEEPS: [&str; 10] = [
     "agreement::",
     "anonymous::",
     "contract::",
-    "harm::effects::",
+    "harm::",
     "remedies::",
+    "scenarios::",
+    "screen::",
     "side_effects::",
+    "vitals::",
     "withheld::",
 ];
-/// The name of each test in `tests/scenarios` has one of these.
-const SCENARIOS: [&str; 2] = ["/fires", "/near-miss"];
-/// The variable that makes the slow sweeps take all scenarios; see `tests/it/support`.
-const ALL_SCENARIOS: &str = "SWARM_DOCTOR_ALL_SCENARIOS";
 
-/// The three parts of `cargo test --workspace`. The tests have to be built first: no crate can be fetched in the namespace.
+/// Builds the tests beforehand, because no crate can be fetched in the namespace.
+pub(super) fn build() -> Result<()> {
+    xtask::run(
+        xtask::cargo()
+            .args(["test", "--no-run"])
+            .args(xtask::SHARED_BUILD),
+    )
+}
+
+/// The two parts of `cargo test` in all packages.
 pub(super) struct Offline {
-    pub(super) all_scenarios: bool,
+    pub(super) breadth: Breadth,
 }
 
 impl Offline {
-    pub(super) fn scenarios(&self) -> Result<()> {
-        self.test(&["--test", "scenarios", "--", "--quiet"])
-    }
-
     pub(super) fn sweeps(&self) -> Result<()> {
-        self.test(&[&["--lib", "--test", "it", "--"][..], &SWEEPS].concat())
+        self.test(&[&["--tests", "--"][..], &SWEEPS].concat())
     }
 
     /// All other tests. Some of them wait for sockets and processes with a time limit.
     pub(super) fn other_tests(&self) -> Result<()> {
         let mut arguments = vec!["--"];
-        for name in SWEEPS.into_iter().chain(SCENARIOS) {
+        for name in SWEEPS {
             arguments.extend(["--skip", name]);
         }
         self.test(&arguments)
@@ -46,15 +51,12 @@ impl Offline {
     fn test(&self, arguments: &[&str]) -> Result<()> {
         let mut cargo = isolated_cargo()?;
         cargo
-            .args(["test", "--workspace", "--no-fail-fast"])
+            .args(["test", "--no-fail-fast"])
+            .args(xtask::SHARED_BUILD)
             .args(arguments);
-        cargo.env(swarm_lab::SKIPS, skips::file());
-        if self.all_scenarios {
-            cargo.env(ALL_SCENARIOS, "1");
-        }
-        let status = cargo.status().context("failed to start cargo")?;
-        ensure!(status.success(), "cargo test ended with {status}");
-        Ok(())
+        cargo.env(swarm_harness::SKIPS, skips::file());
+        cargo.env(BREADTH, self.breadth.name());
+        xtask::run(&mut cargo)
     }
 }
 

@@ -434,7 +434,7 @@ async fn missed(session: &Session, need: FactGroup) -> GapReason {
 
 #[test]
 fn a_forbidden_socket_is_denied() {
-    swarm_lab::unprivileged(|| {
+    swarm_harness::unprivileged(|| {
         let directory = tempfile::tempdir().unwrap();
         let _listener =
             std::os::unix::net::UnixListener::bind(directory.path().join("closed")).unwrap();

@@ -195,7 +195,7 @@ fn gives_one_reason_where_there_is_no_log() {
 
 #[test]
 fn puts_what_is_forbidden_before_what_is_not_there() {
-    swarm_lab::unprivileged(|| {
+    swarm_harness::unprivileged(|| {
         let machine = Machine::new();
         machine.file("var/log/syslog", 1, NEW.as_bytes());
         let closed = std::os::unix::fs::PermissionsExt::from_mode(0o000);

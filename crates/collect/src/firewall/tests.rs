@@ -60,7 +60,7 @@ fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
         .into_iter()
         .find(|program| !is_installed(program))
     {
-        swarm_lab::skip(&format!("{program} is not installed"));
+        swarm_harness::skip(&format!("{program} is not installed"));
         return None;
     }
     let (tell, jobs) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
@@ -94,7 +94,7 @@ fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
     });
     let seen = first.join().unwrap();
     other.join().unwrap();
-    seen.inspect_err(|why| swarm_lab::skip(why)).ok()
+    seen.inspect_err(|why| swarm_harness::skip(why)).ok()
 }
 
 struct Other(mpsc::Sender<Box<dyn FnOnce() + Send>>);

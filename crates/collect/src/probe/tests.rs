@@ -37,7 +37,7 @@ pub(crate) fn in_new_namespace<T: Send + 'static>(
     match std::thread::spawn(within).join().unwrap() {
         Ok(seen) => Some(seen),
         Err(why) => {
-            swarm_lab::skip(&why);
+            swarm_harness::skip(&why);
             None
         }
     }

@@ -15,7 +15,7 @@ use swarm_lab::{Engine, IMAGE, Lab, Node, SUITES};
 fn able() -> bool {
     let missing = swarm_lab::missing();
     if !missing.is_empty() {
-        swarm_lab::skip(&missing.join(", "));
+        swarm_harness::skip(&missing.join(", "));
     }
     missing.is_empty()
 }
@@ -384,7 +384,7 @@ fn engines_of_four_debian_releases_form_one_swarm() {
         .filter(|suite| !available(suite))
         .collect();
     if !absent.is_empty() {
-        swarm_lab::skip(&format!(
+        swarm_harness::skip(&format!(
             "not fetched, try `cargo xtask lab engines {}`",
             absent.join(" ")
         ));

@@ -1,0 +1,61 @@
+//! The doctor on real engines. If no engine can run here, each test prints why it is skipped.
+
+#![expect(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a failed lab must fail the test"
+)]
+#![expect(
+    clippy::print_stdout,
+    reason = "a test prints what it skips and its progress"
+)]
+
+mod all_nodes;
+mod backup;
+mod blind;
+mod bundles;
+mod container;
+mod crash;
+mod daemon_json;
+mod deployment;
+mod doctor;
+mod engine_down;
+mod faults;
+mod fix_refused;
+mod force_new_cluster;
+mod gate;
+mod harm;
+mod healthy;
+mod ingress_fix;
+mod lasting;
+mod mcp;
+mod members;
+mod merged;
+mod moved;
+mod notify;
+mod old_lines;
+mod one_manager;
+mod quiet;
+mod reports;
+mod request;
+mod second_try;
+mod secrets;
+mod stack_files;
+mod terminal;
+mod unchanged;
+mod unprivileged;
+mod verdicts;
+mod vip_without_ipvs;
+
+/// Skips a test and prints the reason if no lab can run here.
+macro_rules! needs_a_lab {
+    () => {
+        let why = swarm_lab::missing();
+        if !why.is_empty() {
+            swarm_harness::skip(&why.join(", "));
+            return;
+        }
+    };
+}
+pub(crate) use needs_a_lab;

@@ -1,0 +1,11 @@
+//! Benchmarks that need no engine: `cargo speed NAME` runs one in an optimised build.
+#![expect(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a benchmark prints what it measured"
+)]
+
+mod busy_log;
+mod drain;
+mod formats;
+mod scale;
