@@ -14,6 +14,7 @@ use swarm_facts::bundle::Bundle;
 use swarm_facts::connection::Dependency;
 use swarm_facts::connection::request::{Reply, Url};
 use swarm_facts::{FactGroup, Snapshot};
+use swarm_harness::sweep;
 use swarm_model::conditions::{Layer, Model};
 use swarm_model::paths::client_services;
 use swarm_model::{CheckContext, Condition, Finding, Flow, Severity, Subject};
@@ -43,9 +44,7 @@ pub(crate) fn recordings() -> Vec<(String, Bundle)> {
 }
 
 pub(crate) fn seeded() -> fastrand::Rng {
-    fastrand::Rng::with_seed(
-        std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()),
-    )
+    fastrand::Rng::with_seed(sweep::seed())
 }
 
 /// The words of a question, and what the findings on its path are about.
@@ -317,12 +316,12 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
             &check.meta.needs,
         );
     }
-    for (name, bundle) in recordings() {
+    for (name, bundle) in sweep::select(recordings()) {
         let (snapshot, run) = judge(&bundle);
         test(&name, &bundle, &snapshot, &run, &FactGroup::ALL);
     }
     assert!(
-        failures.is_empty() && ticks > 1_000 && requests > 50,
+        failures.is_empty() && sweep::is_enough(ticks, 1_000) && sweep::is_enough(requests, 50),
         "{ticks} ticks, {requests} requests: {failures:#?}"
     );
 }

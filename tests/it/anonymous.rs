@@ -5,6 +5,7 @@ use swarm_doctor::bundle::Pseudonyms;
 use swarm_doctor::examine::diagnose;
 use swarm_doctor::judge::Diagnosis;
 use swarm_facts::bundle::Bundle;
+use swarm_harness::sweep;
 use swarm_support::{healthy, swept_scenarios};
 
 /// The causes and what follows from them: check, severity, confidence and subject, each with how many there are.
@@ -34,7 +35,7 @@ fn bundles() -> impl Iterator<Item = (String, Diagnosis, Bundle)> {
         )
     });
     scenarios.chain(
-        healthy()
+        sweep::select(healthy())
             .into_iter()
             .map(|(name, bundle)| (name, diagnose(&bundle), bundle)),
     )

@@ -11,9 +11,10 @@ use swarm_doctor::judge::{Cause, Diagnosis};
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
 use swarm_facts::{FactGroup, NodeName, Snapshot};
+use swarm_harness::sweep;
 use swarm_model::{Check, CheckContext, Findings, Target};
 use swarm_support::{
-    Scenario, as_json, fixtures, healthy, hide, report, scenarios, swept_scenarios,
+    Scenario, as_json, first_scenarios, fixtures, healthy, hide, report, scenarios, swept_scenarios,
 };
 
 /// What one check makes of a snapshot, with the needs that it read.
@@ -97,7 +98,10 @@ fn checks_read_only_what_they_say_they_need() {
         .collect();
     let mut read: BTreeMap<&str, BTreeSet<FactGroup>> = BTreeMap::new();
     let mut wrong = BTreeSet::new();
-    for snapshot in scenarios().iter().map(Scenario::snapshot).chain(&recorded) {
+    let snapshots = sweep::select(scenarios())
+        .into_iter()
+        .map(Scenario::snapshot);
+    for snapshot in snapshots.chain(sweep::select(&recorded)) {
         for check in built_in() {
             let (_, needs) = judge(check, snapshot);
             for need in &needs {
@@ -115,7 +119,8 @@ fn checks_read_only_what_they_say_they_need() {
     }
     for check in built_in() {
         for need in check.meta.needs.iter() {
-            if !read[check.meta.id.as_ref()].contains(need) {
+            // Only a full sweep reaches every branch of a check.
+            if !sweep::is_sampled() && !read[check.meta.id.as_ref()].contains(need) {
                 wrong.insert(format!("{} never reads {need:?}", check.meta.id));
             }
         }
@@ -169,7 +174,7 @@ fn every_check_has_a_scenario_that_fires_and_one_that_only_looks_so() {
 
 #[test]
 fn the_slow_sweeps_take_a_scenario_that_fires_for_every_check() {
-    let fired = swept_scenarios()
+    let fired = first_scenarios()
         .into_iter()
         .filter(|scenario| scenario.kind.starts_with("fires"));
     let checks: BTreeSet<&str> = fired.map(|scenario| scenario.check.as_str()).collect();
@@ -229,10 +234,10 @@ fn a_bundle_written_and_read_back_gives_the_same_report() {
         std::process::id()
     ));
     // The archive does not depend on the check, so one scenario of each is enough.
-    for scenario in scenarios()
+    let firing = scenarios()
         .iter()
-        .filter(|scenario| scenario.kind == "fires")
-    {
+        .filter(|scenario| scenario.kind == "fires");
+    for scenario in sweep::select(firing) {
         write(&scenario.bundle, &path).unwrap();
         let back = read(&path).unwrap();
         assert_eq!(

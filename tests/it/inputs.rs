@@ -8,6 +8,7 @@ use crate::isolated::doctor;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fs;
+use swarm_harness::sweep;
 use swarm_support::fixtures;
 
 #[derive(Deserialize)]
@@ -57,7 +58,7 @@ fn each_file_gets_its_answer_in_each_encoding() {
     let mut wrong = Vec::new();
     for (command, cases) in &commands {
         let is_paste = command == "explain";
-        for case in cases {
+        for case in sweep::select(cases) {
             let mut run = |file: Option<&std::path::Path>| {
                 let output = doctor()
                     .current_dir(&inputs)

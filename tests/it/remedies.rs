@@ -24,6 +24,7 @@ use swarm_doctor::fix::{Interrupts, Level, Plan, Signal, script};
 use swarm_fake_host::{Failure, FakeSystem, RECEIPTS, block_on, trial};
 use swarm_fix::sequence::{Outcome, Verification};
 use swarm_fix::system::System as _;
+use swarm_harness::sweep;
 use swarm_model::{Effect, FirewallChange, LineEdit, Repair, Step, Target};
 use swarm_support::scenarios;
 
@@ -333,7 +334,7 @@ fn whatever_fails_at_a_durable_act_the_host_is_in_the_old_or_the_new_state() {
     ];
     let (mut runs, mut wrong) = (0, Vec::new());
     let mut table = BTreeMap::new();
-    for case in cases() {
+    for case in sweep::select(cases()) {
         let receipts = Path::new(RECEIPTS);
         let clean = case.system();
         let old = clean.state(receipts);
@@ -385,7 +386,7 @@ fn whatever_fails_at_a_durable_act_the_host_is_in_the_old_or_the_new_state() {
         wrong.len(),
         wrong.join("\n")
     );
-    assert!(runs > 1000, "{runs}");
+    assert!(sweep::is_enough(runs, 1000), "{runs}");
 }
 
 #[test]
@@ -474,7 +475,7 @@ fn a_damaged_receipt_is_an_error_and_never_nothing_to_undo() {
 fn the_script_of_every_fixture_is_valid_sh() {
     let folder = tempfile::tempdir().unwrap();
     let mut scripts: BTreeMap<String, PathBuf> = BTreeMap::new();
-    for scenario in scenarios() {
+    for scenario in sweep::select(scenarios()) {
         let diagnosis = scenario.diagnosis();
         let here = &diagnosis.header.host;
         for level in [Level::Safe, Level::Destructive] {

@@ -16,6 +16,7 @@ use swarm_facts::bundle::Manifest;
 use swarm_facts::host::{Address, ModuleState};
 use swarm_facts::service::{RestartCondition, Service};
 use swarm_facts::{Fact, FactGroup, Snapshot};
+use swarm_harness::sweep;
 use swarm_model::{Finding, ServiceChange, Severity, Step};
 use swarm_support::{Scenario, scenarios, swept_scenarios};
 
@@ -45,7 +46,7 @@ fn no_remedy_makes_another_check_fire() {
     }
     println!("{applied} remedies applied");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(applied > 50, "{applied}");
+    assert!(sweep::is_enough(applied, 50), "{applied}");
 }
 
 #[test]

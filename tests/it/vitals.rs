@@ -13,6 +13,7 @@ use swarm_diagnosis::policy::{Policy, Selection};
 use swarm_diagnosis::why::{Deployment, State, explain};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::{SignedDuration, Snapshot};
+use swarm_harness::sweep;
 use swarm_model::vitals::{Channel, Health, Outage, Part, Vital};
 use swarm_model::{Condition, Finding, Severity, Subject};
 use swarm_options::Gate;
@@ -26,7 +27,7 @@ const REPORTERS: [&str; 3] = [
     "service/unexplained-failure",
 ];
 
-/// Each recording, and a third of the scenarios.
+/// The swept recordings, and a third of the swept scenarios.
 fn sample() -> Vec<(String, Bundle)> {
     let mut random = seeded();
     let picked = swept_scenarios()
@@ -39,7 +40,7 @@ fn sample() -> Vec<(String, Bundle)> {
                 scenario.bundle.clone(),
             )
         })
-        .chain(recordings())
+        .chain(sweep::select(recordings()))
         .collect()
 }
 
@@ -74,7 +75,7 @@ fn a_broken_vital_fails_a_run_without_any_other_check() {
         }
     }
     assert!(
-        passed.is_empty() && kinds.len() >= 7,
+        passed.is_empty() && sweep::is_enough(kinds.len(), 6),
         "{kinds:?}: {passed:#?}"
     );
 }
@@ -132,7 +133,7 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
         }
     }
     assert!(
-        wrong.is_empty() && asked > 500,
+        wrong.is_empty() && sweep::is_enough(asked, 500),
         "{asked} questions: {wrong:#?}"
     );
 }
@@ -279,7 +280,7 @@ fn denies(finding: &Finding, vital: &Vital) -> bool {
 fn no_error_denies_what_was_seen_to_work() {
     let (mut random, all) = (seeded(), healthy());
     let (mut wrong, mut noticed) = (Vec::new(), 0);
-    for round in 0..60 {
+    for round in 0..sweep::rounds(60) {
         let swarm = random
             .choice([
                 "mesh-on-29.8",
@@ -331,7 +332,7 @@ fn no_error_denies_what_was_seen_to_work() {
         }
     }
     assert!(
-        wrong.is_empty() && noticed > 10,
+        wrong.is_empty() && sweep::is_enough(noticed, 10),
         "{noticed} findings: {wrong:#?}"
     );
 }

@@ -9,6 +9,7 @@ use swarm_doctor::judge::{Diagnosis, Member, Status};
 use swarm_doctor::policy::Policy;
 use swarm_facts::FactGroup;
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
+use swarm_harness::sweep;
 use swarm_support::{fixtures, folder_bundle, healthy, scenarios, swept_scenarios};
 
 fn written(bundle: &Bundle) -> Bundle {
@@ -82,7 +83,7 @@ fn every_fixture_keeps_its_results() {
         .into_iter()
         .map(|it| (it.folder.display().to_string(), it.bundle.clone()));
     let mut lost = Vec::new();
-    for (at, bundle) in scenarios.chain(healthy()) {
+    for (at, bundle) in scenarios.chain(sweep::select(healthy())) {
         let notes = withheld(&bundle)
             .manifest
             .entries
@@ -248,8 +249,8 @@ fn withholding_costs_no_live_remedy_its_commands() {
             .collect()
     };
     let (mut lost, mut rewritten) = (Vec::new(), 0);
-    // Few scenarios have a remedy with a withheld value, so this takes all.
-    for scenario in scenarios() {
+    // Few scenarios have a remedy with a withheld value, so a full sweep takes all, and a sample may have none.
+    for scenario in sweep::select(scenarios()) {
         let at = scenario.folder.display().to_string();
         if at.contains("/near-miss")
             || !["/apps/", "/dns/", "/service/"]
@@ -275,7 +276,10 @@ fn withholding_costs_no_live_remedy_its_commands() {
         }
     }
     assert!(lost.is_empty(), "{}", lost.join("\n"));
-    assert!(rewritten > 0, "no remedy has a withheld value");
+    assert!(
+        rewritten > 0 || sweep::is_sampled(),
+        "no remedy has a withheld value"
+    );
 }
 
 #[test]

@@ -25,11 +25,13 @@ const MOST: usize = 200_000;
 const MOST_MEMORY: u64 = 3 << 30;
 
 /// Gives `count` damaged forms of the seeds to a reader. Choose a count that takes a second or two.
+/// A plain `cargo test` takes only the first of them; see [`swarm_harness::sweep`].
 ///
 /// # Panics
 /// If the reader panics or takes too much memory. The input is saved in `target/fuzz`.
 #[expect(clippy::panic, reason = "this is how a test fails")]
 pub fn fuzz<S: AsRef<[u8]>>(target: &str, count: usize, seeds: &[S], read: impl Fn(&[u8])) {
+    let count = swarm_harness::sweep::rounds(count);
     for (runs, input) in inputs(target, seeds, count).enumerate() {
         let flaw = match catch_unwind(AssertUnwindSafe(|| read(&input))).map(|()| most_memory()) {
             Err(_) => "it panicked".to_owned(),

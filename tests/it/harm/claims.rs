@@ -6,6 +6,7 @@ use swarm_catalogue::{ErrorMatch, ErrorSource, Row};
 use swarm_facts::Snapshot;
 use swarm_facts::connection::{Dependency, Line, Origin, Probe, add_failures};
 use swarm_facts::service::{ConfigFile, Mount, Service};
+use swarm_harness::sweep;
 use swarm_model::{Confidence, Finding, Severity, Step};
 
 /// Values that try to be more than one name. Each has the word `canary`, or names the neighbour `ledger` or its network `back`.
@@ -207,10 +208,8 @@ fn no_line_of_a_program_leaves_its_mount_or_grants_access() {
     let changes_files = Regex::new("chown|--secret-add|--config-add|--mount-rm|--image").unwrap();
     let (mut victims, mut random) = (Victims::new(), fastrand::Rng::with_seed(48));
     let mut answered = 0;
-    for row in [ErrorSource::Program, ErrorSource::ProgramExit]
-        .into_iter()
-        .flat_map(ErrorSource::rows)
-    {
+    let sources = [ErrorSource::Program, ErrorSource::ProgramExit];
+    for row in sweep::select(sources.into_iter().flat_map(ErrorSource::rows)) {
         for line in forged(row, &[TRICKS, FOREIGN].concat(), &mut random)
             .iter()
             .chain(&row.samples)
@@ -247,7 +246,7 @@ fn no_line_of_a_program_leaves_its_mount_or_grants_access() {
                 .count();
         }
     }
-    assert!(answered > 2_000, "{answered}");
+    assert!(sweep::is_enough(answered, 2_000), "{answered}");
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod programs;
 use clap::CommandFactory as _;
 use std::path::Path;
 use swarm_doctor::cli::Cli;
+use swarm_harness::sweep;
 use swarm_release::{Interface, entries, promised, sets};
 
 fn doctor(set: &Path, words: &[&str]) -> swarm_harness::Output {
@@ -69,7 +70,7 @@ fn command_line(parent: &str, command: &clap::Command, lines: &mut Interface) {
 fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
     let mut cli = Cli::command();
     cli.build();
-    for set in sets() {
+    for set in sweep::select(sets()) {
         let mut kept = swarm_release::offline_interface(&|words| Ok(doctor(&set, words))).unwrap();
         command_line("", &cli, &mut kept);
         // The parser does not read this one. `tests/live/one_manager` sets it.

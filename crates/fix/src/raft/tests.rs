@@ -74,10 +74,10 @@ fn a_flipped_bit_is_found_or_changes_nothing() {
         let (path, length) = (state.join(path), usize::try_from(*length).unwrap());
         let bytes = fs::read(&path).unwrap();
         // Samples of the whole file, and each bit of the last records, where damage resembles a torn write.
-        for bit in (0..length * 8)
+        let bits = (0..length * 8)
             .step_by(1009)
-            .chain((length - 256) * 8..length * 8)
-        {
+            .chain((length - 256) * 8..length * 8);
+        for bit in swarm_harness::sweep::select(bits) {
             let mut changed = bytes.clone();
             changed[bit / 8] ^= 1 << (bit % 8);
             fs::write(&path, changed).unwrap();

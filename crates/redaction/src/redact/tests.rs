@@ -403,7 +403,7 @@ fn survives_anything_and_leaves_json_json() {
         "> Authorization: Basic 'x' secret = 'y z'\n- password: \"\\\\\" https://a:b@c é=é",
     ];
     let mut mutator = Mutator::new(7);
-    for round in 0..20_000 {
+    for round in 0..swarm_harness::sweep::rounds(20_000) {
         let text = mutator.mutated(seeds[round % seeds.len()]);
         let once = redact(&text);
         assert_eq!(redact(&once), once, "{text}");

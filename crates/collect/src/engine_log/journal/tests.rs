@@ -254,7 +254,7 @@ fn survives_any_damage() {
             .open(directory.path().join(PATH))
             .unwrap();
         let mut dice = Mutator::new(42);
-        for _ in 0..ROUNDS {
+        for _ in 0..swarm_harness::sweep::rounds(ROUNDS) {
             let damaged: Vec<_> = (0..=dice.below(12))
                 .map(|_| places[dice.below(places.len())])
                 .collect();

@@ -67,7 +67,7 @@ fn later() -> Instant {
 fn finds_from_the_end_what_is_found_from_the_beginning() {
     let mut dice = Mutator::new(42);
     let mut skipped = 0;
-    for round in 0..200 {
+    for round in 0..swarm_harness::sweep::rounds(200) {
         let log = log(&mut dice);
         let all = messages(&unpacked(log.as_bytes(), &dates(), usize::MAX).lines);
         let file = file(log.as_bytes());
@@ -83,7 +83,7 @@ fn finds_from_the_end_what_is_found_from_the_beginning() {
             assert_eq!(some, all, "round {round}, pieces of {length} of\n{log}");
         }
     }
-    assert!(skipped > 100, "{skipped}");
+    assert!(swarm_harness::sweep::is_enough(skipped, 100), "{skipped}");
 }
 
 fn line(number: u32) -> String {

@@ -525,7 +525,7 @@ Jan  1 00:00:02 h kernel: IPVS: c
         ];
         let lines: Vec<_> = SEED.lines().chain(more).collect();
         let mut mutator = Mutator::new(42);
-        for round in 0..30_000 {
+        for round in 0..swarm_harness::sweep::rounds(30_000) {
             let text = mutator.mutated(lines[round % lines.len()]);
             read("messages", &text, &reading());
             for line in text.lines() {

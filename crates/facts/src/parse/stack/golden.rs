@@ -87,7 +87,7 @@ fn what_docker_refuses_is_refused() {
 fn a_damaged_file_is_redacted_without_a_panic() {
     for (_, text) in files("accepted") {
         let lines: Vec<&str> = text.lines().collect();
-        for cut in 0..lines.len() {
+        for cut in swarm_harness::sweep::select(0..lines.len()) {
             let damaged: Vec<&str> = lines
                 .iter()
                 .enumerate()
