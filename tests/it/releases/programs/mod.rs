@@ -13,6 +13,7 @@ macro_rules! uses {
 
 mod of_68e9b5a5;
 mod of_76cf48d3;
+mod of_89f269b7;
 mod of_f96f04d3;
 
 /// What the entry points take and return.
