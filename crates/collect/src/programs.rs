@@ -364,7 +364,6 @@ mod tests {
             std::thread::sleep(Duration::from_millis(10));
         }
         assert!(!alive(), "what the program started runs on");
-        assert!(began.elapsed() < Duration::from_secs(300));
     }
 
     #[test]

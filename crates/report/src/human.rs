@@ -168,7 +168,7 @@ fn causes(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Here, explain, list, sample};
+    use crate::{Here, sample};
     use swarm_terminal::Terminal;
     use swarm_terminal::text::columns;
 

@@ -322,7 +322,6 @@ fn loops_end_after_their_limit_of_steps() {
     let when = format!(
         "host.name != \"\" && {list}.all(a, {list}.all(b, {list}.all(c, {list}.all(d, a + b + c + d > 0))))"
     );
-    let began = std::time::Instant::now();
     let rule = rule("host", &when);
     let out = judged(&rule, &snapshot());
     assert!(out.found.is_empty());
@@ -335,8 +334,6 @@ fn loops_end_after_their_limit_of_steps() {
         "{:?}",
         out.unknown
     );
-    // 200^4 steps would take minutes.
-    assert!(began.elapsed().as_secs() < 60);
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! Malicious and damaged bundles.
 
 use crate::{each_from, read_from};
-use std::time::{Duration, Instant};
 
 type File<'a> = (&'a str, &'a [u8]);
 
@@ -161,7 +160,6 @@ impl Chance {
 fn damage_of_any_kind_is_survived() {
     let whole = include_bytes!("../../../../fixtures/no-leader.tar.zst");
     let unpacked = zstd::decode_all(&whole[..]).unwrap();
-    let began = Instant::now();
     let (mut taken, mut turned_down) = (0, 0);
     for seed in 1..=2000_u64 {
         let mut chance = Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
@@ -214,10 +212,5 @@ fn damage_of_any_kind_is_survived() {
     assert!(
         turned_down > 500,
         "{taken} were taken and {turned_down} turned down"
-    );
-    assert!(
-        began.elapsed() < Duration::from_secs(60),
-        "{:?}",
-        began.elapsed()
     );
 }

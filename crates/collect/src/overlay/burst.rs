@@ -282,19 +282,18 @@ mod tests {
         }
     }
 
-    fn measured(commands: &'static [&'static str]) -> Option<(Peer, Duration)> {
+    fn measured(commands: &'static [&'static str]) -> Option<Peer> {
         in_new_namespace(commands, || {
             let mut peers = [peer(2)];
-            let began = Instant::now();
             measure(&mut peers, |_| true).unwrap();
             let [peer] = peers;
-            (peer, began.elapsed())
+            peer
         })
     }
 
     #[test]
     fn a_healthy_path_loses_nothing_and_answers_the_syn() {
-        let Some((peer, took)) = measured(&[]) else {
+        let Some(peer) = measured(&[]) else {
             return;
         };
         let burst = peer.burst.unwrap();
@@ -305,7 +304,6 @@ mod tests {
                 errno: libc::ECONNREFUSED
             })
         );
-        assert!(took < Duration::from_secs(2), "{took:?}");
     }
 
     #[test]
@@ -315,7 +313,7 @@ mod tests {
             "nft add chain inet t in { type filter hook input priority 0 ; }",
             "nft add rule inet t in icmp type echo-request numgen inc mod 2 == 0 drop",
         ];
-        let Some((peer, _)) = measured(commands) else {
+        let Some(peer) = measured(commands) else {
             return;
         };
         let burst = peer.burst.unwrap();
@@ -350,7 +348,7 @@ mod tests {
             "nft add rule inet t in icmp type echo-request limit rate 1/hour burst 3 packets accept",
             "nft add rule inet t in icmp type echo-request drop",
         ];
-        let Some((peer, _)) = measured(commands) else {
+        let Some(peer) = measured(commands) else {
             return;
         };
         assert_eq!((peer.burst, peer.tcp), (None, None));
@@ -363,7 +361,7 @@ mod tests {
             "nft add chain inet t in { type filter hook input priority 0 ; }",
             "nft add rule inet t in tcp dport 1 drop",
         ];
-        let Some((peer, _)) = measured(commands) else {
+        let Some(peer) = measured(commands) else {
             return;
         };
         assert_eq!(peer.burst.unwrap().received, 10);

@@ -196,6 +196,13 @@ fn what_this_host_will_not_send_is_not_sent() {
     assert_eq!(outcomes, expected);
 }
 
+/// How many TCP sockets the network namespace of this thread has.
+fn open_tcp_sockets() -> usize {
+    let counters = std::fs::read_to_string("/proc/thread-self/net/sockstat").unwrap();
+    let (_, rest) = counters.split_once("TCP: inuse ").unwrap();
+    rest.split(' ').next().unwrap().parse().unwrap()
+}
+
 #[test]
 fn a_thousand_silent_peers_are_probed_together_and_sorted() {
     let commands = &[
@@ -207,13 +214,23 @@ fn a_thousand_silent_peers_are_probed_together_and_sorted() {
         .rev()
         .map(|n| peer([127, 1, n.to_be_bytes()[0], n.to_be_bytes()[1]], None))
         .collect();
-    let began = Instant::now();
     let probes = in_new_namespace(commands, || {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
             .unwrap();
-        runtime.block_on(probe(peers, DEADLINE / 3, async { BTreeSet::new() }))
+        let mut probing = std::pin::pin!(probe(peers, DEADLINE / 3, async { BTreeSet::new() }));
+        let mut most_connections = 0;
+        let probes = runtime.block_on(std::future::poll_fn(|context| {
+            let progress = probing.as_mut().poll(context);
+            most_connections = most_connections.max(open_tcp_sockets());
+            progress
+        }));
+        assert!(
+            most_connections > 10,
+            "only {most_connections} connections were tried at once"
+        );
+        probes
     });
     let Some(probes) = probes else { return };
     assert_eq!(probes.len(), 2000);
@@ -223,5 +240,4 @@ fn a_thousand_silent_peers_are_probed_together_and_sorted() {
             .iter()
             .all(|probe| probe.outcome == Outcome::Filtered)
     );
-    assert!(began.elapsed() < DEADLINE * 20, "{:?}", began.elapsed());
 }

@@ -97,7 +97,7 @@ fn reader(pipe: Option<impl Read + Send + 'static>) -> mpsc::Receiver<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::run;
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
 
     fn words(text: &str) -> Vec<String> {
         text.split(' ').map(str::to_owned).collect()
@@ -123,13 +123,18 @@ mod tests {
 
     #[test]
     fn ends_after_the_limit() {
-        let began = Instant::now();
-        assert!(
-            run(&words("sleep 60"), Duration::from_millis(50))
-                .unwrap_err()
-                .to_string()
-                .contains("did not end")
-        );
-        assert!(began.elapsed() < Duration::from_secs(30));
+        let folder = tempfile::tempdir().unwrap();
+        let finished = folder.path().join("finished");
+        let script = [
+            "sh",
+            "-c",
+            r#"sleep 60; touch "$0""#,
+            finished.to_str().unwrap(),
+        ];
+
+        let error = run(&script.map(String::from), Duration::from_millis(50)).unwrap_err();
+
+        assert!(error.to_string().contains("did not end"), "{error}");
+        assert!(!finished.exists(), "the program ran to its end");
     }
 }

@@ -15,23 +15,11 @@ fn endpoint(last: u8) -> Endpoint {
 }
 
 /// The results in a new namespace.
-fn probed(
-    commands: &'static [&'static str],
-    nodes: Vec<Vec<Endpoint>>,
-) -> Option<(Vec<Peer>, Duration)> {
+fn probed(commands: &'static [&'static str], nodes: Vec<Vec<Endpoint>>) -> Option<Vec<Peer>> {
     in_new_namespace(commands, move || {
-        let began = Instant::now();
         let mut underlay = Underlay::here().unwrap();
-        (
-            probe(
-                &nodes,
-                1450,
-                Encapsulation::Vxlan { port: 4789, vni: 1 },
-                &mut underlay,
-            )
-            .unwrap(),
-            began.elapsed(),
-        )
+        let encapsulation = Encapsulation::Vxlan { port: 4789, vni: 1 };
+        probe(&nodes, 1450, encapsulation, &mut underlay).unwrap()
     })
 }
 
@@ -60,7 +48,7 @@ fn a_reply_that_is_read_after_the_timeout_is_not_lost() {
 
 #[test]
 fn a_node_that_answers_gets_two_echoes() {
-    let Some((peers, took)) = probed(&[], vec![vec![endpoint(2)], vec![endpoint(3)]]) else {
+    let Some(peers) = probed(&[], vec![vec![endpoint(2)], vec![endpoint(3)]]) else {
         return;
     };
     assert_eq!(
@@ -78,7 +66,10 @@ fn a_node_that_answers_gets_two_echoes() {
     );
     assert!(peers.iter().all(|peer| peer.sizes.is_empty()));
     assert_eq!(peers[0].mac, "02:42:7f:00:00:02");
-    assert!(took < TIMEOUT, "{took:?}");
+    assert!(
+        peers.iter().all(|peer| peer.packets == Some(2)),
+        "{peers:?}"
+    );
 }
 
 #[test]
@@ -88,13 +79,14 @@ fn where_large_packets_are_lost_smaller_ones_find_the_limit() {
         "nft add chain inet t in { type filter hook input priority 0 ; }",
         "nft add rule inet t in meta length > 1400 drop",
     ];
-    let Some((peers, took)) = probed(commands, vec![vec![endpoint(2)]]) else {
+    let Some(peers) = probed(commands, vec![vec![endpoint(2)]]) else {
         return;
     };
     assert!(peers[0].small.answered());
     assert_eq!(peers[0].full, Echo::Lost);
     assert_eq!(peers[0].size_limits(), (Some(1400), Some(1410)));
-    assert!(took < TIMEOUT * 2 + TIMEOUT / 2, "{took:?}");
+    // The first attempt has two echoes. The second has one for each usual MTU, and is the last.
+    assert_eq!(peers[0].packets, Some(2 + MTUS.len() as u32));
 }
 
 #[test]
@@ -105,7 +97,7 @@ fn where_one_endpoint_is_silent_another_is_probed() {
         "nft add rule inet t in ip daddr 127.0.0.2 drop",
     ];
     let silent_first = vec![vec![endpoint(2), endpoint(3)], vec![endpoint(2)]];
-    let Some((peers, _)) = probed(commands, silent_first) else {
+    let Some(peers) = probed(commands, silent_first) else {
         return;
     };
     assert_eq!(peers[0].endpoint, endpoint(3).addr);
@@ -124,7 +116,7 @@ fn where_one_endpoint_is_silent_another_is_probed() {
 
 #[test]
 fn a_packet_above_the_mtu_of_the_interface_is_too_big() {
-    let Some((peers, _)) = probed(&["ip link set lo mtu 1400"], vec![vec![endpoint(2)]]) else {
+    let Some(peers) = probed(&["ip link set lo mtu 1400"], vec![vec![endpoint(2)]]) else {
         return;
     };
     assert!(peers[0].small.answered());
