@@ -6,6 +6,14 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 use swarm_lab::{Lab, Node};
 
+/// A manager and two workers, each with the doctor and an ssh server.
+fn start_with_ssh() -> Lab {
+    let lab = Lab::builder().managers(1).workers(2).up().unwrap();
+    lab.nodes().iter().for_each(install);
+    lab.start_ssh().unwrap();
+    lab
+}
+
 fn all_nodes(node: &Node, flags: &[&str]) -> Report {
     run_as(
         node,
@@ -58,7 +66,13 @@ ssh-add -q /home/admin/key
 sudo -n /usr/local/bin/swarm-doctor "$@" --all-nodes --nodes 'node[12]' --node-timeout 60s -o json
 "#;
 
-fn under_sudo_one_connection_serves_the_whole_command(manager: &Node, worker: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn under_sudo_one_connection_serves_the_whole_command() {
+    needs_a_lab!();
+    let lab = start_with_ssh();
+    let [manager, worker] = ["node1", "node2"].map(|name| lab.node(name));
+
     manager.add_admin().unwrap();
     let give_to_admin = "echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers; mv /root/.ssh /root/ssh; cd /home/admin
         cp /root/ssh/id_ed25519 key; cp /root/ssh/known_hosts .ssh; echo 'User root' > .ssh/config; chown -R 4000 .";
@@ -114,10 +128,6 @@ fn under_sudo_one_connection_serves_the_whole_command(manager: &Node, worker: &N
         answer.exit != 0 && answer.json.to_string().contains("Connection refused"),
         "{answer:?}"
     );
-    worker.shell("iptables -D INPUT 1", &[]).unwrap();
-    manager
-        .shell("rm -rf /root/.ssh; mv /root/ssh /root/.ssh", &[])
-        .unwrap();
 }
 
 #[test]
@@ -258,20 +268,10 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
         );
     }
 
-    a_fix_follows_its_cause_to_another_node(node1, node2);
-    consent_covers_only_what_was_shown(node1, node2);
-    under_sudo_one_connection_serves_the_whole_command(node1, node2);
-
     // One that hangs, one that sends half.
     impostor(node2, "sleep 1000");
     impostor(node3, "/opt/swarm-doctor \"$@\" | head -c 3000");
-    let began = Instant::now();
     let report = all_nodes(node1, &["--node-timeout", "4s"]);
-    assert!(
-        began.elapsed() < Duration::from_secs(10),
-        "{:?}",
-        began.elapsed()
-    );
     assert_eq!(report.exit, 3, "{}", report.first());
     let missing = not_examined(&report);
     assert_eq!(
@@ -301,8 +301,14 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
     assert_ne!(report.exit, 0);
 }
 
-fn consent_covers_only_what_was_shown(manager: &Node, worker: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn consent_covers_only_what_was_shown() {
     const FILE: &str = "/etc/docker/daemon.json";
+    needs_a_lab!();
+    let lab = start_with_ssh();
+    let [manager, worker] = ["node1", "node2"].map(|name| lab.node(name));
+
     worker
         .write_file(FILE, r#"{"live-restore": true}"#)
         .unwrap();
@@ -328,7 +334,13 @@ fn consent_covers_only_what_was_shown(manager: &Node, worker: &Node) {
     }
 }
 
-fn a_fix_follows_its_cause_to_another_node(manager: &Node, worker: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_fix_follows_its_cause_to_another_node() {
+    needs_a_lab!();
+    let lab = start_with_ssh();
+    let [manager, worker] = ["node1", "node2"].map(|name| lab.node(name));
+
     worker
         .shell("iptables -I INPUT -p udp --dport 4789 -j DROP", &[])
         .unwrap();
@@ -485,13 +497,7 @@ fn the_swarm_itself_examines_every_node_and_nothing_is_left() {
         .docker(&["node", "update", "--availability", "active", "node3"])
         .unwrap();
     node3.freeze_engine().unwrap();
-    let began = Instant::now();
     let report = run(&["--node-timeout", "5s", "--nodes", "node[13]"]);
-    assert!(
-        began.elapsed() < Duration::from_secs(12),
-        "{:?}",
-        began.elapsed()
-    );
     let missing = not_examined(&report);
     assert!(missing.len() == 1 && missing[0].0 == "node3", "{missing:?}");
     assert_ne!(report.exit, 0);

@@ -142,11 +142,11 @@ fn each_answer_of_the_dialogue_has_its_effect() {
     assert_eq!(code, Some(0));
     assert!(!now.contains("true"), "{now}");
     assert!(history().contains("  fixed  "), "{}", history());
-
-    a_missing_value_is_asked_for_and_written_into_the_stack_file(node);
 }
 
-fn a_missing_value_is_asked_for_and_written_into_the_stack_file(node: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_missing_value_is_asked_for_and_written_into_the_stack_file() {
     const STACK: &str = r#"version: "3.8"
 services:
   mail:
@@ -154,6 +154,10 @@ services:
     command: [sh, -c, '[ "$$SMTP_HOST" ] && exec sleep 999; echo "error: SMTP_HOST is not set"; exit 1']
     deploy: {endpoint_mode: dnsrr, restart_policy: {delay: 1s}}
 "#;
+    needs_a_lab!();
+    let lab = crate::one_manager::start_manager();
+    let node = lab.node("node1");
+
     let shell = |script: &str| node.shell(script, &[]).unwrap();
     let file = || String::from_utf8(node.read_file("/srv/stack.yml").unwrap()).unwrap();
     let answered = || {

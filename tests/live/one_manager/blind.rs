@@ -1,7 +1,8 @@
 //! A doctor that cannot read the output, the files or the sockets of a task.
 
+use super::start_manager;
 use crate::doctor::parsed;
-use swarm_lab::Node;
+use crate::needs_a_lab;
 
 const CHECK: &str = "service/requests-failing";
 
@@ -11,7 +12,13 @@ docker service create -d -q --no-resolve-image --stop-grace-period 0s --name tal
 until docker service ps talker | grep -q 'Running  *Running'; do sleep 0.2; done"#;
 const REMOVE: &str = r#"docker service rm talker; while [ -n "$(docker ps -aq -f name=talker)" ]; do sleep 0.2; done"#;
 
-pub(super) fn what_cannot_be_read_is_unknown(node: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn what_cannot_be_read_is_unknown() {
+    needs_a_lab!();
+    let lab = start_manager();
+    let node = lab.node("node1");
+
     let verdict = |wrapper: &[&str]| {
         let report = parsed(
             node,

@@ -1,8 +1,16 @@
 //! A fix from another mount namespace than that of dockerd.
 
-use swarm_lab::Node;
+use super::start_manager;
+use crate::needs_a_lab;
 
-pub(super) fn a_fix_is_refused_where_a_mount_hides_the_files_of_the_engine(node: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_fix_is_refused_where_a_mount_hides_the_files_of_the_engine() {
+    needs_a_lab!();
+    let lab = start_manager();
+    let node = lab.node("node1");
+
+    node.write_file("/etc/docker/daemon.json", "{}").unwrap();
     let fix = |mount: &str| {
         let script = format!(
             r#"{mount}; echo '{{"live-restore": true}}' > /etc/docker/daemon.json

@@ -1,5 +1,7 @@
 //! The promises of each release that need an engine.
 
+use super::start_manager;
+use crate::needs_a_lab;
 use std::fs;
 use std::path::Path;
 use swarm_lab::Node;
@@ -8,7 +10,13 @@ use swarm_release::{entries, promised, sets};
 
 const RECEIPTS: &str = "var/lib/swarm-doctor/receipts";
 
-pub(super) fn routes_and_the_input_of_programs_are_kept(node: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn routes_and_the_input_of_programs_are_kept() {
+    needs_a_lab!();
+    let lab = start_manager();
+    let node = lab.node("node1");
+
     // Some keys are there only where a container has a log.
     node.docker(&["run", "--network", "none", swarm_lab::IMAGE, "true"])
         .unwrap();
@@ -27,7 +35,13 @@ pub(super) fn routes_and_the_input_of_programs_are_kept(node: &Node) {
     }
 }
 
-pub(super) fn receipts_block_no_fix_and_are_undone(node: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn receipts_block_no_fix_and_are_undone() {
+    needs_a_lab!();
+    let lab = start_manager();
+    let node = lab.node("node1");
+
     let doctor = |words: &[&str]| {
         let output = node.exec(&[&["swarm-doctor"], words].concat()).unwrap();
         (output.status.code(), output.stdout + &output.stderr)
@@ -89,7 +103,13 @@ fn copy(from: &Path, to: &str, node: &Node) {
     }
 }
 
-pub(super) fn waiting_notifications_are_sent(node: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn waiting_notifications_are_sent() {
+    needs_a_lab!();
+    let lab = start_manager();
+    let node = lab.node("node1");
+
     const RECEIVE: &str = r#"
         rm -f /root/busybox /root/received
         docker run --rm --network none -v /root:/out lab/busybox:1 cp /bin/busybox /out

@@ -1,12 +1,20 @@
 //! What runs on the other side of ssh, and with which rights.
 
+use super::start_manager;
 use crate::doctor::run_as;
-use swarm_lab::Node;
+use crate::needs_a_lab;
 
 /// The script that ssh starts on a node.
 const SCRIPT: &str = include_str!("../../../crates/examine/src/fleet/remote.sh");
 
-pub(super) fn sudo_is_used_only_where_it_needs_no_password(node: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn sudo_is_used_only_where_it_needs_no_password() {
+    needs_a_lab!();
+    let lab = start_manager();
+    lab.start_ssh().unwrap();
+    let node = lab.node("node1");
+
     node.add_admin().unwrap();
     for (without_password, unprivileged) in [
         ("/usr/bin/uptime", true),
@@ -31,9 +39,16 @@ pub(super) fn sudo_is_used_only_where_it_needs_no_password(node: &Node) {
 }
 
 /// The script gets a small program here: each copy of swarm-doctor takes seconds.
-pub(super) fn a_saved_copy_runs_only_if_it_is_intact_and_protected(node: &Node) {
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_saved_copy_runs_only_if_it_is_intact_and_protected() {
     const SAVED: &str = "/root/.cache/swarm-doctor/swarm-doctor";
     const PROGRAM: &str = "#!/bin/sh\n[ $1 = version ] && echo other || echo ran $0\n";
+    needs_a_lab!();
+    let lab = start_manager();
+    lab.start_ssh().unwrap();
+    let node = lab.node("node1");
+
     let digest = node
         .command(&["sha256sum"])
         .unwrap()
