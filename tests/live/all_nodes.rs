@@ -3,7 +3,7 @@
 use crate::doctor::{Report, install, parsed, run_as};
 use crate::needs_a_lab;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use swarm_lab::{Lab, Node};
 
 /// A manager and two workers, each with the doctor and an ssh server.

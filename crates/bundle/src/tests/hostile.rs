@@ -161,7 +161,7 @@ fn damage_of_any_kind_is_survived() {
     let whole = include_bytes!("../../../../fixtures/no-leader.tar.zst");
     let unpacked = zstd::decode_all(&whole[..]).unwrap();
     let (mut taken, mut turned_down) = (0, 0);
-    for seed in 1..=2000_u64 {
+    for seed in 1..=swarm_harness::sweep::rounds(2000) as u64 {
         let mut chance = Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let inside = seed % 4 == 0;
         let mut bytes = if inside {
@@ -210,7 +210,7 @@ fn damage_of_any_kind_is_survived() {
         }
     }
     assert!(
-        turned_down > 500,
+        swarm_harness::sweep::is_enough(turned_down, 500),
         "{taken} were taken and {turned_down} turned down"
     );
 }
