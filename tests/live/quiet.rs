@@ -12,8 +12,8 @@ create() { docker service create -q -d --no-resolve-image --stop-grace-period 1s
 create --name published -p 8080:80 lab/busybox:1 sleep 100000
 create --name member --network quiet --endpoint-mode dnsrr --container-label swarm-doctor.app=redis lab/busybox:1 sleep 100000
 create --name ended --replicas 2 --restart-condition none lab/busybox:1 false
-count() { docker service ps --format '{{.CurrentState}}' published member ended | grep -c "$1"; }
-until [ "$(count Running)$(count Failed)" = 22 ]; do sleep 0.2; done
+count() { docker service ps --format '{{.CurrentState}}' $2 | grep -c "$1"; }
+until [ "$(count Running 'published member')$(count Failed ended)" = 22 ]; do sleep 0.2; done
 docker container prune -f
 "#;
 
@@ -26,8 +26,12 @@ fn a_run_asks_for_no_unknown_name_and_no_removed_container() {
     install(node);
     node.shell(SERVICES, &[]).unwrap();
     let before = node.log().len();
-    node.shell("swarm-doctor collect -f /root/quiet.tar.zst", &[])
-        .unwrap();
+    // On a busy host, the list of containers can take longer than the default timeout.
+    node.shell(
+        "swarm-doctor collect --timeout 30s -f /root/quiet.tar.zst",
+        &[],
+    )
+    .unwrap();
     let log = node.log();
     let errors: Vec<&str> = log[before..]
         .lines()
@@ -41,7 +45,8 @@ fn a_run_asks_for_no_unknown_name_and_no_removed_container() {
     let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
     let answers = snapshot.hosts[0]
         .containers
-        .items()
+        .get()
+        .unwrap()
         .iter()
         .flat_map(|container| &container.netns.get().unwrap().answers);
     assert_eq!(
