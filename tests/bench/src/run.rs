@@ -319,6 +319,7 @@ impl Bench {
         let undone = stage
             .end_spawned()
             .and_then(|()| stage.perform(&fault.undo, &mut variables))
+            .and_then(|()| stage.revive_sessions())
             .and_then(|()| stage.revive_gossip())
             .and_then(|()| stage.wait_for_health());
         match undone {

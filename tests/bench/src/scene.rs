@@ -18,6 +18,9 @@ const SETTLING: Duration = Duration::from_secs(10);
 /// Time limit for the engine of a member to start gossip.
 const GOSSIP: Duration = Duration::from_secs(30);
 
+/// Time limit for the managers to list a running worker as ready again.
+const RECONNECTION: Duration = Duration::from_secs(30);
+
 /// A lab with a swarm of one size.
 pub(crate) struct Scene {
     pub(crate) lab: Lab,
@@ -104,6 +107,27 @@ impl Scene {
                     node.name()
                 );
                 engine_step(node, EngineStep::Restart, &[])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Restarts the engine of each running worker that stays down after a heartbeat failure.
+    ///
+    /// Swarmkit's `Dispatcher.register` marks a node as ready, waits for that write, and only then stops
+    /// the heartbeat timer of the old session. If the timer fires in between, the node stays down beside
+    /// a working session. That hits engines which were away for about 15 seconds.
+    #[expect(clippy::print_stderr, reason = "the bench says what it repairs")]
+    pub(crate) fn revive_sessions(&self) -> Result<()> {
+        let manager = self.lab.node("node1");
+        for worker in &self.lab.nodes()[self.swarm.managers..][..self.swarm.workers] {
+            let is_back = || Ok(!has_failed_heartbeat(worker, manager).unwrap_or(false));
+            if self.lab.wait("heartbeat", RECONNECTION, is_back).is_err() {
+                eprintln!(
+                    "{}: it stays down although its engine runs, and is restarted",
+                    worker.name()
+                );
+                engine_step(worker, EngineStep::Restart, &[])?;
             }
         }
         Ok(())
@@ -216,6 +240,16 @@ impl Scene {
         }
         Ok(())
     }
+}
+
+/// Whether the manager lists the worker as down for missed heartbeats. Both engines have to answer.
+fn has_failed_heartbeat(worker: &Node, manager: &Node) -> Result<bool> {
+    let info = worker.engine_api("/info", None)?;
+    let id = info["Swarm"]["NodeID"]
+        .as_str()
+        .context("the worker has no node ID")?;
+    let status = &manager.engine_api(&format!("/nodes/{id}"), None)?["Status"];
+    Ok(status["State"] == "down" && status["Message"] == "heartbeat failure")
 }
 
 fn script_in(
