@@ -277,7 +277,7 @@ fn withholding_costs_no_live_remedy_its_commands() {
     }
     assert!(lost.is_empty(), "{}", lost.join("\n"));
     assert!(
-        rewritten > 0 || sweep::is_sampled(),
+        sweep::is_enough(rewritten, 0),
         "no remedy has a withheld value"
     );
 }

@@ -132,6 +132,11 @@ impl Test {
         if self.selects(Stage::Offline) {
             steps.run("build of the offline tests", offline::build);
             steps.run("scenarios and sweeps", || offline.sweeps());
+            // A sample draws other random inputs, and a plain `cargo test` has to pass too.
+            let sampled = Offline {
+                breadth: Breadth::Sample,
+            };
+            steps.run("sampled sweeps", || sampled.sweeps());
             steps.run("cargo scenarios", || cargo(&["scenarios", "swarm/"]));
             steps.run("packager", || {
                 cargo(&["test", "--package", "xtask-release"])

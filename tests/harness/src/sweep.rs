@@ -86,13 +86,10 @@ pub fn rounds(of_full_sweep: usize) -> usize {
     }
 }
 
-/// Whether a sweep met its case often enough to mean something. A sample has to meet it once.
+/// Whether a sweep met its case often enough to mean something. A sample has no such floor, because it
+/// can miss a rare case on sound code.
 pub fn is_enough(count: usize, floor_of_full_sweep: usize) -> bool {
-    if is_sampled() {
-        count > 0
-    } else {
-        count > floor_of_full_sweep
-    }
+    is_sampled() || count > floor_of_full_sweep
 }
 
 #[cfg(test)]

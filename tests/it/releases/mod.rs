@@ -70,7 +70,16 @@ fn command_line(parent: &str, command: &clap::Command, lines: &mut Interface) {
 fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
     let mut cli = Cli::command();
     cli.build();
-    for set in sweep::select(sets()) {
+    let mut tested_sets = sets();
+    if sweep::is_sampled() {
+        // Each release only adds promises, so the set with the most has nearly all of them.
+        let newest = tested_sets
+            .into_iter()
+            .max_by_key(|set| promised(set).len());
+        tested_sets = Vec::from_iter(newest);
+    }
+
+    for set in tested_sets {
         let mut kept = swarm_release::offline_interface(&|words| Ok(doctor(&set, words))).unwrap();
         command_line("", &cli, &mut kept);
         // The parser does not read this one. `tests/live/one_manager` sets it.
