@@ -337,7 +337,14 @@ mod tests {
     #[test]
     fn ends_whatever_the_program_does() {
         let began = Instant::now();
-        let (_folder, hanging) = written("trap '' TERM; sleep 600");
+        // The program may run as another user.
+        let finished = tempfile::NamedTempFile::new().unwrap();
+        fs::set_permissions(&finished, fs::Permissions::from_mode(0o666)).unwrap();
+        let script = format!(
+            "trap '' TERM; sleep 60; echo finished | dd conv=nocreat of='{}'",
+            finished.path().display()
+        );
+        let (_folder, hanging) = written(&script);
         let hanging = Program {
             timeout: Duration::from_millis(300),
             ..hanging
@@ -346,6 +353,8 @@ mod tests {
             answered(&hanging, b""),
             Err(GapReason::TimedOut { after_ms: 300 })
         );
+        assert_eq!(fs::read_to_string(finished).unwrap(), "");
+
         let (_folder, chattering) = written("exec yes");
         assert!(
             answered(&chattering, b"")

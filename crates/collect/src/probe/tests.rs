@@ -227,7 +227,7 @@ fn a_thousand_silent_peers_are_probed_together_and_sorted() {
             progress
         }));
         assert!(
-            most_connections > 10,
+            most_connections >= 32,
             "only {most_connections} connections were tried at once"
         );
         probes
