@@ -1,4 +1,5 @@
 //! Benchmarks that need no engine: `cargo speed NAME` runs one in an optimised build.
+//! They run in this folder, so give absolute paths in their variables.
 #![expect(
     clippy::unwrap_used,
     clippy::print_stdout,

@@ -32,9 +32,13 @@ const HEAVY_PACKAGES: [(&str, &str); 2] = [
 /// A validator of JSON Schema, the official MCP client, and the linter of our Python files.
 const PYTHON_PACKAGES: [&str; 3] = ["check-jsonschema==0.40.0", "mcp==2.4.1", "ruff==0.17.8"];
 
-/// Installs the Python packages, and lints the Python files of the tests.
+fn python_folder() -> PathBuf {
+    xtask::target_directory().join("debug/consumers/python")
+}
+
+/// Installs the Python packages.
 pub(crate) fn python() -> anyhow::Result<()> {
-    let folder = xtask::target_directory().join("debug/consumers/python");
+    let folder = python_folder();
     let installed = folder.join("installed.txt");
     let wanted = PYTHON_PACKAGES.join("\n");
     if std::fs::read_to_string(&installed).unwrap_or_default() != wanted {
@@ -58,9 +62,14 @@ pub(crate) fn python() -> anyhow::Result<()> {
         );
         std::fs::write(installed, wanted)?;
     }
+    Ok(())
+}
+
+/// Lints the Python files of the tests.
+pub(crate) fn ruff() -> anyhow::Result<()> {
     let lint = ["check", "--no-cache", "tests/mcp", "tests/bench"];
     ensure!(
-        Command::new(folder.join("bin/ruff"))
+        Command::new(python_folder().join("bin/ruff"))
             .args(lint)
             .current_dir(xtask::root())
             .status()?

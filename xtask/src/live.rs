@@ -47,10 +47,12 @@ pub(crate) fn live(part: &str) -> Result<()> {
     run(&tests, Shown::AllOutput).and(skips::report())
 }
 
-/// Whose output is printed when a test ends.
+/// Which output of the tests is printed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shown {
+    /// Everything, as it comes.
     AllOutput,
+    /// The output of a failed test, when it ends.
     Failures,
 }
 
@@ -182,15 +184,19 @@ fn tests_at_once() -> Result<usize> {
 }
 
 impl LiveTest {
-    /// Runs the test, and prints its time if it passes. The error has its time and its output.
+    /// Runs the test. If it fails, the error has the output that was held back.
     fn run(&self, shown: Shown, failed_starts: &Path) -> Result<()> {
-        // A pipe would stay open as long as any process that the test leaves behind.
-        let log = tempfile::NamedTempFile::new()?;
         let mut test = Command::new(&self.program);
         test.args(["--ignored", "--exact", &self.name, "--nocapture"])
             .current_dir(&self.folder);
         test.env(swarm_harness::SKIPS, skips::file());
         test.env(swarm_lab::FAILED_STARTS, failed_starts);
+        if shown == Shown::AllOutput {
+            return xtask::run(&mut test);
+        }
+
+        // A pipe would stay open as long as any process that the test leaves behind.
+        let log = tempfile::NamedTempFile::new()?;
         test.stdout(log.as_file().try_clone()?)
             .stderr(log.as_file().try_clone()?);
 
@@ -206,9 +212,7 @@ impl LiveTest {
             status.success() && output.contains(" 1 passed;"),
             "{seconds} s\n{output}"
         );
-        if shown == Shown::AllOutput {
-            print!("{output}");
-        }
+
         println!("test {} ... ok, {seconds} s", self.name);
         Ok(())
     }

@@ -120,6 +120,7 @@ impl Test {
         if self.quick {
             return Ok(());
         }
+        consumers::ruff()?;
         deny::check()
     }
 

@@ -28,7 +28,7 @@ pub fn built_doctor() -> PathBuf {
     let doctor = build_folder().join("swarm-doctor");
     assert!(
         doctor.is_file(),
-        "{} is missing; run `cargo build` first",
+        "{} is missing; run `cargo build` first, with --release for `cargo speed`",
         doctor.display()
     );
     doctor

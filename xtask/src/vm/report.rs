@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
 pub(super) struct Report {
-    /// Name of the scenario, a step of `tests/lab/src/guest/scenarios.sh`.
+    /// Name of the scenario, a step of `tests/lab/src/qemu/scenarios.sh`.
     pub(super) scenario: String,
     pub(super) node: String,
     exit: i32,
