@@ -63,8 +63,9 @@ fn options(command: &str, help: &str) -> Vec<String> {
     let mut last = None;
     for line in help.lines() {
         let text = line.trim_start();
-        // Descriptions are indented further than options.
-        if text.starts_with('-') && line.len() - text.len() <= 6 {
+        // Descriptions are indented further than options, and the introduction not at all.
+        let indentation = line.len() - text.len();
+        if text.starts_with('-') && (1..=6).contains(&indentation) {
             let usage = text.split("  ").next().unwrap_or_default();
             let value = if usage.contains('<') { " VALUE" } else { "" };
             for name in usage
