@@ -179,12 +179,12 @@ services:
     shell("docker service update -d --label-add team=mail shop_mail");
     late.types("y\n");
     late.sees("was changed by another program");
-    assert_eq!((late.ends().0, file()), (Some(5), STACK.to_owned()));
+    assert_eq!((late.exit_code(), file()), (Some(5), STACK.to_owned()));
 
     let mut yes = answered();
     yes.types("y\n");
     yes.sees("Fixed 1");
-    yes.ends();
+    yes.exit_code();
     assert_eq!(
         file(),
         format!("{STACK}    environment:\n      SMTP_HOST: localhost\n")
