@@ -7,11 +7,12 @@ use std::process::Command;
 use swarm_harness::sweep::{BREADTH, Breadth};
 
 /// The tests that go through the fixtures. They run in one process, which judges each fixture once.
-const SWEEPS: [&str; 10] = [
+const SWEEPS: [&str; 11] = [
     "agreement::",
     "anonymous::",
     "contract::",
     "harm::",
+    "releases::commands_",
     "remedies::",
     "scenarios::",
     "screen::",
