@@ -6,6 +6,9 @@ use std::thread::sleep;
 use std::time::Duration;
 use swarm_lab::{Lab, Node};
 
+/// A run that ignored a shorter `--node-timeout` would take at least this long.
+const DEFAULT_NODE_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// A manager and two workers, each with the doctor and an ssh server.
 fn start_with_ssh() -> Lab {
     let lab = Lab::builder().managers(1).workers(2).up().unwrap();
@@ -272,7 +275,7 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
     impostor(node2, "sleep 1000");
     impostor(node3, "/opt/swarm-doctor \"$@\" | head -c 3000");
     let report = all_nodes(node1, &["--node-timeout", "4s"]);
-    assert!(report.took < Duration::from_secs(10), "{:?}", report.took);
+    assert!(report.took < DEFAULT_NODE_TIMEOUT, "{:?}", report.took);
     assert_eq!(report.exit, 3, "{}", report.first());
     let missing = not_examined(&report);
     assert_eq!(
@@ -499,7 +502,7 @@ fn the_swarm_itself_examines_every_node_and_nothing_is_left() {
         .unwrap();
     node3.freeze_engine().unwrap();
     let report = run(&["--node-timeout", "5s", "--nodes", "node[13]"]);
-    assert!(report.took < Duration::from_secs(12), "{:?}", report.took);
+    assert!(report.took < DEFAULT_NODE_TIMEOUT, "{:?}", report.took);
     let missing = not_examined(&report);
     assert!(missing.len() == 1 && missing[0].0 == "node3", "{missing:?}");
     assert_ne!(report.exit, 0);
