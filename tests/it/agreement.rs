@@ -303,10 +303,12 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
         failures.extend(wrong.iter().map(|what| format!("{name}: {what}")));
     };
     for scenario in swept_scenarios() {
+        // `why` does not run the checks that have to be asked for.
+        if scenario.check.starts_with("posture/") {
+            continue;
+        }
         // The fault most likely rests on a fact that its check needs.
-        let check = swarm_checks::built_in()
-            .find(|check| check.meta.id == scenario.check)
-            .unwrap();
+        let check = scenario.own_check();
         let name = format!("{}/{}", scenario.check, scenario.kind);
         test(
             &name,

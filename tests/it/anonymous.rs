@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use swarm_doctor::bundle::Pseudonyms;
-use swarm_doctor::examine::diagnose;
+use swarm_doctor::examine::{diagnose, diagnose_by};
 use swarm_doctor::judge::Diagnosis;
+use swarm_doctor::policy::Policy;
 use swarm_facts::bundle::Bundle;
 use swarm_harness::sweep;
 use swarm_support::{healthy, swept_scenarios};
@@ -26,25 +27,26 @@ fn said(diagnosis: &Diagnosis, pseudonym: &dyn Fn(&str) -> String) -> BTreeMap<S
     said
 }
 
-fn bundles() -> impl Iterator<Item = (String, Diagnosis, Bundle)> {
+fn bundles() -> impl Iterator<Item = (String, Diagnosis, Bundle, Policy)> {
     let scenarios = swept_scenarios().into_iter().map(|scenario| {
         (
             scenario.folder.display().to_string(),
             scenario.diagnosis().clone(),
             scenario.bundle.clone(),
+            scenario.policy(),
         )
     });
     scenarios.chain(
         sweep::select(healthy())
             .into_iter()
-            .map(|(name, bundle)| (name, diagnose(&bundle), bundle)),
+            .map(|(name, bundle)| (name, diagnose(&bundle), bundle, Policy::default())),
     )
 }
 
 #[test]
 fn no_name_is_left_and_the_same_causes_are_named_on_the_pseudonyms() {
     let mut differ = Vec::new();
-    for (at, original, bundle) in bundles() {
+    for (at, original, bundle, policy) in bundles() {
         let pseudonyms = Pseudonyms::of(&bundle);
         let mut expected = said(&original, &|text| pseudonyms.text(text));
         let bundle = pseudonyms.bundle(bundle);
@@ -52,7 +54,7 @@ fn no_name_is_left_and_the_same_causes_are_named_on_the_pseudonyms() {
         if !at.contains("/near-miss") {
             assert_nothing_is_left(&at, &bundle, &pseudonyms);
         }
-        let anonymous = diagnose(&bundle);
+        let anonymous = diagnose_by(&bundle, &policy);
         let mut now = said(&anonymous, &|text| text.to_owned());
         // These judge how a name is written, and say so where a pseudonym hides it.
         for check in ["stack/malformed", "stack/app-address"] {

@@ -14,7 +14,8 @@ use swarm_facts::{FactGroup, NodeName, Snapshot};
 use swarm_harness::sweep;
 use swarm_model::{Check, CheckContext, Findings, Target};
 use swarm_support::{
-    Scenario, as_json, first_scenarios, fixtures, healthy, hide, report, scenarios, swept_scenarios,
+    Scenario, as_json, first_scenarios, fixtures, healthy, hide, report, report_by, scenarios,
+    swept_scenarios,
 };
 
 /// What one check makes of a snapshot, with the needs that it read.
@@ -25,10 +26,6 @@ fn judge<'c>(
     let mut out = Findings::new(&check.meta);
     let reads = crate::reads::during(|| check.judge(&CheckContext::new(snapshot), &mut out));
     (out, reads)
-}
-
-fn check_named(id: &str) -> &'static swarm_model::BuiltIn {
-    built_in().find(|check| check.meta.id == id).unwrap()
 }
 
 #[test]
@@ -61,7 +58,7 @@ fn no_check_is_silent_when_it_is_blind() {
         .into_iter()
         .filter(|scenario| scenario.kind.starts_with("fires"))
     {
-        let check = check_named(&scenario.check);
+        let check = scenario.own_check();
         for need in check.meta.needs.iter() {
             let (out, _) = judge(
                 check,
@@ -219,7 +216,7 @@ fn the_order_of_the_input_does_not_show_in_the_report() {
         }
         assert_eq!(
             as_json(scenario.diagnosis()),
-            report(&turned),
+            report_by(&turned, &scenario.policy()),
             "{}",
             scenario.folder.display()
         );
@@ -273,8 +270,8 @@ fn no_worker_is_given_a_command_for_managers() {
             .iter()
             .filter(|host| host.is_manager() == Ok(false));
         let workers: BTreeSet<&NodeName> = workers.chain(hosts.map(|host| &host.name)).collect();
-        let (out, _) = judge(check_named(&scenario.check), snapshot);
-        for step in out
+        for step in scenario
+            .own_findings()
             .found
             .iter()
             .filter_map(|finding| finding.remedy.as_ref())
@@ -341,13 +338,7 @@ fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
                 .find(holds)
                 .map(|cause| cause.finding.check.clone())
         };
-        let among = if scenario.check.starts_with("posture/") {
-            let posture =
-                Selection::of(&["posture".to_owned()], "a test", &Catalogue::default()).unwrap();
-            &diagnose_by(&scenario.bundle, &Policy::from(posture))
-        } else {
-            scenario.diagnosis()
-        };
+        let among = scenario.diagnosis();
         let alone = diagnose_by(&bundle, &alone);
         // A finding that only restates a vital gives way to the other checks.
         if alone

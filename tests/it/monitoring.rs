@@ -18,7 +18,7 @@ use swarm_facts::bundle::Bundle;
 use swarm_facts::connection::request::{Reply, SiteRequests};
 use swarm_facts::{Fact, FactGroup, GapReason};
 use swarm_notify::Notifier;
-use swarm_support::{fixtures, folder_bundle, hide, scenario};
+use swarm_support::{Scenario, fixtures, folder_bundle, hide};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::FailOn;
 
@@ -122,8 +122,8 @@ async fn watched(check: &str, runs: &[&Diagnosis]) -> String {
 
 const CRASH: &str = "service/crash-loop";
 
-fn crashing(name: &str) -> Bundle {
-    scenario(CRASH, &fixtures().join(CRASH).join(name)).bundle
+fn crashing(name: &str) -> &'static Scenario {
+    Scenario::named(&format!("{CRASH}/{name}"))
 }
 
 fn healthy(path: &str) -> Bundle {
@@ -176,7 +176,7 @@ async fn a_cause_on_a_node_that_ssh_misses_is_not_resolved() {
 
 #[tokio::test]
 async fn a_crash_loop_is_not_resolved_while_the_engine_is_silent() {
-    let bundle = crashing("fires");
+    let bundle = crashing("fires").bundle.clone();
     let (broken, blind) = (
         diagnose(&bundle),
         diagnose(&hide(&bundle, FactGroup::Tasks)),
@@ -193,7 +193,7 @@ async fn a_crash_loop_is_not_resolved_while_the_engine_is_silent() {
 #[test]
 fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
     let check = "service/request-failed";
-    let site = scenario(check, &fixtures().join(check).join("fires-one-task"));
+    let site = Scenario::named(&format!("{check}/fires-one-task"));
     let [down, up, limited] = [500, 200, 429].map(|status| {
         let mut snapshot = site.snapshot().clone();
         let Fact::Seen(shop) = &mut snapshot.hosts[0].request else {
@@ -218,7 +218,7 @@ fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
     let Member {
         mut snapshot,
         manifest,
-    } = Member::of(crashing("fires-last-error"));
+    } = Member::of(crashing("fires-last-error").bundle.clone());
     let without = swarm_diagnosis::judged(&snapshot, &manifest, &Policy::default());
     let Fact::Seen(services) = &mut snapshot.services else {
         panic!("no services")
@@ -247,7 +247,7 @@ fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
 
 #[test]
 fn messages_are_sent_without_a_usable_state_file() {
-    let run = diagnose(&crashing("fires"));
+    let run = crashing("fires").diagnosis().clone();
     for (content, kept_as) in [("", "damaged"), (r#"{"format":2}"#, "json")] {
         let (folder, (url, bodies)) = (tempfile::tempdir().unwrap(), receiver(200));
         let file = folder
@@ -270,7 +270,7 @@ fn messages_are_sent_without_a_usable_state_file() {
 fn a_deleted_webhook_is_called_once_and_fails_the_test_message() {
     let (folder, (url, bodies)) = (tempfile::tempdir().unwrap(), receiver(404));
     let url = format!("slack+{url}");
-    notifier(&url, folder.path()).observe(&diagnose(&crashing("fires")));
+    notifier(&url, folder.path()).observe(crashing("fires").diagnosis());
     bodies.recv_timeout(PATIENCE).unwrap();
     // A second try would come after 2 s.
     assert!(bodies.recv_timeout(Duration::from_secs(4)).is_err());

@@ -12,7 +12,7 @@ use swarm_facts::{SignedDuration, Snapshot};
 use swarm_model::CheckContext;
 use swarm_model::tasks::purpose::describe_rest;
 use swarm_model::vitals::Health;
-use swarm_support::{fixtures, scenario};
+use swarm_support::Scenario;
 
 const TWO_NODES: &str = "variable-set-twice";
 
@@ -306,12 +306,8 @@ fn a_proxy_fails_for_its_wrong_route_and_not_for_a_dead_backend_of_another_deplo
         ("fires-nginx", false),
         ("fires-route-without-traffic", true),
     ] {
-        let bundle = scenario(check, &fixtures().join(check).join(name)).bundle;
-        let seen = Examination::of(vec![bundle.into()]).unwrap();
-        let verdict = Deployment::find("web", &seen)
-            .unwrap()
-            .verdict(&seen)
-            .answer;
+        let seen = Scenario::named(&format!("{check}/{name}")).examination();
+        let verdict = Deployment::find("web", seen).unwrap().verdict(seen).answer;
         assert_eq!(
             verdict.state() == State::Holds,
             passes,

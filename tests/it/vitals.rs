@@ -7,6 +7,7 @@ use crate::isolated::doctor;
 use crate::stories::path;
 use fastrand::Rng;
 use serde_json::{Value, json};
+use std::sync::LazyLock;
 use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::{Policy, Selection};
@@ -28,20 +29,26 @@ const REPORTERS: [&str; 3] = [
 ];
 
 /// The swept recordings, and a third of the swept scenarios.
-fn sample() -> Vec<(String, Bundle)> {
+fn sample() -> Vec<(String, &'static Examination)> {
+    static RECORDINGS: LazyLock<Vec<(String, Examination)>> = LazyLock::new(|| {
+        let selected = sweep::select(recordings()).into_iter();
+        selected
+            .map(|(name, bundle)| (name, examine([bundle])))
+            .collect()
+    });
+
     let mut random = seeded();
-    let picked = swept_scenarios()
-        .into_iter()
-        .filter(|_| random.u8(..3) == 0);
-    picked
-        .map(|scenario| {
-            (
+    let mut sample = Vec::new();
+    for scenario in swept_scenarios() {
+        if random.u8(..3) == 0 {
+            sample.push((
                 format!("{}/{}", scenario.check, scenario.kind),
-                scenario.bundle.clone(),
-            )
-        })
-        .chain(sweep::select(recordings()))
-        .collect()
+                scenario.examination(),
+            ));
+        }
+    }
+    sample.extend(RECORDINGS.iter().map(|(name, seen)| (name.clone(), seen)));
+    sample
 }
 
 fn examine(bundles: impl IntoIterator<Item = Bundle>) -> Examination {
@@ -55,9 +62,8 @@ fn a_broken_vital_fails_a_run_without_any_other_check() {
     let policies = [&excluded[..], &REPORTERS.map(str::to_owned)]
         .map(|words| Policy::of(&Gate::default(), words).unwrap());
     let (mut kinds, mut passed) = (std::collections::BTreeSet::new(), Vec::new());
-    for (name, bundle) in sample() {
-        let snapshot = Snapshot::from_bundle(&bundle);
-        let run = |policy| swarm_diagnosis::judged(&snapshot, &bundle.manifest, policy);
+    for (name, seen) in sample() {
+        let run = |policy| swarm_diagnosis::judged(&seen.snapshot, &seen.manifest, policy);
         let alone = run(&policies[0]);
         let broken: Vec<&Vital> = alone
             .vitals
@@ -83,8 +89,7 @@ fn a_broken_vital_fails_a_run_without_any_other_check() {
 #[test]
 fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
     let (mut wrong, mut asked) = (Vec::new(), 0);
-    for (name, bundle) in sample() {
-        let seen = examine([bundle]);
+    for (name, seen) in sample() {
         for vital in seen.diagnosis.vitals.iter() {
             let (first, target) = match &vital.part {
                 Part::Service(service) => (service.clone(), None),
@@ -119,10 +124,10 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
             if !is_service {
                 continue;
             }
-            let Some(deployment) = Deployment::find(&first, &seen).ok() else {
+            let Some(deployment) = Deployment::find(&first, seen).ok() else {
                 continue;
             };
-            let passes = deployment.verdict(&seen).answer.state() == State::Holds;
+            let passes = deployment.verdict(seen).answer.state() == State::Holds;
             let is_awaited = seen.diagnosis.awaited().any(|awaited| awaited == vital);
             if passes && (is_awaited || vital.state() == State::Broken) {
                 wrong.push(format!(

@@ -2,32 +2,27 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
+use swarm_diagnosis::Examination;
 use swarm_diagnosis::why::State;
 use swarm_doctor::bundle::read;
-use swarm_doctor::examine::diagnose_by;
-use swarm_doctor::policy::Policy;
 use swarm_doctor::why::explain;
 use swarm_facts::bundle::Bundle;
-use swarm_support::{fixtures, folder_bundle, scenario};
+use swarm_support::{Scenario, fixtures, folder_bundle};
 
 fn hops(bundle: &Bundle, subject: &str) -> Vec<(State, String)> {
-    let diagnosis = diagnose_by(bundle, &Policy::default());
-    let answer = explain(
+    hops_in(
+        &Examination::of(vec![bundle.clone().into()]).unwrap(),
         subject,
-        None,
-        &swarm_facts::Snapshot::from_bundle(bundle),
-        &diagnosis,
     )
-    .unwrap();
+}
+
+fn hops_in(seen: &Examination, subject: &str) -> Vec<(State, String)> {
+    let answer = explain(subject, None, &seen.snapshot, &seen.diagnosis).unwrap();
     answer
         .hops
         .iter()
         .map(|hop| (hop.state, format!("{}: {}", hop.what, hop.detail)))
         .collect()
-}
-
-fn of_scenario(check: &str, name: &str) -> Bundle {
-    scenario(check, &fixtures().join(check).join(name)).bundle
 }
 
 #[track_caller]
@@ -51,8 +46,8 @@ fn a_published_port_passes_ipvs_and_the_mesh() {
     );
     assert_has(&healthy, State::Holds, "its ports to 10.0.0.5 and 10.0.0.6");
     assert_has(&healthy, State::Holds, "2 of 2 tasks answer");
-    let missing = hops(
-        &of_scenario("network/ipvs-backend-stale", "fires-missing"),
+    let missing = hops_in(
+        Scenario::named("network/ipvs-backend-stale/fires-missing").examination(),
         ":8080",
     );
     assert_has(
@@ -60,8 +55,8 @@ fn a_published_port_passes_ipvs_and_the_mesh() {
         State::Broken,
         "IPVS on node1 balances web: the load balancer of ingress",
     );
-    let refused = hops(
-        &of_scenario("network/mesh-connection-refused", "fires"),
+    let refused = hops_in(
+        Scenario::named("network/mesh-connection-refused/fires").examination(),
         ":8080",
     );
     assert_has(
@@ -73,7 +68,10 @@ fn a_published_port_passes_ipvs_and_the_mesh() {
 
 #[test]
 fn nifi_shows_where_it_answers() {
-    let hops = hops(&of_scenario("apps/port-disagrees", "fires"), "web");
+    let hops = hops_in(
+        Scenario::named("apps/port-disagrees/fires").examination(),
+        "web",
+    );
     assert_has(
         &hops,
         State::Holds,
@@ -99,15 +97,8 @@ fn a_host_that_several_settings_name_is_one_hop() {
 
 #[test]
 fn the_hop_of_the_cause_is_not_left_without_text() {
-    let bundle = of_scenario("network/mesh-connection-refused", "fires");
-    let diagnosis = diagnose_by(&bundle, &Policy::default());
-    let answer = explain(
-        ":8080",
-        None,
-        &swarm_facts::Snapshot::from_bundle(&bundle),
-        &diagnosis,
-    )
-    .unwrap();
+    let scenario = Scenario::named("network/mesh-connection-refused/fires");
+    let answer = explain(":8080", None, scenario.snapshot(), scenario.diagnosis()).unwrap();
     let mut text = Vec::new();
     swarm_doctor::report::why(
         &answer,

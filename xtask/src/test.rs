@@ -227,17 +227,12 @@ fn ensure_no_lab_is_left() -> Result<()> {
 
 /// Runs cargo, which has to succeed.
 fn cargo(arguments: &[&str]) -> Result<()> {
-    let status = xtask::cargo()
-        .args(arguments)
-        .env(swarm_harness::SKIPS, skips::file())
-        .status();
-    let status = status.context("failed to start cargo")?;
-    ensure!(
-        status.success(),
-        "cargo {} ended with {status}",
-        arguments.join(" ")
-    );
-    Ok(())
+    xtask::run(
+        xtask::cargo()
+            .args(arguments)
+            .env(swarm_harness::SKIPS, skips::file()),
+    )
+    .with_context(|| format!("cargo {}", arguments.join(" ")))
 }
 
 #[cfg(test)]

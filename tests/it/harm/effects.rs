@@ -1,6 +1,6 @@
 //! No step declares a milder effect than its commands have, and no remedy promises less than its steps do.
 
-use super::{findings, loses_state};
+use super::loses_state;
 use regex::Regex;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -112,7 +112,8 @@ fn no_remedy_of_a_scenario_is_riskier_than_it_says() {
         .iter()
         .filter(|scenario| scenario.kind.starts_with("fires"))
     {
-        let found = findings(scenario.snapshot(), &scenario.check);
+        let mut found = scenario.own_findings().found.clone();
+        swarm_model::fit_remedies(&mut found, scenario.snapshot());
         for remedy in found.iter().flat_map(|finding| &finding.remedy) {
             for step in &remedy.steps {
                 wrong.extend(understated(&scenario.check, step.effect(), step.commands()));

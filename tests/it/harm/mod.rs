@@ -27,9 +27,7 @@ pub(crate) fn loses_state(text: &str) -> bool {
 
 /// The facts of a scenario, by its path below `fixtures`.
 fn snapshot(path: &str) -> Snapshot {
-    Snapshot::from_bundle(
-        &swarm_support::scenario(path, &swarm_support::fixtures().join(path)).bundle,
-    )
+    swarm_support::Scenario::named(path).snapshot().clone()
 }
 
 fn seen<T>(fact: &mut Fact<T>) -> &mut T {

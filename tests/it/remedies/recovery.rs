@@ -5,24 +5,20 @@ use std::time::Duration;
 use swarm_doctor::fix::system::NeighbourStatus;
 use swarm_doctor::fix::{Interrupts, Level, Plan, script};
 use swarm_doctor::judge::Diagnosis;
-use swarm_facts::{Fact, Snapshot};
+use swarm_facts::Fact;
 use swarm_fake_host::Failure;
 use swarm_fix::sequence::Outcome;
 use swarm_model::{Check as _, CheckContext, Confidence, Findings, Step};
-use swarm_support::{fixtures, scenario};
+use swarm_support::Scenario;
 
 fn new_cluster() -> Case {
     extra().find(|case| case.name == "new cluster").unwrap()
 }
 
 fn lost_quorum() -> Diagnosis {
-    swarm_doctor::examine::diagnose(
-        &scenario(
-            "swarm/lost-quorum",
-            &fixtures().join("swarm/lost-quorum/fires"),
-        )
-        .bundle,
-    )
+    Scenario::named("swarm/lost-quorum/fires")
+        .diagnosis()
+        .clone()
 }
 
 fn first_plan(diagnosis: &Diagnosis) -> Plan {
@@ -106,8 +102,7 @@ fn a_removed_node_joins_again_in_its_old_role() {
     let check = swarm_checks::built_in()
         .find(|check| check.meta.id == id)
         .unwrap();
-    let mut snapshot =
-        Snapshot::from_bundle(&scenario(id, &fixtures().join(id).join("fires")).bundle);
+    let mut snapshot = Scenario::named(&format!("{id}/fires")).snapshot().clone();
     for (unit, as_manager) in [("swarm-worker", false), ("swarm-manager", true)] {
         let Fact::Seen(certificate) = &mut snapshot.hosts[0].certificate else {
             panic!("no certificate")

@@ -5,10 +5,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::fs;
-use swarm_diagnosis::judge::Diagnosis;
-use swarm_diagnosis::policy::{Policy, Selection};
-use swarm_model::{Check, CheckContext, Evidence, Finding, Findings};
-use swarm_rules::Catalogue;
+use swarm_model::{Evidence, Finding};
 
 /// The keys of a finding that are reviewed. The others repeat these for readers of older releases.
 const REVIEWED: [&str; 8] = [
@@ -27,20 +24,12 @@ const LONG_WORD: usize = 20;
 
 /// Tests a scenario. With `SWARM_DOCTOR_REWRITE` set, it first rewrites the reviewed report.
 pub fn review(scenario: &Scenario) -> Result<(), Box<dyn Error>> {
-    // Checks that run on request have to be asked for.
-    if scenario.check.starts_with("posture/") {
-        let names = std::slice::from_ref(&scenario.check);
-        let policy = Policy::from(Selection::of(names, "a test", &Catalogue::default())?);
-        let diagnosis =
-            swarm_diagnosis::judged(scenario.snapshot(), &scenario.bundle.manifest, &policy);
-        compare_report(scenario, &diagnosis)?;
-    } else {
-        compare_report(scenario, scenario.diagnosis())?;
-    }
+    compare_report(scenario)?;
     review_own_findings(scenario)
 }
 
-fn compare_report(scenario: &Scenario, diagnosis: &Diagnosis) -> Result<(), Box<dyn Error>> {
+fn compare_report(scenario: &Scenario) -> Result<(), Box<dyn Error>> {
+    let diagnosis = scenario.diagnosis();
     let mut remedies = diagnosis.all_findings().flat_map(|finding| &finding.remedy);
     if let Some(remedy) = remedies.find(|remedy| remedy.risk != remedy.risk()) {
         return Err(format!("the field `risk` is out of date: {remedy:?}").into());
@@ -65,12 +54,7 @@ fn compare_report(scenario: &Scenario, diagnosis: &Diagnosis) -> Result<(), Box<
 
 /// Looks at the findings of the scenario's own check, before they are ranked among the others.
 fn review_own_findings(scenario: &Scenario) -> Result<(), Box<dyn Error>> {
-    let check = swarm_checks::built_in()
-        .find(|check| check.meta.id == scenario.check)
-        .unwrap();
-    let mut out = Findings::new(&check.meta);
-    check.judge(&CheckContext::new(scenario.snapshot()), &mut out);
-
+    let out = scenario.own_findings();
     if out.found.is_empty() == scenario.kind.starts_with("fires") {
         return Err(format!(
             "{} It finds {:?}, unknown: {:?}",

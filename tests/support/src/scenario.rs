@@ -7,11 +7,14 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, OnceLock};
+use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::Diagnosis;
-use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::policy::{Policy, Selection};
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
 use swarm_facts::{FactGroup, GapReason, Snapshot, Timestamp};
 use swarm_harness::sweep::{self, Breadth};
+use swarm_model::{BuiltIn, Check as _, CheckContext, Findings};
+use swarm_rules::Catalogue;
 
 /// One scenario of one check.
 pub struct Scenario {
@@ -25,22 +28,61 @@ pub struct Scenario {
     pub say: String,
     /// The bundle it makes.
     pub bundle: Bundle,
-    snapshot: OnceLock<Snapshot>,
-    diagnosis: OnceLock<Diagnosis>,
+    examination: OnceLock<Examination>,
+    own_findings: OnceLock<Findings<'static>>,
 }
 
 /// Many tests go through all scenarios, so each one is parsed and judged only once.
 impl Scenario {
-    /// The parsed facts.
-    pub fn snapshot(&self) -> &Snapshot {
-        self.snapshot
-            .get_or_init(|| Snapshot::from_bundle(&self.bundle))
+    /// The scenario with this path below `fixtures/`, such as `swarm/lost-quorum/fires`.
+    pub fn named(path: &str) -> &'static Self {
+        let folder = fixtures().join(path);
+        let found = scenarios()
+            .iter()
+            .find(|scenario| scenario.folder == folder);
+        found.unwrap_or_else(|| panic!("there is no scenario {path}"))
     }
 
-    /// The result of all checks, under the default policy.
+    /// The check that the scenario tests.
+    pub fn own_check(&self) -> &'static BuiltIn {
+        swarm_checks::built_in()
+            .find(|check| check.meta.id == self.check)
+            .unwrap()
+    }
+
+    /// The default policy, unless the scenario's check runs only on request.
+    pub fn policy(&self) -> Policy {
+        if !self.check.starts_with("posture/") {
+            return Policy::default();
+        }
+        let names = std::slice::from_ref(&self.check);
+        Policy::from(Selection::of(names, "a test", &Catalogue::default()).unwrap())
+    }
+
+    /// The facts, and what the checks of the scenario's policy make of them.
+    pub fn examination(&self) -> &Examination {
+        self.examination.get_or_init(|| {
+            Examination::with_policy(vec![self.bundle.clone().into()], &self.policy()).unwrap()
+        })
+    }
+
+    /// The parsed facts.
+    pub fn snapshot(&self) -> &Snapshot {
+        &self.examination().snapshot
+    }
+
+    /// The ranked findings and the vitals.
     pub fn diagnosis(&self) -> &Diagnosis {
-        self.diagnosis.get_or_init(|| {
-            swarm_diagnosis::judged(self.snapshot(), &self.bundle.manifest, &Policy::default())
+        &self.examination().diagnosis
+    }
+
+    /// What the scenario's own check finds, before that is ranked among the other findings.
+    pub fn own_findings(&self) -> &Findings<'static> {
+        self.own_findings.get_or_init(|| {
+            let check = self.own_check();
+            let mut findings = Findings::new(&check.meta);
+            check.judge(&CheckContext::new(self.snapshot()), &mut findings);
+            findings
         })
     }
 }
@@ -211,8 +253,8 @@ pub fn scenario(check: &str, folder: &Path) -> Scenario {
         check: check.to_owned(),
         kind: folder.file_name().unwrap().to_string_lossy().into_owned(),
         folder: folder.to_owned(),
-        snapshot: OnceLock::new(),
-        diagnosis: OnceLock::new(),
+        examination: OnceLock::new(),
+        own_findings: OnceLock::new(),
         say: plan.say,
         bundle,
     }

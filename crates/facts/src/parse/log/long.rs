@@ -238,31 +238,3 @@ fn finds_in_a_long_log_just_what_was_put_there() {
         assert_eq!(String::from_utf8(selected).unwrap(), kept);
     }
 }
-
-/// `cargo test -p swarm-facts --release -- --ignored --nocapture fifty`: figures for people, not a verdict.
-#[test]
-#[ignore = "it measures, and takes a while"]
-#[expect(clippy::print_stdout, reason = "figures for whoever runs it")]
-fn measures_fifty_megabytes() {
-    let long = Long::new(42, 50_000_000, 50);
-    let megabytes = long.text.len() as f64 / 1e6;
-    let began = std::time::Instant::now();
-    let lines = long.text.lines().map(str::len).max();
-    let walked = began.elapsed().as_secs_f64();
-    let began = std::time::Instant::now();
-    let mut kept = Vec::new();
-    select(long.text.as_bytes(), &mut kept);
-    let kept = String::from_utf8(kept).unwrap();
-    let filtering = began.elapsed().as_secs_f64();
-    let began = std::time::Instant::now();
-    long.is(&read("messages", &kept, &reading(&long)).lines, false);
-    let reader = began.elapsed().as_secs_f64();
-    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    println!(
-        "{megabytes:.0} MB, longest line {lines:?}: filter {:.0} MB/s, {:.1} times a walk over the lines; kept {:.1} %, \
-         read in {reader:.2} s; load {load}",
-        megabytes / filtering,
-        filtering / walked,
-        100.0 * kept.len() as f64 / long.text.len() as f64,
-    );
-}
