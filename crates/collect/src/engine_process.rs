@@ -1,6 +1,6 @@
 //! The engine as the operating system reports it: its process, its socket, its program and its service.
 
-use super::engine_service::{service, settings_changed, unit_file, unit_mistake};
+use super::engine_service::{service, settings_changed, unit_file, unit_mistake, unit_written};
 use super::namespaces::Scope;
 use super::{Artifact, Session, files};
 use nix::unistd::{AccessFlags, eaccess};
@@ -33,6 +33,7 @@ pub(super) async fn engine_process(session: &Session) -> Vec<Artifact> {
                 process.as_ref().map(|process| process.pid),
             )),
             booted: booted(Path::new("/proc")),
+            unit_written: unit_written(Path::new("/"), &service),
             settings_changed: settings_changed(Path::new("/"), &service),
             unit_mistake: unit_mistake(Path::new("/"), &service),
             service: Some(service),

@@ -222,6 +222,15 @@ pub(super) fn settings_changed(root: &Path, service: &EngineService) -> Option<T
     paths.filter_map(changed).max()
 }
 
+/// When the unit of the engine, or one of its drop-ins, was last written.
+pub(super) fn unit_written(root: &Path, service: &EngineService) -> Option<Timestamp> {
+    let written = |path: PathBuf| Timestamp::try_from(path.metadata().ok()?.modified().ok()?).ok();
+    unit_files(root, service)
+        .into_iter()
+        .filter_map(written)
+        .max()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

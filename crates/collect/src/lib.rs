@@ -127,6 +127,7 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::Request => Box::pin(connections::request::request(session)),
         Id::SiteRequests => Box::pin(connections::request::site_requests(session)),
         Id::PortProbes => Box::pin(connections::published::port_probes(session)),
+        Id::Inventory => Box::pin(connections::inventory::inventory(session)),
         Id::Stopped => Box::pin(connections::stopped::stopped(session)),
         Id::NameServers => Box::pin(name_servers::name_servers(session)),
         Id::Usage => Box::pin(usage::usage(session)),

@@ -48,6 +48,12 @@ pub struct Info {
     pub firewall_backend: Option<String>,
     /// `MemoryLimit` is false: the kernel has no memory controller, and the engine drops the limits of containers.
     pub ignores_memory_limits: bool,
+    /// `Driver`: the storage driver.
+    #[serde(skip)]
+    pub storage_driver: String,
+    /// `Labels`: the labels of the engine, as `name=value`.
+    #[serde(skip)]
+    pub labels: Vec<String>,
 }
 
 impl Info {
@@ -139,6 +145,10 @@ pub struct EngineProcess {
     /// When daemon.json, the unit, a drop-in or the file with the flags was last written or removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings_changed: Option<Timestamp>,
+    /// When the content of the unit or of a drop-in last changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub unit_written: Option<Timestamp>,
     /// The mistake for which systemd refuses the unit of the engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit_mistake: Option<UnitMistake>,

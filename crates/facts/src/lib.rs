@@ -19,6 +19,7 @@ pub mod gossip_capture;
 pub mod hidden;
 pub mod host;
 mod ids;
+pub mod inventory;
 pub mod join;
 pub mod join_progress;
 mod json_repair;

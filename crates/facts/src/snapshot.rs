@@ -16,6 +16,7 @@ use crate::host::{
     Clock, Disk, Interface, KernelStats, Listener, Memory, Modules, Neighbour, OsRelease,
     PolicyRule, Route, Sysctls,
 };
+use crate::inventory::Inventory;
 use crate::join::Join;
 use crate::link::{PeerClock, Probe};
 use crate::log::Log;
@@ -291,6 +292,8 @@ declare! {
         site_requests: SiteRequests = SiteRequests(Connections, "site-requests.json", RawArtifact::json);
         /// The connections of a manager to the published ports of all nodes.
         port_probes: Vec<PortProbe> = PortProbes(Connections, "port-probes.json", RawArtifact::json);
+        /// Its running containers, for the forecast of a change. Absent in bundles of older versions.
+        inventory: Inventory = Inventory(Connections, "inventory.json", RawArtifact::json);
         /// The plain containers that served the swarm and no longer run.
         stopped: Vec<StoppedContainer> = Stopped(Connections, "stopped.json", RawArtifact::json);
         /// What its name servers answer, where the user asks about the node.
@@ -326,6 +329,15 @@ impl Snapshot {
         snapshot.hosts = vec![host];
         own_service::leave_out(&mut snapshot);
         snapshot
+    }
+
+    /// A snapshot without hosts, in which each fact is a gap.
+    pub fn empty(taken: Timestamp) -> Self {
+        Self::read(
+            &Bundle::empty(NodeName::default(), taken),
+            taken,
+            Vec::new(),
+        )
     }
 
     /// The facts in a manager's answers to `GET /nodes`, `/services` and `/tasks`. All others are gaps.

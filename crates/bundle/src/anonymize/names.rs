@@ -123,6 +123,14 @@ impl Names {
         for client in host.clients.items() {
             self.client(client);
         }
+        if let Some(inventory) = host.inventory.peek() {
+            for container in &inventory.plain {
+                self.service(&container.name);
+            }
+            for task in &inventory.tasks {
+                self.service(&task.service);
+            }
+        }
         for stopped in host.stopped.items() {
             self.service(&stopped.name);
             self.image(&stopped.image);

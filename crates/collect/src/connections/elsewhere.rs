@@ -313,6 +313,7 @@ async fn client(
             r#type: it.kind.clone(),
             source: it.source.clone(),
             destination: it.target.clone(),
+            ..Mount::default()
         })
         .collect();
     let paths: Vec<_> = binds

@@ -46,6 +46,7 @@ pub(super) struct State {
     #[serde(rename = "OOMKilled")]
     pub(super) oom_killed: bool,
     pub(super) restarting: bool,
+    pub(super) paused: bool,
     pub(super) error: String,
     health: Option<Health>,
 }
@@ -99,6 +100,7 @@ pub(super) struct HostConfig {
     pub(super) mounts: Option<Vec<AskedMount>>,
     pub(super) port_bindings: Option<BTreeMap<String, Option<Vec<PortBinding>>>>,
     pub(super) restart_policy: RestartPolicy,
+    pub(super) auto_remove: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -143,6 +145,10 @@ pub(super) struct Mount {
     pub(super) r#type: String,
     pub(super) source: String,
     pub(super) destination: String,
+    pub(super) name: String,
+    pub(super) driver: String,
+    #[serde(rename = "RW")]
+    pub(super) is_writable: bool,
 }
 
 /// What the run knows of a task's container already, else the engine's answer. That of a plain container is not stored.

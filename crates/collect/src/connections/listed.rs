@@ -17,6 +17,7 @@ pub(crate) struct RunningContainer {
     pub(super) image: String,
     ports: Option<Vec<Port>>,
     network_settings: Option<NetworkSettings>,
+    pub(super) mounts: Option<Vec<super::inspected::Mount>>,
     created: i64,
     state: String,
     status: String,

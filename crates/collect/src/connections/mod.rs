@@ -8,6 +8,7 @@ mod elsewhere;
 mod files;
 mod inside;
 mod inspected;
+pub(super) mod inventory;
 mod listed;
 mod output;
 mod proxy;

@@ -51,6 +51,18 @@ pub(crate) fn daemon_json(file: RawArtifact<'_>) -> Fact<Option<DaemonJson>> {
     }
 }
 
+impl DaemonJson {
+    /// The file as it would be after this text was written to it.
+    pub fn with_text(path: String, text: String, written: crate::Timestamp) -> Self {
+        Self {
+            path,
+            written: Some(written),
+            parsed: read(&text),
+            text: Text(text),
+        }
+    }
+}
+
 fn keys(options: &serde_json::Map<String, Value>) -> usize {
     options.len()
         + options

@@ -36,6 +36,10 @@ pub(crate) struct InfoAnswer {
     #[serde(default, deserialize_with = "or_default")]
     driver_status: Vec<Vec<String>>,
     #[serde(default, deserialize_with = "or_default")]
+    driver: String,
+    #[serde(default, deserialize_with = "or_default")]
+    labels: Vec<String>,
+    #[serde(default, deserialize_with = "or_default")]
     firewall_backend: FirewallAnswer,
     memory_limit: Option<bool>,
 }
@@ -129,6 +133,8 @@ pub(crate) fn info(answer: InfoAnswer) -> Info {
             .flatten()
             .any(|word| word.contains("io.containerd.snapshotter")),
         firewall_backend: Some(answer.firewall_backend.driver).filter(|driver| !driver.is_empty()),
+        storage_driver: answer.driver,
+        labels: answer.labels,
         ignores_memory_limits: answer.memory_limit == Some(false),
         swarm: Membership {
             state: LocalState::from(swarm.local_node_state.as_str()),

@@ -1,0 +1,79 @@
+//! What runs on a node, as far as it matters when something stops it.
+
+use crate::ContainerId;
+use serde::{Deserialize, Serialize};
+
+/// The label that forbids unattended fixes of a service, a container or a node.
+pub const NO_AUTO_FIX_LABEL: &str = "swarm-doctor.no-auto-fix";
+
+/// Whether these labels forbid unattended fixes.
+pub fn forbids_auto_fix(labels: &std::collections::BTreeMap<String, String>) -> bool {
+    labels
+        .get(NO_AUTO_FIX_LABEL)
+        .is_some_and(|value| value != "false")
+}
+
+/// The running containers of a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Inventory {
+    /// The containers of services.
+    pub tasks: Vec<TaskContainer>,
+    /// The containers that swarm does not manage.
+    pub plain: Vec<PlainContainer>,
+}
+
+/// The container of a task.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TaskContainer {
+    /// The ID of the container.
+    pub id: ContainerId,
+    /// The name of its service.
+    pub service: String,
+    /// Whether the service is global, so that the next task runs on the same node.
+    pub is_global: bool,
+    /// Whether the container has [`NO_AUTO_FIX_LABEL`].
+    pub forbids_auto_fix: bool,
+    /// Its writable mounts on the disks of this node.
+    pub mounts: Vec<WritableMount>,
+}
+
+/// A container that `docker run` or Compose has started.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PlainContainer {
+    /// The name of the container.
+    pub name: String,
+    /// Whether its restart policy makes dockerd start it.
+    pub starts_with_engine: bool,
+    /// Whether dockerd deletes it when it stops (`--rm`).
+    pub is_auto_removed: bool,
+    /// Whether `docker pause` has frozen it.
+    pub is_paused: bool,
+    /// Whether the container has [`NO_AUTO_FIX_LABEL`].
+    pub forbids_auto_fix: bool,
+}
+
+/// A place where a container can keep files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WritableMount {
+    /// What is behind the mount.
+    pub kind: MountKind,
+    /// The name of the volume, or the path on the node.
+    pub source: String,
+    /// The path in the container.
+    pub target: String,
+}
+
+/// What is behind a writable mount.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MountKind {
+    /// A path of the node.
+    Bind,
+    /// A named volume of the local driver.
+    Volume,
+    /// A volume without a name, unless it was seen to be empty. Each task gets a new one.
+    Anonymous,
+}
